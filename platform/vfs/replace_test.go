@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"io"
+	"syscall"
 	"testing"
 )
 
@@ -36,5 +37,33 @@ func TestReplaceFile(t *testing.T) {
 	}
 	if b, err := ReadFile(mem, "/d/f", 1<<20); err != nil || string(b) != "new" {
 		t.Errorf("%q, %v", b, err)
+	}
+}
+
+func TestWriteFileIsDurableOrFails(t *testing.T) {
+	for nth, failed := 1, true; failed; nth++ {
+		mem, plan := NewMem(), NewPlan(Fault{Nth: nth})
+		must(t, WriteFile(mem, "/f", []byte("old")))
+		put(t, open(t, mem, "/f.tmp", Create), "a longer leftover", 0)
+		err := WriteFile(WithErrors(mem, plan), "/f", []byte("new"))
+		if failed = plan.Injected() > 0; failed != (err != nil) {
+			t.Fatalf("a fault at operation %d gives %v", nth, err)
+		}
+		wantContent(t, mem.CrashStrict(), "/f", map[bool]string{true: "old", false: "new"}[failed])
+	}
+}
+
+func TestRemoveAllRemovesOneTreeOrFails(t *testing.T) {
+	for nth, failed := 1, true; failed; nth++ {
+		mem, plan := NewMem(), NewPlan(Fault{Nth: nth})
+		must(t, errors.Join(mem.MkdirAll("/d/e"), WriteFile(mem, "/d/e/f", nil), WriteFile(mem, "/d2", nil)))
+		err := RemoveAll(WithErrors(mem, plan), "/d")
+		if failed = plan.Injected() > 0; failed != errors.Is(err, syscall.EIO) {
+			t.Fatalf("a fault at operation %d gives %v", nth, err)
+		}
+		must(t, RemoveAll(mem, "/d"))
+		if left, _ := mem.List("/"); len(left) != 1 || left[0].Name != "d2" {
+			t.Fatalf("%v remain", left)
+		}
 	}
 }

@@ -1,7 +1,9 @@
 package vfs
 
 import (
+	"log/slog"
 	"math"
+	"os"
 	"testing"
 )
 
@@ -34,5 +36,29 @@ func TestVolumeOfTheOperatingSystem(t *testing.T) {
 	defer foreign.Close()
 	if !v.Holds(own) || v.Holds(foreign) || v.Ready(-1) {
 		t.Errorf("holds its file: %v, another one: %v; ready beyond its limit: %v", v.Holds(own), v.Holds(foreign), v.Ready(-1))
+	}
+}
+
+// The files are in memory, because a sync of a disk would wait for the writes of other programs.
+func TestOnlyTheFirstReadySyncsTheVolume(t *testing.T) {
+	dir, err := os.MkdirTemp("/dev/shm", "volume")
+	if err != nil {
+		t.Skip(err)
+	}
+	defer os.RemoveAll(dir)
+	fsys := WithRetries(t.Context(), OS(), slog.New(slog.DiscardHandler))
+	file := open(t, fsys, dir+"/file", Create)
+	proven, unproven := &Volume{file: file, native: true}, &Volume{file: file, native: true}
+	if !proven.Ready(math.MaxInt64) {
+		t.Fatal(proven.err)
+	}
+	must(t, proven.Sync())
+	must(t, file.Close()) // all further syncs fail
+	if !proven.Ready(math.MaxInt64) || proven.Sync() == nil || unproven.Ready(math.MaxInt64) {
+		t.Errorf("the errors are %v and %v", proven.err, unproven.err)
+	}
+	unproven.file = open(t, fsys, dir+"/file", Create)
+	if unproven.Ready(math.MaxInt64) {
+		t.Error("a failed first sync was retried")
 	}
 }

@@ -169,3 +169,31 @@ func FuzzApply(f *testing.F) {
 		}
 	})
 }
+
+func TestPruneKeepsTheMarksThatAConnectorCanStillReach(t *testing.T) {
+	table := put(t, nil, SelectorPath("up"), 1, Selector{Topics: []string{"t"}}.Encode())
+	table = put(t, table, PositionsPath("up"), 2, Positions{{Offset: 5}}.Encode(1))
+	at := func(offset int64) Mark { return Mark{Hold: 1, Offset: offset} }
+	deleted, unread := Mark{Hold: 1, Offset: 5, Deleted: "t"}, Mark{Partition: Partition{Index: 1}, Hold: 1, Unseen: true}
+	many := slices.Repeat([]Mark{at(9)}, limits.HoldMarksMax+1)
+	for name, c := range map[string]struct {
+		start       int64
+		marks, want []Mark
+	}{
+		"of a deleted hold":      {0, []Mark{{Hold: 2, Offset: 9}}, nil},
+		"of a dropped partition": {0, []Mark{{Partition: Partition{Index: 1}, Hold: 1, Offset: 9}}, nil},
+		"of an unread partition": {0, []Mark{unread}, []Mark{unread}},
+		"delivered":              {0, []Mark{at(5), at(6), at(7)}, []Mark{at(6), at(7)}},
+		"below the log start":    {8, []Mark{at(6), at(7), at(8)}, []Mark{at(7), at(8)}},
+		"without a log":          {-1, []Mark{at(6), at(7)}, []Mark{at(7)}},
+		"of a deleted topic":     {-1, []Mark{at(6), deleted}, []Mark{deleted}},
+		"too many":               {0, many, many[1:]},
+	} {
+		if got := table.Prune(c.marks, func(Partition) int64 { return c.start }); !slices.Equal(got, c.want) {
+			t.Errorf("%s: %d marks are kept, beginning with %v", name, len(got), got[:min(len(got), 3)])
+		}
+	}
+	if held, other := table.Floor("t", Partition{}, 8), table.Floor("u", Partition{}, 8); held != 5 || other != Free {
+		t.Errorf("retention may delete below %d, and below %d in another topic", held, other)
+	}
+}

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"cairn/engine/internal/scripttest/disktest"
 	"cairn/platform/vfs"
 )
 
@@ -59,5 +60,29 @@ func TestHungDirectoryBlocksOneGoroutine(t *testing.T) {
 			wantError(t, d.Probe(t.Context(), "a"), "does not respond")
 		}
 		<-fs.calls // synctest fails if another one stays blocked
+	})
+}
+
+func TestDiskSteps(t *testing.T) {
+	directory := func(fs vfs.FS) *Directory {
+		d := NewDirectory(fs, "/backups", time.Hour)
+		if err := errors.Join(d.Init(), d.Put(t.Context(), "old", nil)); err != nil {
+			t.Fatal(err)
+		}
+		return d
+	}
+	disktest.Run(t, disktest.Operations{
+		"put": func(fs vfs.FS) func() error {
+			d := directory(fs)
+			return func() error { return d.Put(t.Context(), "series/packs/new", nil) }
+		},
+		"delete": func(fs vfs.FS) func() error {
+			d := directory(fs)
+			return func() error { return d.Delete(t.Context(), "old") }
+		},
+		"delete-missing": func(fs vfs.FS) func() error {
+			d := directory(fs)
+			return func() error { return d.Delete(t.Context(), "missing") }
+		},
 	})
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"testing"
 
+	"cairn/engine/internal/scripttest/disktest"
 	"cairn/platform/vfs"
 )
 
@@ -60,4 +61,24 @@ func TestOnlyTheNewestDirectoriesAreKept(t *testing.T) {
 			t.Errorf("%s: %v", to, err)
 		}
 	}
+}
+
+func TestDiskSteps(t *testing.T) {
+	filled := func(add func(vfs.FS, string, string) (string, error), name string) func(vfs.FS) func() error {
+		return func(fs vfs.FS) func() error {
+			fs.MkdirAll("/" + Dir + "/notes")
+			vfs.WriteFile(fs, "/"+Dir+"/notes.txt", nil)
+			vfs.WriteFile(fs, "/f", nil)
+			for range filesMax {
+				Copy(fs, "/", "/f")
+			}
+			for _, name := range []string{"a", "b", "c"} {
+				Directory(fs, "/", name)
+			}
+			return func() error { _, err := add(fs, "/", name); return err }
+		}
+	}
+	disktest.Run(t, disktest.Operations{
+		"copy": filled(Copy, "/f"), "directory": filled(Directory, "d"), "directory-again": filled(Directory, "c"),
+	})
 }

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"cairn/engine/internal/storage/archive"
 )
 
 func TestWrongClock(t *testing.T) {
@@ -109,5 +111,75 @@ func TestPruneAcrossSeries(t *testing.T) {
 	}
 	if left, v := must(m.store.List(ctx, names[2])), must(m.Verify(ctx, false, quiet)); len(left)+len(v.Damage) > 0 {
 		t.Errorf("%v are left, and the damage is %v", left, v.Damage)
+	}
+}
+
+func TestPruneKeepsRunsByCountAndAge(t *testing.T) {
+	for _, c := range []struct {
+		last     int
+		within   time.Duration // of four hourly runs
+		archived int64
+		kept     int
+	}{{0, 0, 0, 1}, {3, 0, 0, 3}, {9, 0, 0, 4}, {1, time.Hour - 1, 0, 1}, {1, time.Hour, 0, 2}, {1, time.Hour, 1, 4}, {1, 0, 1, 1}} {
+		s := newSite(t, 1)
+		s.runs(4)
+		s.store.archived = manifestName(s.state.Series, c.archived)
+		before := len(s.store.objects)
+		planned, _ := s.Prune(t.Context(), c.last, c.within, true)
+		done, _ := s.Prune(t.Context(), c.last, c.within, false)
+		if left := must(s.numbers(t.Context(), s.state.Series)); len(left) != c.kept || planned != done || len(s.store.objects) != before-done.Runs-done.Objects {
+			t.Errorf("%+v: the runs %v remain; planned %+v, done %+v", c, left, planned, done)
+		}
+	}
+}
+
+func TestPruneSparesForeignFilesAndARunInProgress(t *testing.T) {
+	s := newSite(t, 1)
+	s.runs(3)
+	delete(s.store.objects, manifestName(s.state.Series, 3))
+	spared := map[string]bool{
+		Ref("notes").in(s.state.Series, packsFolder): true,
+		s.objectsOf(packsFolder, 3)[0] + ".tmp":      true,
+		s.objectsOf(packsFolder, 2)[0] + ".tmp":      false,
+	}
+	for name := range spared {
+		s.store.objects[name] = []byte{1}
+	}
+	must(s.Prune(t.Context(), 1, 0, false))
+	for name, want := range spared {
+		if (s.store.objects[name] != nil) != want {
+			t.Errorf("%s: want spared %t", name, want)
+		}
+	}
+}
+
+func TestSweepStopsAtDamageAndFailures(t *testing.T) {
+	for name, c := range map[string]struct {
+		change func(*site)
+		want   error
+		sweeps int
+	}{
+		"a failed deletion": {func(s *site) { s.store.failIn = 1 }, errInjected, 1},
+		"a missing index": {func(s *site) {
+			s.run()
+			s.state.Next-- // as at a checkpoint of that run
+			for _, name := range append(s.objectsOf(indexesFolder, 2), manifestName(s.state.Series, 2)) {
+				delete(s.store.objects, name)
+			}
+		}, archive.ErrDamaged, 0},
+		"nothing to delete": {func(s *site) { s.state.Next++ }, nil, 0},
+	} {
+		s := newSite(t, 1)
+		s.runs(1)
+		saved := must(s.state.Encode())
+		s.runs(1)
+		delete(s.store.objects, manifestName(s.state.Series, 2))
+		s.state = must(DecodeState(saved))
+		c.change(s)
+		before := len(s.store.objects)
+		err := s.state.Sweep(t.Context(), s.store, func(*State) error { return nil })
+		if !errors.Is(err, c.want) || len(s.store.objects) != before || int(s.state.Sweeps) != c.sweeps {
+			t.Errorf("%s: %d sweeps leave %d of %d objects: %v", name, s.state.Sweeps, len(s.store.objects), before, err)
+		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"cairn/engine/internal/scripttest/disktest"
 	"cairn/engine/internal/storage/damage"
 	"cairn/platform/vfs"
 )
@@ -159,4 +160,36 @@ func FuzzResolve(f *testing.F) {
 			t.Errorf("%q is replaced by %q without a cause", b, v.content)
 		}
 	})
+}
+
+func TestDiskSteps(t *testing.T) {
+	disktest.Run(t, disktest.Operations{"replace": func(fs vfs.FS) func() error {
+		write := func() error { return File{Name: "f"}.Write(fs, "/", []byte("text")) }
+		if err := write(); err != nil {
+			t.Fatal(err)
+		}
+		return write
+	}})
+}
+
+func TestOnlyDamageIsReplacedByTheCopy(t *testing.T) {
+	const good = "00000\n11\n"
+	for file, damaged := range map[string]bool{
+		"????0\n11\n": true, // 16 bits differ
+		"????1\n11\n": false,
+		"00000\n1":    true,
+		"00000\n":     false,
+		"00000":       false,
+		"22":          false,
+		"\x00":        true,
+		"\xff":        true,
+	} {
+		want := file
+		if damaged {
+			want = good
+		}
+		if v := resolve([]byte(file), encodeCopy([]byte(good)), func([]byte) error { return nil }); string(v.content) != want || v.copyCause != "" {
+			t.Errorf("%q: got %+q", file, v)
+		}
+	}
 }
