@@ -5,6 +5,7 @@ import (
 	"errors"
 	"math/rand/v2"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
@@ -131,4 +132,44 @@ func FuzzAssembler(f *testing.F) {
 			t.Fatalf("forged %+v", r)
 		}
 	})
+}
+
+func TestFormatAndSizeAreCheckedBeforeTheSignature(t *testing.T) {
+	padded := func(text string, size int) string { return text + strings.Repeat("x", size-len(text)) }
+	const unsigned = firstLine + "{}\n"
+	for record, want := range map[string]error{
+		"{}\n":                              ErrFormat,
+		firstLine + "{\n":                   ErrFormat,
+		padded(unsigned, noteBytesMax):      ErrAltered,
+		padded(unsigned, noteBytesMax+1):    ErrFormat,
+		padded(unsigned+"\x00", BytesMax):   ErrAltered,
+		padded(unsigned+"\x00", BytesMax+1): ErrTooLarge,
+	} {
+		if _, err := new(Receiver).Verify(Apply, []byte(record)); err != want {
+			t.Errorf("%.30q of %d bytes: got %v, want %v", record, len(record), err, want)
+		}
+	}
+}
+
+func TestOnlyARejectedOrderOfThePastIsOutdated(t *testing.T) {
+	for cause, want := range map[error]bool{ErrReplayed: true, ErrOtherCluster: true, ErrKey: false, ErrOtherSite: false} {
+		if Outdated(api.FleetOrder{State: Rejected, Cause: cause.Error()}) != want || Outdated(api.FleetOrder{State: Refused, Cause: cause.Error()}) {
+			t.Errorf("%v: want %t", cause, want)
+		}
+	}
+}
+
+func TestBodyCancelsTheKindsForWhichItHasNothing(t *testing.T) {
+	for want, body := range map[string]Body{
+		"":                    {},
+		"apply":               {Site: sampleBody.Site},
+		"update":              {Update: &api.ClusterUpdateRequest{}},
+		"rotate":              {Link: map[string]string{"a": "b"}},
+		"diagnose":            {ReplyTo: "owner"},
+		"apply diff diagnose": {Site: sampleBody.Site, ReplyTo: "owner"},
+	} {
+		if got := strings.Join(slices.DeleteFunc(Kinds(), body.Cancels), " "); got != want {
+			t.Errorf("%+v has work for %q, want %q", body, got, want)
+		}
+	}
 }
