@@ -137,7 +137,7 @@ fuzz-smoke: ## Run every fuzz target for FUZZTIME (default 20s)
 
 .PHONY: mutate
 mutate: ## Plant 60 random faults in the safety rules, and list those that the tests miss (ARGS="…" adds flags)
-	CGO_ENABLED=0 GOFLAGS='-trimpath -tags=nethttpomithttp2' $(GO) run ./test/internal/mutate $(ARGS)
+	CGO_ENABLED=0 GOFLAGS='$(COMPILE)' $(GO) run ./test/internal/mutate $(ARGS)
 
 .PHONY: conformance
 conformance: build ## Test with real Kafka and ZooKeeper clients (installs what it needs)
