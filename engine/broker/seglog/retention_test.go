@@ -2,6 +2,7 @@ package seglog
 
 import (
 	"cmp"
+	"syscall"
 	"testing"
 	"time"
 
@@ -119,6 +120,39 @@ func TestBackdatedRecordsAreReportedBeforeTheyAreDeleted(t *testing.T) {
 		backdated, unreported := cmp.Or(got.Backdated, &Backdated{}), cmp.Or(got.Unreported, &Unreported{})
 		if err != nil || got.StartOffset != c.start || backdated.Offsets != c.backdated || *unreported != c.unreported {
 			t.Errorf("%+v: got start %d, %+v, %+v and %v", c, got.StartOffset, backdated, unreported, err)
+		}
+	}
+}
+
+func TestSegmentsBelowTheStartOffsetGoWithAnyPolicy(t *testing.T) {
+	for _, script := range []string{fourOffsets, fourOffsets + "; roll"} {
+		for start, want := range []int{0, 0, 1, 2, 3} {
+			p := played(t, vfs.NewMem(), script)
+			p.l.cfg.DeleteOld = false
+			p.must(p.advance(int64(start)))
+			if got, err := p.l.Retention(p.clk.Now(), false, 4); err != nil || got.Segments != want {
+				t.Errorf("%q, start offset %d: got %+v and %v", script, start, got, err)
+			}
+		}
+	}
+}
+
+func TestActiveSegmentStaysIfItCannotBeRolled(t *testing.T) {
+	for cause, want := range map[error]int64{vfs.ErrNoSpace: 3, syscall.EIO: 0} {
+		plan := vfs.NewPlan()
+		p := played(t, vfs.WithErrors(vfs.NewMem(), plan), fourOffsets)
+		plan.Arm(vfs.Fault{Name: offsetName(4) + suffixLog, Sticky: true, Ops: vfs.OpOpen, Err: cause})
+		if got, err := p.l.TrimTo(p.clk.Now(), 4, 4); got.StartOffset != want || (err == nil) != (want > 0) {
+			t.Errorf("%v: got %+v and %v", cause, got, err)
+		}
+	}
+}
+
+func TestUnsentRecordsBeginAtTheHoldOrTheLogStart(t *testing.T) {
+	v := View{log: &Log{}, start: 5}
+	for held, want := range map[int64]int64{4: 5, 6: 6} {
+		if got := Unsent(func(TopicPartition) int64 { return held }).sentBelow(&v); got != want {
+			t.Errorf("held from offset %d: sent below %d", held, got)
 		}
 	}
 }

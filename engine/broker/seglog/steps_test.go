@@ -75,6 +75,20 @@ func writingOperations(t *testing.T) disktest.Operations {
 			j.switchFiles()
 			return func() error { return errors.Join(j.retirePrevious(), j.retirePrevious()) }
 		},
+		"barrier": func(fs vfs.FS) func() error {
+			p := played(t, fs, oneSegment+journaled, withJournal(9))
+			p.dir.Journal.switchFiles()
+			p.must(p.run("append 1 50; flush"))
+			return func() error { return errors.Join(p.l.journal.barrier(), p.l.journal.barrier()) }
+		},
+		"barrier-with-queued-commit": func(fs vfs.FS) func() error {
+			p := played(t, fs, oneSegment+"; append 1 50", withJournal(9))
+			p.l.journal.queued.Store(true)
+			return p.l.journal.barrier
+		},
+		"barrier-without-entries": func(fs vfs.FS) func() error {
+			return played(t, fs, oneSegment+"; append 1 50", withJournal(9)).l.journal.barrier
+		},
 		"make-path": func(fs vfs.FS) func() error {
 			return func() error { return (&Dir{fs: fs}).makePath("/a/b") }
 		},
@@ -100,11 +114,15 @@ func removingOperations(t *testing.T) disktest.Operations {
 		return p
 	}
 	return disktest.Operations{
-		"truncate":         scripted(t, fourOffsets+journaled, "truncate 20; flush", withJournal(9)),
+		"truncate":         scripted(t, fourOffsets+journaled, "truncate 20; flush; checkpoint", withJournal(9)),
 		"truncate-segment": scripted(t, fourOffsets, "truncate 75; flush"),
 		"truncate-nothing": scripted(t, fourOffsets, "truncate 100; flush"),
 		"reset":            scripted(t, oneSegment+"; state; flush"+journaled, "startanew 5; flush", withJournal(9)),
 		"retention":        scripted(t, fourOffsets, "start 50; retain -1; checkpoint; sweep"),
+		"truncate-below-start": func(fs vfs.FS) func() error {
+			p := played(t, fs, fourOffsets+"; start 75; retain -1")
+			return func() error { return p.l.Truncate(1) }
+		},
 		"delete": func(fs vfs.FS) func() error {
 			p := played(t, fs, oneSegment+journaled, withJournal(9))
 			return func() error { return p.remove(p.l) }
@@ -143,7 +161,7 @@ func replacingOperations(t *testing.T) disktest.Operations {
 	salvage := func(same bool, segments ...int) func(vfs.FS) func() error {
 		return func(fs vfs.FS) func() error {
 			p := played(t, fs, fourOffsets)
-			p.must(p.l.Close())
+			p.must(p.l.Close(), vfs.WriteFile(fs, logPath+offsetName(3)+suffixGapless, nil))
 			s, err := p.dir.Integrity.Salvage(testTP, p.cfg)
 			p.must(err)
 			for _, i := range segments {
@@ -184,7 +202,22 @@ func recoveringOperations(t *testing.T) disktest.Operations {
 			}
 		}
 	}
+	swapped := func(kept int) func(vfs.FS) func() error { // the only batch that remains of segments 1 and 2
+		return func(fs vfs.FS) func() error {
+			p := played(t, fs, "append 1 50; roll; append 1 50; roll; append 1 50; append 1 50; roll; flush")
+			p.must(vfs.WriteFile(fs, logPath+offsetName(1)+suffixLog+suffixSwap, p.m.batches[kept]))
+			p.must(vfs.WriteFile(fs, logPath+offsetName(1)+suffixTime+suffixSwap, nil))
+			return func() error { _, err := p.dir.tidy(p.l.path); return err }
+		}
+	}
 	return disktest.Operations{
+		"replay-journal": func(fs vfs.FS) func() error {
+			p := played(t, fs, oneSegment+journaled, withJournal(9))
+			p.must(p.dir.lock.Close())
+			return func() error { _, err := newRig(t, fs, 2); return err }
+		},
+		"finish-swap":       swapped(3),
+		"finish-short-swap": swapped(2),
 		"recover-intact":    killed(oneSegment),
 		"recover-new":       killed("append 1 50"),
 		"recover-unflushed": killed(fourOffsets + "; append 1 50; state"),

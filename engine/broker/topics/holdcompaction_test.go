@@ -42,5 +42,12 @@ func TestCompactionPassesAHoldOnlyForSpace(t *testing.T) {
 		if before != (c.sent < c.limit) || o.holding.overtakes(x) {
 			t.Errorf("%+v: the hold covers the pass: %t, and then %t", c, before, o.holding.overtakes(x))
 		}
+		for _, p.beyondHold = range []compactedBeyondHold{{nil, 6}, {r, 7}} { // of a replaced or truncated log
+			x.cleaned = 0
+			o.holding.limitCompactions(g.dir, []*compaction{x})
+			if x.cleaned != 0 {
+				t.Errorf("%+v: continues an outdated pass at offset %d", c, x.cleaned)
+			}
+		}
 	}
 }
