@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"os"
 	"slices"
 	"syscall"
 	"testing"
@@ -100,4 +101,15 @@ func TestPressure(t *testing.T) {
 			t.Errorf("%+v: %d", c, got)
 		}
 	}
+}
+
+func TestSyncOfADirectoryRetriesOnlyItsOpen(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for op, retried := range map[string]bool{"open": true, "sync": false} {
+			fsys, _ := retrying(t.Context(), Fault{Ops: OpSyncDir, Err: &os.PathError{Op: op, Err: syscall.ENOMEM}})
+			if err := fsys.SyncDir(t.TempDir()); (err == nil) != retried {
+				t.Errorf("a failed %s gives %v", op, err)
+			}
+		}
+	})
 }

@@ -106,3 +106,16 @@ func TestDeletedLogFreesItsSpace(t *testing.T) {
 		}
 	}
 }
+
+func TestBarrierLeavesNoEntryInEitherJournalFile(t *testing.T) {
+	for _, switched := range []bool{false, true} {
+		p := played(t, vfs.NewMem(), oneSegment+journaled, withJournal(9))
+		j := p.dir.Journal
+		if switched {
+			j.switchFiles()
+		}
+		if !j.hasEntries(testTP) || p.l.journal.barrier() != nil || j.hasEntries(testTP) {
+			t.Errorf("in the previous file %t: the entry was not revoked", switched)
+		}
+	}
+}

@@ -579,3 +579,44 @@ func (m *model) verifyLive(t testing.TB, v View) {
 		t.Fatalf("log %d..%d, want end %d: %s", v.StartOffset(), v.EndOffset(), m.end(), why)
 	}
 }
+
+// run plays script lines, which semicolons separate.
+func (p *player) run(script string) error {
+	for line := range strings.SplitSeq(script, ";") {
+		if err := p.step(line); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (p *player) must(errs ...error) {
+	p.t.Helper()
+	if err := errors.Join(errs...); err != nil {
+		p.t.Fatal(err)
+	}
+}
+
+// appendGarbage extends or creates a file of the log.
+func (p *player) appendGarbage(name string) {
+	content, _ := vfs.ReadFile(p.fs, logPath+name, 1<<20)
+	p.must(vfs.WriteFile(p.fs, logPath+name, append(content, 1, 2, 3)))
+}
+
+// played returns a new log after a script.
+func played(t *testing.T, fs vfs.FS, script string, options ...rigOption) *player {
+	r, err := newRig(t, fs, 1, options...)
+	p := &player{rig: r, m: &model{epoch: 1}}
+	p.must(err)
+	p.cfg.PreallocateStep = 0
+	p.must(p.run("create;" + script))
+	return p
+}
+
+const (
+	// oneSegment has offset 0. fourOffsets has the segments 0, 2 and 3.
+	oneSegment  = "append 1 50; flush; checkpoint; wait"
+	fourOffsets = "append 1 50; append 1 50; roll; append 1 50; roll; append 1 50; state; flush; checkpoint; wait"
+	journaled   = "; append 1 50; flush"
+	logPath     = "/data/orders-0/"
+)

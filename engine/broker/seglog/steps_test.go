@@ -4,46 +4,10 @@ import (
 	"errors"
 	"io"
 	"maps"
-	"strings"
 	"testing"
 
 	"cairn/engine/internal/scripttest/disktest"
 	"cairn/platform/vfs"
-)
-
-// run plays script lines, which semicolons separate.
-func (p *player) run(script string) error {
-	for line := range strings.SplitSeq(script, ";") {
-		if err := p.step(line); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func (p *player) must(errs ...error) {
-	p.t.Helper()
-	if err := errors.Join(errs...); err != nil {
-		p.t.Fatal(err)
-	}
-}
-
-// played returns a new log after a script.
-func played(t *testing.T, fs vfs.FS, script string, options ...rigOption) *player {
-	r, err := newRig(t, fs, 1, options...)
-	p := &player{rig: r, m: &model{epoch: 1}}
-	p.must(err)
-	p.cfg.PreallocateStep = 0
-	p.must(p.run("create;" + script))
-	return p
-}
-
-const (
-	// oneSegment has offset 0. fourOffsets has the segments 0, 2 and 3.
-	oneSegment  = "append 1 50; flush; checkpoint; wait"
-	fourOffsets = "append 1 50; append 1 50; roll; append 1 50; roll; append 1 50; state; flush; checkpoint; wait"
-	journaled   = "; append 1 50; flush"
-	logPath     = "/data/orders-0/"
 )
 
 func TestDiskSteps(t *testing.T) {
@@ -78,8 +42,7 @@ func writingOperations(t *testing.T) disktest.Operations {
 		"barrier": func(fs vfs.FS) func() error {
 			p := played(t, fs, oneSegment+journaled, withJournal(9))
 			p.dir.Journal.switchFiles()
-			p.must(p.run("append 1 50; flush"))
-			return func() error { return errors.Join(p.l.journal.barrier(), p.l.journal.barrier()) }
+			return p.l.journal.barrier
 		},
 		"barrier-with-queued-commit": func(fs vfs.FS) func() error {
 			p := played(t, fs, oneSegment+"; append 1 50", withJournal(9))
@@ -188,9 +151,8 @@ func recoveringOperations(t *testing.T) disktest.Operations {
 	killed := func(script string, leftovers ...string) func(vfs.FS) func() error {
 		return func(fs vfs.FS) func() error {
 			p := played(t, fs, script)
-			for _, name := range leftovers { // each gets three more bytes
-				content, _ := vfs.ReadFile(fs, logPath+name, 1<<20)
-				p.must(vfs.WriteFile(fs, logPath+name, append(content, 1, 2, 3)))
+			for _, name := range leftovers {
+				p.appendGarbage(name)
 			}
 			p.must(p.dir.lock.Close())
 			p.rig = mustRig(t, fs)

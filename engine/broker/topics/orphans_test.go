@@ -101,3 +101,22 @@ func TestDeletionSparesOrphansAndLogsOfAnotherTopicID(t *testing.T) {
 		}
 	}
 }
+
+func TestReplacedTreeOrphansOnlyLogsWithoutATraceOfAMove(t *testing.T) {
+	for name, c := range map[string]struct {
+		id            catalog.UUID
+		holder, epoch int32
+		orphan        bool
+	}{
+		"unchanged":                   {id(1), box, 0, false},
+		"moved in a later epoch":      {id(1), 2, 1, false},
+		"elsewhere in the same epoch": {id(1), 2, 0, true},
+		"another topic ID":            {id(2), box, 1, true},
+	} {
+		o, p := writtenLeader(t).part()
+		o.markOrphans(p.topic, &catalog.Topic{ID: c.id, Partitions: []*catalog.Partition{{Replicas: []int32{c.holder}, LeaderEpoch: c.epoch}}})
+		if p.orphan != c.orphan || p.remove != c.orphan {
+			t.Errorf("%s: orphan %t, removed %t", name, p.orphan, p.remove)
+		}
+	}
+}

@@ -58,3 +58,14 @@ func TestRewriteKeepsTheEntriesAppendedAroundIt(t *testing.T) {
 		}
 	}
 }
+
+func TestConflictingReplacementsRemoveNothing(t *testing.T) {
+	mem := vfs.NewMem()
+	for i, suffix := range []string{"", startSuffix, endSuffix} {
+		must(t, vfs.WriteFile(mem, "/"+segmentName(uint64(i+1))+suffix, segmentOf(uint64(i+1), 1)))
+	}
+	err := tidy(mem, "/", false)
+	if files, _ := mem.List("/"); !errors.As(err, new(*CorruptError)) || len(files) != 3 {
+		t.Errorf("%v remain: %v", files, err)
+	}
+}

@@ -5,6 +5,7 @@ import (
 	"os"
 	"path"
 	"slices"
+	"strings"
 	"testing"
 
 	"cairn/platform/vfs"
@@ -58,5 +59,20 @@ func TestSegmentOfTheLastMarkerIsKept(t *testing.T) {
 		if err := l.dropSegments(9); err != nil || l.segments[0].first != first {
 			t.Errorf("a marker in record %d leaves %+v: %v", marker, l.segments, err)
 		}
+	}
+}
+
+func TestNearlyFullDiskKeepsOneSnapshotAndNoCoveredSegment(t *testing.T) {
+	full := vfs.NewPlan(vfs.Fault{Ops: vfs.OpMutate, Name: "ballast", Sticky: true, Err: vfs.ErrNoSpace})
+	l, _, err := Open(Config{Dir: tempDir(t), SegmentBytes: 400, BallastBytes: 1 << 16}, Deps{FS: vfs.WithErrors(vfs.OS(), full)}, none)
+	must(t, err)
+	defer l.Close()
+	for index := range uint64(3) {
+		put(t, l, index+1, strings.Repeat("x", 400))
+	}
+	snapshot(t, l, 1, 1, nil)
+	snapshot(t, l, 2, 1, nil)
+	if !slices.Equal(l.Snapshots(), []SnapshotID{{2, 1}}) || l.segments[0].indexMax != 3 {
+		t.Errorf("snapshots %v, segments %+v", l.Snapshots(), l.segments)
 	}
 }

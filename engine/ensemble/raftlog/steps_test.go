@@ -79,7 +79,12 @@ func TestDiskSteps(t *testing.T) {
 			_ = l.Flush()
 			return result
 		}, 4),
-		"truncate-tail":  on(func(l *Log) error { return truncateTail(l.deps.FS, l.walDir, &segment{first: 4}) }),
+		"truncate-tail": on(func(l *Log) error { return truncateTail(l.deps.FS, l.walDir, &segment{first: 4}) }),
+		"tidy-only-start": func(fs vfs.FS) func() error {
+			dir := path.Join(tempDir(t), "wal")
+			must(t, errors.Join(fs.MkdirAll(dir), vfs.WriteFile(fs, path.Join(dir, segmentName(3)+startSuffix), segmentOf(3, 1))))
+			return func() error { return tidy(fs, dir, false) }
+		},
 		"tidy-nothing":   interrupted(""),
 		"tidy-temporary": interrupted(tempSuffix),
 		"tidy-start":     interrupted(startSuffix),

@@ -305,3 +305,14 @@ func FuzzEntries(f *testing.F) {
 		}
 	})
 }
+
+func TestSwitchNeedsEntriesAndARetiredFile(t *testing.T) {
+	_, j := open(t, vfs.NewMem(), "/data", 5)
+	empty := j.Switch()
+	must(t, commit(j, "a"))
+	used := j.Switch()
+	must(t, commit(j, "b"))
+	if unretired := j.Switch(); empty || !used || unretired {
+		t.Errorf("switches from an empty file %t, from a used one %t, to an unretired one %t", empty, used, unretired)
+	}
+}
