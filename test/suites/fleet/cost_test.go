@@ -29,8 +29,9 @@ import (
 const interval = fleet.IntervalDefault
 
 var (
-	siteCount = flag.Int("fleet.sites", 1000, "the number of simulated sites")
-	rounds    = flag.Int("fleet.rounds", 4, "the intervals for which the simulated sites report; from 4 on, one must be found silent")
+	siteCount    = flag.Int("fleet.sites", 1000, "the number of simulated sites")
+	rounds       = flag.Int("fleet.rounds", 6, "the intervals for which the simulated sites report; with enough of them, one must be found silent")
+	siteInterval = flag.Duration("fleet.interval", interval/4, "the interval of the simulated sites; the limit on CPU usage needs that of real sites")
 )
 
 // numberAfter returns the number that follows a label in a file of /proc.
@@ -69,7 +70,7 @@ func TestIdleSite(t *testing.T) {
 // sendReport sends what a healthy site does, as a single request.
 func sendReport(ctx context.Context, leader kmsg.Requestor, topic string, id [16]byte) error {
 	record := (&kmsg.Record{Value: fleet.Encode(api.FleetReport{
-		ClusterID: "Y2Fpcm4tZmxlZXQtdGVzdA", Node: 1, Sender: "1x7c0k2m9q4zt", Quorum: true, IntervalSeconds: int32(interval / time.Second),
+		ClusterID: "Y2Fpcm4tZmxlZXQtdGVzdA", Node: 1, Sender: "1x7c0k2m9q4zt", Quorum: true, IntervalSeconds: int32(*siteInterval / time.Second),
 		Versions: []string{"3a362fa"}, Nodes: 3, NodesOnline: 3, DiskUsedPercent: 41, BacklogRecords: 120, BacklogBytes: 9000,
 		BackupAgeSeconds: new(api.Int64(7200)), Notes: []string{"clock-unsynchronised"}, OrderSerial: new(api.Int64(9)),
 		Orders: []api.FleetOrder{{Kind: order.Apply, Serial: 9, ID: "5f0c21d9a7b3", State: order.Kept}},
@@ -133,8 +134,9 @@ func cpuTime(t *testing.T, pid int) time.Duration {
 }
 
 // TestManySites spreads the reports evenly, so that no two share a flush. The centre's doctor and
-// metrics are read every 30 s and every minute.
+// metrics are read four times and twice per interval.
 func TestManySites(t *testing.T) {
+	period := *siteInterval
 	c := newOwner(startCentre(t, 1)).centre
 	reports := simulate(t, c, *siteCount+1)
 	silent := fmt.Sprint("site/site", *siteCount) // it has just sent its only report
@@ -144,18 +146,18 @@ func TestManySites(t *testing.T) {
 	go func() {
 		var err error
 		for i := range *rounds * *siteCount {
-			time.Sleep(time.Until(began.Add(time.Duration(i+1) * interval / time.Duration(*siteCount))))
+			time.Sleep(time.Until(began.Add(time.Duration(i+1) * period / time.Duration(*siteCount))))
 			err = errors.Join(err, reports[i%*siteCount]())
 		}
 		done <- err
 	}()
 	var found time.Duration
-	for at := interval / 8; at < time.Duration(*rounds)*interval; at += interval / 4 {
+	for at := period / 8; at < time.Duration(*rounds)*period; at += period / 4 {
 		time.Sleep(time.Until(began.Add(at)))
 		if hasFinding(t, c.Node, "bad fleet-site-silent "+silent) == nil && found == 0 {
 			found = time.Since(began)
 		}
-		if at%time.Minute > time.Minute/2 {
+		if at%(period/2) > period/4 {
 			get(t, c.Node, "/metrics")
 		}
 	}
@@ -166,9 +168,11 @@ func TestManySites(t *testing.T) {
 	t.Logf("%d sites: at most %d MB resident, %.2f %% of a core", *siteCount, peakMB, 100*share)
 	harness.Must(t, harness.Expect(strings.Count(out, `"state":"ok"`) >= *siteCount, "not all sites are ok: %.1000s", out),
 		harness.Expect(peakMB <= budget.FleetCentreMB, "the budget is %d MB", budget.FleetCentreMB),
-		harness.Expect(share <= budget.FleetCentreCPU || !budget.Enforced(), "the budget is %v of a core", budget.FleetCentreCPU))
-	if *rounds > fleet.MissedMax {
+		harness.Expect(share <= budget.FleetCentreCPU || !budget.Enforced() || period < interval, "the budget is %v of a core", budget.FleetCentreCPU))
+	// The centre has the same time to notice the missed reports, whatever their interval.
+	silenceMax := budget.FleetSilenceMax - fleet.MissedMax*(interval-period)
+	if time.Duration(*rounds)*period > silenceMax {
 		t.Logf("the silent site was found after %v", found.Round(time.Second))
-		harness.Must(t, harness.Expect(found > 0 && found <= budget.FleetSilenceMax, "the budget is %v", budget.FleetSilenceMax))
+		harness.Must(t, harness.Expect(found > 0 && found <= silenceMax, "the budget is %v", silenceMax))
 	}
 }

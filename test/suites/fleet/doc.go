@@ -3,6 +3,6 @@
 //	test/check/suite fleet
 //
 // Sites report to a secured cairn and to Apache Kafka, fail in each way that has a state, and try to
-// use each other's topics. TestIdleSite and TestManySites measure the costs at the default interval,
+// use each other's topics. TestIdleSite and TestManySites measure the costs over whole intervals,
 // so they take minutes; see the flags that begin with -fleet.
 package fleet
