@@ -8,12 +8,14 @@ import (
 	"unicode/utf8"
 
 	"cairn/engine/broker/batch"
+	"cairn/engine/broker/group/assign"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
 // offset is one committed offset (OffsetAndMetadata).
 type offset struct {
+	topicID     assign.Topic // zero in records before version 4
 	offset      int64
 	leaderEpoch int32 // -1 if the client sent none
 	metadata    string
@@ -23,6 +25,14 @@ type offset struct {
 }
 
 func (o *offset) size() int { return offsetBytes + len(o.metadata) }
+
+// outdated reports whether the offset was committed for an earlier topic of the same name. Such an
+// offset remains if no coordinator was running at the deletion, or if its transaction ended later.
+// It would make a consumer skip records of the new topic (OffsetMetadataManager.isOffsetInvalid).
+func (o *offset) outdated(topics Topics, name string) bool {
+	id, exists := topics.ID(name)
+	return exists && o.topicID != id && o.topicID != assign.Topic{}
+}
 
 // commit handles OffsetCommit (OffsetMetadataManager.commitOffset).
 func (s *Groups) commit(q *Commit) {
@@ -55,7 +65,7 @@ func (s *Groups) commit(q *Commit) {
 				continue
 			}
 			o := &offset{
-				offset: p.Offset, leaderEpoch: p.LeaderEpoch, metadata: p.Metadata, committed: s.now.Wall, expire: expire,
+				topicID: t.TopicID, offset: p.Offset, leaderEpoch: p.LeaderEpoch, metadata: p.Metadata, committed: s.now.Wall, expire: expire,
 			}
 			if err := (serving{s}.stale(g, q, t.Topic, p.Partition)); err != nil {
 				a.Partitions = append(a.Partitions, err)
@@ -165,7 +175,7 @@ const unchangedShare = 7 * 24
 
 // unchanged reports whether a commit repeats a recently stored offset, and so need not be written.
 func (s *Groups) unchanged(g *group, topic string, partition int32, old, o *offset) bool {
-	if old == nil || old.offset != o.offset || old.leaderEpoch != o.leaderEpoch || old.metadata != o.metadata ||
+	if old == nil || old.topicID != o.topicID || old.offset != o.offset || old.leaderEpoch != o.leaderEpoch || old.metadata != o.metadata ||
 		old.expire >= 0 || o.expire >= 0 || g.txnOffsets > 0 {
 		return false
 	}
@@ -253,8 +263,13 @@ func (s *Groups) allOffsets(g *group, stable bool) []FetchedTopic {
 	topics := make([]FetchedTopic, 0, len(g.offsets))
 	for topic, partitions := range g.offsets {
 		t := FetchedTopic{Topic: topic, Partitions: make([]FetchedOffset, 0, len(partitions))}
-		for p := range partitions {
-			t.Partitions = append(t.Partitions, s.fetchOne(g, topic, p, stable))
+		for p, o := range partitions {
+			if !o.outdated(s.settings.topics(), topic) {
+				t.Partitions = append(t.Partitions, s.fetchOne(g, topic, p, stable))
+			}
+		}
+		if len(t.Partitions) == 0 {
+			continue
 		}
 		slices.SortFunc(t.Partitions, func(a, b FetchedOffset) int { return int(a.Partition) - int(b.Partition) })
 		topics = append(topics, t)
@@ -272,7 +287,7 @@ func (s *Groups) fetchOne(g *group, topic string, partition int32, stable bool) 
 		f.Err = kerr.UnstableOffsetCommit
 		return f
 	}
-	if o := g.offsets[topic][partition]; o != nil {
+	if o := g.offsets[topic][partition]; o != nil && !o.outdated(s.settings.topics(), topic) {
 		f.Offset, f.LeaderEpoch, f.Metadata = o.offset, o.leaderEpoch, o.metadata
 	}
 	return f

@@ -142,7 +142,7 @@ func (p *property) commit(c *client) {
 	p.tried[partition][offset] = true
 	q := &Commit{
 		Target: To("g"), Version: 9, Generation: c.generation, MemberID: c.id, InstanceID: c.instance, Retention: -1,
-		Topics: []CommitTopic{{"t", []CommitPartition{{Partition: partition, Offset: offset, LeaderEpoch: -1}}}},
+		Topics: []CommitTopic{{Topic: "t", Partitions: []CommitPartition{{Partition: partition, Offset: offset, LeaderEpoch: -1}}}},
 	}
 	p.ask(q, func(a Answer) {
 		if ca := a.(*CommitAnswer); ca.Err == nil && ca.Partitions[0] == nil {

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kbin"
+
 	"cairn/engine/broker/batch"
 )
 
@@ -14,11 +16,11 @@ type Record = batch.Pair
 
 // Record layouts (Kafka's OffsetCommitKey/Value.json and GroupMetadataKey/Value.json). Integers are
 // big-endian. A string has an int16 length prefix, and bytes have an int32 length prefix. cairn
-// writes the versions below, as Kafka 4 does. It also reads values of version 4, which have compact
-// lengths and tagged fields, although Kafka does not write them yet.
+// writes the versions below. Values of version 4 have compact lengths and tagged fields.
 //
 //	offset key    int16 1 | group string | topic string | partition int32
-//	offset value  int16 3 | offset int64 | leader epoch int32 | metadata string | commit time int64
+//	offset value  int16 4 | the fields of version 3 | tag 0: topic id
+//	              int16 3 | offset int64 | leader epoch int32 | metadata string | commit time int64
 //	              int16 1 | offset int64 | metadata string | commit time int64 | expire time int64
 //	group key     int16 2 | group string
 //	group value   int16 3 | protocol type string | generation int32 | protocol nullable string | leader nullable string |
@@ -33,6 +35,7 @@ const (
 	groupKeyVersion          = 2
 	offsetValueVersion       = 3
 	offsetValueExpireVersion = 1
+	offsetValueTopicVersion  = 4
 	groupValueVersion        = 3
 	valueVersionMax          = 4
 )
@@ -71,13 +74,18 @@ func offsetKey(group, topic string, partition int32) []byte {
 }
 
 func offsetValue(o *offset) []byte {
-	b := make([]byte, 0, 28+len(o.metadata))
+	b := make([]byte, 0, 48+len(o.metadata))
 	if o.expire >= 0 {
 		b = binary.BigEndian.AppendUint16(b, offsetValueExpireVersion)
 		b = binary.BigEndian.AppendUint64(b, uint64(o.offset))
 		b = appendString(b, o.metadata)
 		b = binary.BigEndian.AppendUint64(b, uint64(o.committed))
 		return binary.BigEndian.AppendUint64(b, uint64(o.expire))
+	}
+	if o.topicID != [16]byte{} {
+		b = kbin.AppendInt64(kbin.AppendInt16(b, offsetValueTopicVersion), o.offset)
+		b = kbin.AppendCompactString(kbin.AppendInt32(b, o.leaderEpoch), o.metadata)
+		return tagged(kbin.AppendInt64(b, o.committed), o.topicID[:])
 	}
 	b = binary.BigEndian.AppendUint16(b, offsetValueVersion)
 	b = binary.BigEndian.AppendUint64(b, uint64(o.offset))
@@ -177,7 +185,7 @@ func parseOffset(b []byte) (*offset, error) {
 		o.expire = r.int64()
 	}
 	if version >= 4 {
-		r.tags()
+		copy(o.topicID[:], r.tags())
 	}
 	if r.bad {
 		return nil, fmt.Errorf("%w: cannot decode a committed offset (version %d, %d bytes)", ErrRecord, version, len(b))

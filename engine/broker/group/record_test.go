@@ -176,7 +176,7 @@ func TestMemoryIsBounded(t *testing.T) {
 	for i := range 20000 {
 		n := string(rune('a'+i%26)) + strings.Repeat("n", i%50) + time.Duration(i).String()
 		s.Step(now, &Join{Target: To(n), Version: int16(i % 10), ClientID: "c", Session: 10 * time.Second, ProtocolType: "consumer", Protocols: []Protocol{{"range", big}}, Unique: n})
-		s.Step(now, &Commit{Target: To(n + "o"), Generation: -1, Retention: -1, Topics: []CommitTopic{{n, []CommitPartition{{Offset: 1}}}}})
+		s.Step(now, &Commit{Target: To(n + "o"), Generation: -1, Retention: -1, Topics: []CommitTopic{{Topic: n, Partitions: []CommitPartition{{Offset: 1}}}}})
 	}
 	if s.Bytes() > 1<<20+1<<13 {
 		t.Fatalf("%d bytes in an allowance of 1 MiB", s.Bytes())

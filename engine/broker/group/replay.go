@@ -216,15 +216,18 @@ func (s *Groups) expireOffsets(g *group) (expired int) {
 }
 
 // TopicsDeleted removes the offsets of deleted topics (OffsetMetadataManager.onPartitionsDeleted),
-// and reports whether there were any.
+// and reports whether there were any. Offsets for a new topic of the same name stay.
 func (s *Groups) TopicsDeleted(now Time, topics []string) (removed bool) {
 	s.now = now
 	for _, id := range inOrder(s.groups) {
 		g, n := s.groups[id], 0
 		for _, topic := range topics {
+			current, recreated := s.settings.topics().ID(topic)
 			for _, p := range inOrder(g.offsets[topic]) {
-				s.tombstone(g, topic, p)
-				n++
+				if !recreated || g.offsets[topic][p].topicID != current {
+					s.tombstone(g, topic, p)
+					n++
+				}
 			}
 		}
 		if n > 0 {

@@ -208,6 +208,8 @@ type Commit struct {
 type CommitTopic struct {
 	Topic      string
 	Partitions []CommitPartition
+	// TopicID ties the offsets to this topic, and not to a later one of the same name. It may be zero.
+	TopicID [16]byte
 }
 
 // CommitPartition is one offset to commit.

@@ -285,7 +285,7 @@ func (w *world) commit(a args) *Commit {
 		if err != nil {
 			a.t.Fatal(err)
 		}
-		q.Topics = append(q.Topics, CommitTopic{topic, []CommitPartition{{partition, offset, -1, a.named["meta"]}}})
+		q.Topics = append(q.Topics, CommitTopic{Topic: topic, Partitions: []CommitPartition{{partition, offset, -1, a.named["meta"]}}})
 	}
 	return q
 }

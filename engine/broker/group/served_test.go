@@ -285,7 +285,7 @@ func TestServedOffsetsExpire(t *testing.T) {
 	b := newServedBench(t, map[string]int32{"a": 3})
 	c := &servedClient{id: "m", topics: []string{"a"}}
 	c.beat(b, false)
-	commit := &Commit{Target: To("g"), Version: 9, Generation: c.epoch, MemberID: "m", Retention: -1, Topics: []CommitTopic{{"a", []CommitPartition{{Offset: 5, LeaderEpoch: -1}}}}}
+	commit := &Commit{Target: To("g"), Version: 9, Generation: c.epoch, MemberID: "m", Retention: -1, Topics: []CommitTopic{{Topic: "a", Partitions: []CommitPartition{{Offset: 5, LeaderEpoch: -1}}}}}
 	if a := b.ask(commit).(*CommitAnswer); a.Err != nil || a.Partitions[0] != nil {
 		t.Fatalf("%+v", a)
 	}

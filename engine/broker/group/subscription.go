@@ -109,16 +109,19 @@ func (r *reader) compactNullableString() *string {
 	return &v
 }
 
-// tags skips tagged fields. Each takes at least two bytes, so an inflated count soon runs out of
-// input.
-func (r *reader) tags() {
+// tags reads the tagged fields, and returns the one with tag 0. Each takes at least two bytes, so an
+// inflated count soon runs out of input.
+func (r *reader) tags() (first []byte) {
 	for n := r.uvarint(); n > 0 && !r.bad; n-- {
-		r.uvarint()
+		tag := r.uvarint()
 		size := r.uvarint()
 		if int64(size) > int64(len(r.b)) {
 			r.bad, r.b = true, nil
-			return
+			return nil
 		}
-		r.take(int(size))
+		if field := r.take(int(size)); tag == 0 {
+			first = field
+		}
 	}
+	return first
 }

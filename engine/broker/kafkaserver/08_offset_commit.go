@@ -102,7 +102,7 @@ func (s *Server) committable(r *request, req *kmsg.OffsetCommitRequest, resp *km
 			where = append(where, [2]int{i, j})
 		}
 		if len(t.Partitions) > 0 {
-			t.Topic = topic.Name
+			t.Topic, t.TopicID = topic.Name, topic.ID
 			q.Topics = append(q.Topics, t)
 		}
 	}

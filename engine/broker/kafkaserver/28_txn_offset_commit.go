@@ -96,6 +96,7 @@ func (s *Server) committableInTxn(r *request, resp *kmsg.TxnOffsetCommitResponse
 			if r.version < 2 {
 				leaderEpoch = -1
 			}
+			commit.TopicID = topic.ID
 			commit.Partitions = append(commit.Partitions, group.CommitPartition{
 				Partition: in.Partition, Offset: in.Offset, LeaderEpoch: leaderEpoch, Metadata: orEmpty(in.Metadata),
 			})
