@@ -258,6 +258,15 @@ func TestARefusedFirstBatchKeepsItsPlace(t *testing.T) {
 	}
 }
 
+func TestARefusalEndsWhenTheLogSkipsRecords(t *testing.T) {
+	var s State
+	s.Producers.Refused(data(0, 1, 0, 0, 1), time.Minute)
+	s.StartedAnew(1) // another leader has accepted the retry, and has deleted it
+	if _, _, err := s.Producers.Check(data(1, 1, 0, 1, 1)); err != nil {
+		t.Errorf("the producer's next batch: %v", err)
+	}
+}
+
 // Records were deleted that their producer had not heard of yet. A leader that knew nothing of them has
 // taken the first again, and another one leads that knew them: it takes those behind it again too, or
 // the producer could never go on.

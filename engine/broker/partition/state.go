@@ -231,6 +231,8 @@ func (s *State) Truncated(end int64, logEpoch int32) {
 func (s *State) StartedAnew(offset int64) {
 	s.start, s.end, s.flushed, s.highWatermark, s.logEpoch = offset, offset, offset, offset, -1
 	s.leaderHW, s.matched = offset, false
+	// The retry of a rejected batch may be among the skipped records, and would then never arrive.
+	s.Producers.refused = nil
 }
 
 // Vouches returns the offset up to which this follower reports its log as durable to the current
