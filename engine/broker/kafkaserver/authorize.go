@@ -271,7 +271,7 @@ func (p *principals) invalidateClients(s *Server, changes <-chan struct{}) {
 		}
 		p.changes.Add(1)
 		s.mu.Lock()
-		for c := range s.conns {
+		for c := range s.conns.all() {
 			c.identity.Store(nil)
 		}
 		s.mu.Unlock()

@@ -180,7 +180,7 @@ func TestAFollowerFetchesToTheEnd(t *testing.T) {
 func (r *rig) parked() (n int) {
 	r.Server.mu.Lock()
 	defer r.Server.mu.Unlock()
-	for c := range r.Server.conns {
+	for c := range r.Server.conns.all() {
 		c.mu.Lock()
 		if c.onClose != nil {
 			n++

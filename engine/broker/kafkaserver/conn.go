@@ -38,8 +38,9 @@ type conn struct {
 	clientAddr netip.Addr
 	localHost  string // the address of this node that the client connected to
 	localPort  int32
-	broker     int32 // the peer's broker id, or -1 for a client connection
-	session    int32 // the peer's fetch session id, or 0; reader goroutine only
+	serial     uint64 // its key in Server.conns
+	broker     int32  // the peer's broker id, or -1 for a client connection
+	session    int32  // the peer's fetch session id, or 0; reader goroutine only
 	ctx        context.Context
 	cancel     context.CancelFunc
 	refused    refusedFirst // Produce batches rejected on this connection; reader goroutine only

@@ -181,7 +181,7 @@ func (s *Server) closeDeletedUsers(changes <-chan struct{}) {
 		}
 		users := map[access.Client][]*conn{}
 		s.mu.Lock()
-		for c := range s.conns {
+		for c := range s.conns.all() {
 			if who := c.login.who.Load(); who != nil {
 				users[*who] = append(users[*who], c)
 			}

@@ -59,7 +59,7 @@ func TestThousandsOfSmallRequestsInFlight(t *testing.T) {
 	r.wait("an empty budget", func() bool { return r.budget.used.Load() == 0 && r.pipelining.Load() == 0 })
 	r.Server.mu.Lock()
 	defer r.Server.mu.Unlock()
-	for c := range r.conns {
+	for c := range r.conns.all() {
 		c.mu.Lock()
 		if c.bytes != 0 || cap(c.queue) > 2*queueKeepMax || cap(c.batch) > 2*sendBatchMax {
 			t.Errorf("an idle connection has %d bytes, a queue for %d and a batch for %d requests", c.bytes, cap(c.queue), cap(c.batch))

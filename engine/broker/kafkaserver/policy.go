@@ -191,7 +191,7 @@ func (s *Server) ApplyPolicy() {
 func (s *Server) served() (list []*conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for c := range s.conns {
+	for c := range s.conns.all() {
 		if c.login.servedSince.Load() != 0 {
 			list = append(list, c)
 		}

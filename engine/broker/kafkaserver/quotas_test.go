@@ -32,12 +32,12 @@ func TestQuotaOfWhoHasLoggedIn(t *testing.T) {
 	}
 	r.Server.mu.Lock()
 	defer r.Server.mu.Unlock()
-	for c := range r.conns {
+	for c := range r.conns.all() {
 		if l := c.limit(quota.Produce, *c.shownID.Load()); l.Rate != 1000 {
 			t.Errorf("anna may write %v bytes a second, want 1000", l.Rate)
 		}
 	}
-	if len(r.conns) == 0 {
+	if len(r.conns.bySerial) == 0 {
 		t.Error("nobody is there")
 	}
 }

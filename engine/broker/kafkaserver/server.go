@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -84,7 +85,7 @@ type Server struct {
 	listeners []*listener
 
 	mu       sync.Mutex // protects the fields below; nothing is called while it is held
-	conns    map[*conn]struct{}
+	conns    connSet
 	stopping bool
 
 	accepted, endedBadly  *observe.Counter
@@ -109,7 +110,7 @@ func New(cfg Config, deps Deps) (*Server, error) {
 	}
 	s := &Server{
 		cfg: cfg, limits: cfg.Limits, deps: deps, log: deps.Observer.Log, table: newTable(optional...),
-		conns: map[*conn]struct{}{}, caughtUp: make(catchUp),
+		caughtUp:      make(catchUp),
 		decompression: newDecompression(),
 		bulky:         make(chan struct{}, max(cfg.Limits.BulkyMax, 1)),
 	}
@@ -202,7 +203,7 @@ func (s *Server) Begin() { go s.caughtUp.follow(s.ctx, s.deps.Recent) }
 func (s *Server) Stop(ctx context.Context) {
 	s.mu.Lock()
 	s.stopping = true
-	for c := range s.conns {
+	for c := range s.conns.all() {
 		c.stop()
 	}
 	s.mu.Unlock()
@@ -216,10 +217,7 @@ func (s *Server) Stop(ctx context.Context) {
 	case <-done:
 	case <-ctx.Done():
 		s.mu.Lock()
-		conns := make([]*conn, 0, len(s.conns))
-		for c := range s.conns {
-			conns = append(conns, c)
-		}
+		conns := slices.Collect(s.conns.all())
 		s.mu.Unlock()
 		for _, c := range conns {
 			c.shut(errStopping)
@@ -254,7 +252,7 @@ func (s *Server) serve(c *conn) {
 		_ = c.net.Close() // nothing has been sent on it
 		return
 	}
-	s.conns[c] = struct{}{}
+	s.conns.add(c)
 	s.open.Add(1)
 	s.group.Add(1) // done under the lock, so that it cannot race with Stop's call to Wait
 	s.mu.Unlock()
@@ -272,7 +270,7 @@ func (s *Server) serve(c *conn) {
 func (s *Server) ended(c *conn, reason error) {
 	s.rememberClient(c)
 	s.mu.Lock()
-	delete(s.conns, c)
+	s.conns.remove(c)
 	s.open.Add(-1)
 	s.mu.Unlock()
 	if orderly(reason) && !errors.Is(reason, errStopping) {

@@ -3,7 +3,6 @@ package kafkaserver
 import (
 	"context"
 	"errors"
-	"maps"
 	"slices"
 
 	"cairn/engine/broker/catalog"
@@ -36,7 +35,7 @@ func (s *Server) Withdraw(keepSole bool) {
 		return
 	}
 	s.mu.Lock()
-	conns := slices.Collect(maps.Keys(s.conns))
+	conns := slices.Collect(s.conns.all())
 	s.mu.Unlock()
 	for _, c := range conns {
 		c.cancel()  // ends its wait for memory

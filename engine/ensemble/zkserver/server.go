@@ -46,7 +46,8 @@ type Server struct {
 
 	mu     sync.Mutex // protects the fields below; acquired before conn.mu
 	closed bool
-	conns  map[*conn]struct{}
+	conns  map[uint64]*conn // by serial number: the order of pointer keys would differ in a replay
+	serial uint64           // of the latest connection
 	blue   blueThrottle
 	wait   sync.WaitGroup
 
@@ -71,7 +72,7 @@ func New(cfg Config, deps Deps) (*Server, error) {
 		cfg: cfg, deps: deps,
 		inflight: newSemaphore(asked, cfg.Limits.ProposalsBytesMax*3/4),
 		large:    newSemaphore(cfg.Limits.ConnectionsMax, cfg.Limits.LargeFramesBytesMax),
-		conns:    make(map[*conn]struct{}),
+		conns:    make(map[uint64]*conn),
 		blue:     newBlueThrottle(cfg.ConnectionThrottle, deps.Clock.Now().Mono),
 	}
 	s.largeRequests.threshold, s.largeRequests.bytesMax = cfg.LargeRequestThreshold, cfg.LargeRequestBytesMax
@@ -116,7 +117,9 @@ func (s *Server) serve(c *conn) {
 		_ = c.nc.Close() // nothing was written, so an error does not matter
 		return
 	}
-	s.conns[c] = struct{}{}
+	s.serial++
+	serial := s.serial
+	s.conns[serial] = c
 	s.wait.Add(1)
 	s.mu.Unlock()
 	defer s.wait.Done()
@@ -124,7 +127,7 @@ func (s *Server) serve(c *conn) {
 	s.rememberClient(c)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	delete(s.conns, c)
+	delete(s.conns, serial)
 }
 
 // Close closes every connection and waits for their goroutines. Sessions stay open, and expire if
@@ -133,7 +136,7 @@ func (s *Server) Close() {
 	s.mu.Lock()
 	first := !s.closed
 	s.closed = true
-	for c := range s.conns {
+	for _, c := range s.conns {
 		c.abort(ErrClosed)
 	}
 	s.mu.Unlock()
