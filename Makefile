@@ -24,6 +24,9 @@ UNOPTIMIZED := -gcflags='github.com/leodido/go-syslog/v4/rfc3164=-N -dwarf=false
 GOTEST    = CGO_ENABLED=0 GOFLAGS="$$($(GO) env GOFLAGS) $(COMPILE)" $(GO) test $(UNOPTIMIZED) $(TESTFLAGS)
 # The compiler and the linker are faster with a larger heap, which the tests do not inherit. Lint runs vet.
 QUICKTEST = GOGC=400 GOMEMLIMIT=1GiB $(GOTEST) -short -vet=off -exec 'env -u GOGC -u GOMEMLIMIT'
+# The simulation runs apart from the other tests, with a runtime that replays a seed exactly.
+SIMULATION := -overlay bin/replay/overlay.json ./engine/sim
+OTHERS    = $$($(GO) list -e $(PACKAGES) | grep -vx cairn/engine/sim)
 RACE     := -race -tags invariants -timeout 20m -parallel 4
 # Whole nodes, the connector runtime, and the event loops and listeners below them.
 CONCURRENT := ./engine/node ./engine/internal/services/connect ./engine/broker ./engine/ensemble \
@@ -92,14 +95,20 @@ image: ## Build the disk images in bin/images (BOARDS=pi for one board; UPDATE_K
 repositories: ## Build signed apt and dnf repositories in bin/repositories (CAIRN_GPG_KEY names the key)
 	packaging/repositories.sh bin/packages bin/repositories
 
+.PHONY: replay-overlay
+replay-overlay:
+	CGO_ENABLED=0 $(GO) run $(COMPILE) ./test/internal/replay bin/replay
+
 .PHONY: test
-test: ## Run the quick tests; needs no root and no network beyond Go modules
-	$(QUICKTEST) -p 4 $(PARALLEL) $(PACKAGES)
+test: replay-overlay ## Run the quick tests; needs no root and no network beyond Go modules
+	$(QUICKTEST) -p 4 $(PARALLEL) $(OTHERS)
+	$(QUICKTEST) $(SIMULATION)
 	cd cmd/cairn-image && $(QUICKTEST) ./...
 
 .PHONY: test-long
-test-long: ## Run all tests, with all their seeds and crash points
-	$(GOTEST) -timeout 20m $(PARALLEL) $(PACKAGES)
+test-long: replay-overlay ## Run all tests, with all their seeds and crash points
+	$(GOTEST) -timeout 20m $(PARALLEL) $(OTHERS)
+	$(GOTEST) -timeout 20m -vet=off $(SIMULATION)
 	cd cmd/cairn-image && $(GOTEST) ./...
 
 .PHONY: race

@@ -226,6 +226,9 @@ func (w *world) nodeConfig(b *box) node.Config {
 	}
 	w.churn.configure(&cfg, &adjust)
 	w.single.configure(&cfg, &adjust, b)
+	if w.kafka != nil {
+		w.kafka.ordinary.configure(&cfg, b)
+	}
 	if w.cfg.bug != nil {
 		w.cfg.bug(&adjust)
 	}
@@ -246,8 +249,7 @@ func (w *world) observer(b *box) *observe.Observer {
 	return observe.New(slog.New(handler))
 }
 
-// logged is a box's log. Connections write to it from goroutines of their own: what they say is not
-// traced.
+// logged is a box's log.
 type logged struct {
 	w *world
 	b *box
@@ -257,9 +259,7 @@ type logged struct {
 func (l logged) Write(line []byte) (int, error) {
 	l.w.sched.Pass()
 	defer l.w.sched.Pass()
-	if !strings.Contains(string(line), "connection") {
-		l.w.trace("box %d says %s", l.b.id, strings.TrimSpace(string(line)))
-	}
+	l.w.show(fmt.Sprintf("box %d says %s", l.b.id, strings.TrimSpace(string(line))))
 	return len(line), nil
 }
 

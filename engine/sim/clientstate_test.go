@@ -56,7 +56,7 @@ const (
 
 // newChurn returns nil for three seeds out of four, and for runs that are about something else.
 func newChurn(w *world) *churn {
-	if w.kafka == nil || w.cfg.seed%4 != 3 || w.cfg.bug != nil || w.cfg.amid != nil || w.cfg.single {
+	if w.kafka == nil || w.cfg.seed%4 != 3 || w.cfg.bug != nil || w.cfg.amid != nil || w.cfg.single || w.cfg.ordinary {
 		return nil
 	}
 	w.kafka.topics = append(w.kafka.topics, churnTopic)
@@ -181,8 +181,10 @@ func (c *churn) produce(k *kafkaClient, p partitionName, number int, done func(o
 			} else if !e.Retriable {
 				c.w.failf("%v: job %d is refused: %v", p, number, e)
 			}
+			k.refreshAfter(r.ErrorCode)
+		} else {
+			k.refresh()
 		}
-		k.refresh()
 		done(0, false)
 	})
 }

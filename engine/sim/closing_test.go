@@ -25,8 +25,8 @@ func (w *world) awaitClosed() {
 	for began, steps := w.now(), 0; len(w.ending) > 0; steps++ {
 		if took := w.now() - began; took > closeMax || steps > closeStepsMax {
 			stacks := make([]byte, 1<<20)
-			panic(fmt.Sprintf("seed %d: node %d has not closed after %v and %d steps; a step was held up: %v; earlier failure: %q\n\n%s",
-				w.cfg.seed, w.ending[0].box.id, took, steps, w.heldUp, w.failure, stacks[:runtime.Stack(stacks, true)]))
+			panic(fmt.Sprintf("seed %d: node %d has not closed after %v and %d steps; earlier failure: %q\n\n%s",
+				w.cfg.seed, w.ending[0].box.id, took, steps, w.failure, stacks[:runtime.Stack(stacks, true)]))
 		}
 		w.step()
 	}

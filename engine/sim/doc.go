@@ -16,6 +16,8 @@
 //   - TestJournal is TestBrokers with frequent power cuts, also in the middle of a sync and of a
 //     replay. In both, the commit journal has only a few blocks (journal_test.go), and each power
 //     cut is followed by a check that the node has kept what it had flushed (recovery_test.go).
+//   - TestOrdinaryUse is TestBrokers with consumer groups, fetch sessions, acks=1, changing topics
+//     and a witness (ordinary_test.go).
 //   - TestShareGroups is TestBrokers with the workers of a share group (kafkashare_test.go).
 //   - TestFounding starts nodes that know only a join secret and the expected cluster size. They
 //     bootstrap a cluster over TLS while connections fail and power is cut. The run then continues
@@ -37,7 +39,8 @@
 //   - Connections, and callers that wait for another node, have their own goroutines. These run in
 //     a testing/synctest bubble, and after each step the simulation waits until all of them are
 //     blocked again.
-//   - A step wakes only one of these goroutines, or several whose order does not matter.
+//   - An overlay of the runtime (test/internal/replay) fixes the order of these goroutines, and that
+//     of maps, select cases and timers. Plain go test lacks it, and does not check replay.
 //   - These goroutines cannot run during a step, because TestMain sets GOMAXPROCS to 1.
 //   - Garbage collection runs only between steps.
 //
@@ -55,11 +58,8 @@
 //
 // # How to run it
 //
-//	go test ./engine/sim                          the short form, part of make test
-//	go test ./engine/sim -run TestSeeds -sim.seeds=500 -sim.from=1 -sim.seconds=20
-//	go test ./engine/sim -run TestFounding -sim.seeds=200 -sim.seconds=2
-//	go test ./engine/sim -run TestProgress -sim.seeds=200 -timeout 1h
-//	go test ./engine/sim -run TestSingleFault -sim.seeds=20 -sim.fault=older
-//	test/check/sim 1000 60                        TestBrokers on all CPUs: make sim-long
-//	test/check/sim 1000 4 1 TestJournal           TestJournal on all CPUs: make sim-journal
+//	go test -short ./engine/sim            the short form, without exact replay
+//	test/check/sim 1000 60                 1,000 seeds of TestBrokers with 60 s of faults
+//	test/check/sim 1 8 44 TestOrdinaryUse  seed 44 of another workload
+//	test/check/sim --replay 10 4 1 all     ten seeds of each workload, each twice
 package sim

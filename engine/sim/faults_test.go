@@ -313,7 +313,7 @@ func (f *faults) loseDisk() {
 	}
 	f.count("lost disk", b.id)
 	b.kill()
-	if kafka != nil && f.w.rand().IntN(2) == 0 {
+	if kafka != nil && b.id != f.w.witness && f.w.rand().IntN(2) == 0 {
 		f.wipe(b)
 	} else if err := os.RemoveAll(b.dir); err != nil {
 		f.w.failf("%v", err)

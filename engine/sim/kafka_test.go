@@ -26,12 +26,6 @@ func TestBrokers(t *testing.T) {
 	})
 }
 
-// One seed is one trace with brokers too.
-func TestBrokersReplay(t *testing.T) {
-	skipIfShort(t)
-	replays(t, 301, config{seconds: 5, brokers: true})
-}
-
 // The three mistakes that a replicated log is lost by, and three that transactions are, are each
 // found, within a few seeds.
 func TestBrokerBugsAreFound(t *testing.T) {

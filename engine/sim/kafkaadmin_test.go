@@ -51,7 +51,7 @@ func (a *admin) create() {
 			if made == len(a.w.kafka.topics) {
 				a.ready = true
 				a.later(a.deleteRecords)
-				if len(a.w.ids) > 3 {
+				if len(a.w.brokers) > 3 {
 					a.later(a.move)
 				}
 				return
@@ -82,8 +82,8 @@ func (a *admin) move() {
 	part := kmsg.NewAlterPartitionAssignmentsRequestTopicPartition()
 	part.Partition = p.partition
 	if r.IntN(5) > 0 {
-		for _, i := range r.Perm(len(a.w.ids))[:3] {
-			part.Replicas = append(part.Replicas, int32(a.w.ids[i]))
+		for _, i := range r.Perm(len(a.w.brokers))[:3] {
+			part.Replicas = append(part.Replicas, int32(a.w.brokers[i]))
 		}
 	}
 	t.Partitions = append(t.Partitions, part)
@@ -105,6 +105,9 @@ func (a *admin) deleteRecords() {
 		return
 	}
 	to := t.deleted + 1 + r.Int64N(t.end()-t.deleted)
+	if a.w.cfg.ordinary && r.IntN(2) == 0 { // as Kafka Streams purges what it has processed
+		to = t.end()
+	}
 	req := kmsg.NewPtrDeleteRecordsRequest()
 	req.TimeoutMillis = 2000
 	topic := kmsg.NewDeleteRecordsRequestTopic()
@@ -122,7 +125,7 @@ func (a *admin) deleteRecords() {
 		got := resp.(*kmsg.DeleteRecordsResponse).Topics[0].Partitions[0]
 		if got.ErrorCode != 0 {
 			a.w.trace("admin: %v before %d: %v", p, to, kerr.ErrorForCode(got.ErrorCode))
-			a.refresh()
+			a.refreshAfter(got.ErrorCode)
 			return
 		}
 		if got.LowWatermark < to {

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -27,17 +28,18 @@ type kafkaClient struct {
 	name    string
 	address netip.AddrPort
 	conns   map[uint64]*kafkaConn
-	leaders map[partitionName]leaderInfo
-	asking  bool          // for metadata
-	asked   time.Duration // when it was asked for last
 	// timedOut is when a request to each node last got no response.
 	timedOut map[uint64]time.Duration
-}
 
-// leaderInfo is what metadata said of a partition.
-type leaderInfo struct {
-	box   uint64
-	epoch int32
+	// The client's metadata, of kafka.topics and extraTopics. See kafkametadata_test.go.
+	extraTopics      []string
+	leaders          map[partitionName]leaderInfo
+	topicPartitions  map[string][]partitionName
+	topicIDs         map[string][16]byte // by incarnationName
+	topicNames       map[[16]byte]string // the reverse
+	asking           bool
+	asked, refreshed time.Duration // the times of the last request and response
+	metadataAgeMax   time.Duration
 }
 
 // kafkaConn is a client's connection to one broker.
@@ -68,7 +70,8 @@ var errLost = errors.New("the connection was lost, or nobody answered in time")
 func newKafkaClient(w *world, name string, number int) *kafkaClient {
 	return &kafkaClient{
 		w: w, name: name, address: netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 2, 0, byte(number)}), 50000), conns: map[uint64]*kafkaConn{},
-		leaders: map[partitionName]leaderInfo{}, timedOut: map[uint64]time.Duration{},
+		leaders: map[partitionName]leaderInfo{}, timedOut: map[uint64]time.Duration{}, metadataAgeMax: metadataAgeDefault,
+		topicPartitions: map[string][]partitionName{}, topicIDs: map[string][16]byte{}, topicNames: map[[16]byte]string{},
 	}
 }
 
@@ -112,7 +115,7 @@ func (c *kafkaConn) watch() {
 // pick is any box. Where outages are measured, it avoids the node that timed out last, as Kafka's
 // clients back off from such a node. Otherwise bad luck would count as an outage.
 func (k *kafkaClient) pick() uint64 {
-	ids := k.w.ids
+	ids := k.w.brokers
 	if k.w.cfg.single && len(k.timedOut) > 0 {
 		last := slices.MaxFunc(ids, func(a, b uint64) int { return cmp.Compare(k.timedOut[a], k.timedOut[b]) })
 		ids = slices.DeleteFunc(slices.Clone(ids), func(id uint64) bool { return id == last })
@@ -129,46 +132,15 @@ func (k *kafkaClient) again(f func()) {
 	})
 }
 
-// metadataEvery is the least time between two questions about who leads.
-const metadataEvery = 100 * time.Millisecond
-
-// refresh asks some box who leads, unless it was asked just now.
-func (k *kafkaClient) refresh() {
-	if k.asking || k.w.now()-k.asked < metadataEvery {
-		return
+// retriable handles an error code that the client survives. It fails the run if the error is neither
+// retriable nor expected.
+func (k *kafkaClient) retriable(request string, code int16, expected ...*kerr.Error) {
+	e := kerr.TypedErrorForCode(code)
+	k.w.trace("%s: %s: %s", k.name, request, e.Message)
+	if !e.Retriable && !slices.Contains(expected, e) {
+		k.w.failf("%s: %s: %v", k.name, request, e)
 	}
-	k.asking, k.asked = true, k.w.now()
-	req := kmsg.NewPtrMetadataRequest()
-	for _, name := range k.w.kafka.topics {
-		t := kmsg.NewMetadataRequestTopic()
-		t.Topic = kmsg.StringPtr(name)
-		req.Topics = append(req.Topics, t)
-	}
-	k.ask(k.pick(), req, 12, func(resp kmsg.Response, err error) {
-		k.asking = false
-		if err != nil {
-			return
-		}
-		for _, t := range resp.(*kmsg.MetadataResponse).Topics {
-			for _, p := range t.Partitions {
-				name := partitionName{*t.Topic, p.Partition}
-				if known, ok := k.leaders[name]; p.ErrorCode == 0 && p.Leader >= 0 && (!ok || p.LeaderEpoch >= known.epoch) {
-					k.leaders[name] = leaderInfo{uint64(p.Leader), p.LeaderEpoch}
-				} else if k.w.cfg.single && p.Leader < 0 && p.LeaderEpoch >= known.epoch {
-					delete(k.leaders, name) // as Kafka's clients do, rather than time out on the old leader
-				}
-			}
-		}
-	})
-}
-
-// leader is who is believed to lead; false asks for metadata.
-func (k *kafkaClient) leader(p partitionName) (uint64, bool) {
-	l, ok := k.leaders[p]
-	if !ok {
-		k.refresh()
-	}
-	return l.box, ok
+	k.refreshAfter(code)
 }
 
 func (c *kafkaConn) label() string        { return c.k.name }

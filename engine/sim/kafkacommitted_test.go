@@ -1,6 +1,8 @@
 package sim
 
 import (
+	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -69,7 +71,7 @@ func (r *reader) fetch(box uint64, p partitionName) {
 			if !e.Retriable || e == kerr.OffsetOutOfRange {
 				r.w.failf("%s reads %v from %d: %v", r.name, p, r.positions[p], e)
 			}
-			r.refresh()
+			r.refreshAfter(e.Code)
 			return
 		}
 		r.take(box, p, got)
@@ -120,7 +122,7 @@ func (k *kafka) atomically(r *reader, p partitionName, value string) {
 	switch {
 	case t == nil:
 		k.w.failf("%v: %q belongs to no transaction", p, value)
-	case t.outcome == undecided || t.outcome == aborted:
+	case t.mustBeHidden():
 		k.w.failf("%v: %s sees %q, whose transaction was not committed", p, r.name, value)
 	case r.seen[value]:
 		k.w.failf("%v: %s sees %q twice", p, r.name, value)
@@ -179,18 +181,26 @@ func (r *reader) told() bool {
 // deleted before the reader came to it is not missed.
 func (k *kafka) judgeTransactions() {
 	for _, t := range k.sorted() {
-		for p, values := range t.records {
-			missed := t.offsets[p] < k.reader.unread[p]
-			for _, value := range values {
-				if seen := k.reader.seen[value]; seen != (t.outcome == committed) && (seen || !missed) {
-					k.w.failf("%v: %q is seen: %v, and its transaction has the outcome %d", p, value, seen, t.outcome)
-				}
-			}
+		if problem := k.notAtomic(t); problem != "" && !t.endedLate {
+			k.w.failf("%s", problem)
 		}
 	}
 	for _, x := range k.transactors {
-		if want := x.last(); k.reader.offsets[x.id] != want {
+		if want := x.possibleOffsets(); !slices.Contains(want, k.reader.offsets[x.id]) {
 			k.w.failf("%s has committed transaction %d last, and its group's offset is %d", x.name, want, k.reader.offsets[x.id])
 		}
 	}
+}
+
+// notAtomic describes a record whose visibility contradicts its transaction's outcome, if there is one.
+func (k *kafka) notAtomic(t *transaction) string {
+	for p, values := range t.records {
+		missed := t.offsets[p] < k.reader.unread[p]
+		for _, value := range values {
+			if seen := k.reader.seen[value]; seen != (t.outcome == committed) && (seen || !missed) {
+				return fmt.Sprintf("%v: %q is seen: %v, and its transaction has the outcome %d", p, value, seen, t.outcome)
+			}
+		}
+	}
+	return ""
 }

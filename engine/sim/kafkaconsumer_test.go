@@ -130,7 +130,7 @@ func (c *consumer) fetched(box uint64, p partitionName, deleted int64, r *kmsg.F
 		if !e.Retriable || e == kerr.OffsetOutOfRange {
 			c.w.failf("%s reads %v from %d: %v", c.name, p, c.positions[p], e)
 		}
-		c.refresh()
+		c.refreshAfter(e.Code)
 		return
 	}
 	s := batch.Scan(r.RecordBatches)

@@ -36,12 +36,6 @@ func TestConditionalAppends(t *testing.T) {
 	}
 }
 
-// One seed is one trace, although the key indexes work in the background.
-func TestConditionalAppendsReplay(t *testing.T) {
-	skipIfShort(t)
-	replays(t, 301, config{seconds: 5, brokers: true, events: true})
-}
-
 // tinyKeyIndex makes a few hundred records enough for runs and merges.
 var tinyKeyIndex = limits.KeyIndex{RunRecords: 8, RunLogBytes: 1 << 20, TableBytes: 4096, HeadBytes: 1024, FilterBytes: 256}
 

@@ -35,7 +35,7 @@ func (f *faults) fullDisk() {
 // there was no space is read by nobody but the recovery.
 func (f *faults) mendDirectory(p *process) {
 	failed := false
-	if p.box.proc == p && !p.box.stopping {
+	if p.box.proc == p && !p.box.stopping && p.Replicas != nil {
 		p.Replicas(func(r *replica.Replica) { failed = failed || errors.Is(r.View().Err, seglog.ErrFailed) })
 	}
 	if failed {

@@ -34,7 +34,7 @@ const (
 func withOutages(cfg config) config {
 	if cfg.journal { // compaction needs barriers in the journal, and these runs must stay short
 		cfg.outages = cfg.seed%outageEvery == 0
-	} else if cfg.brokers && !cfg.single && !cfg.progress && !cfg.shares && cfg.seed%outageEvery == 0 {
+	} else if cfg.brokers && !cfg.single && !cfg.progress && !cfg.shares && !cfg.ordinary && cfg.seed%outageEvery == 0 {
 		cfg.outages, cfg.seconds = true, max(cfg.seconds, outageSeconds)
 	}
 	return cfg

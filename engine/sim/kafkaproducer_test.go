@@ -155,6 +155,7 @@ func (p *producer) send(box uint64, name partitionName, l *produceLine, b *produ
 	p.ask(box, req, 9, func(resp kmsg.Response, err error) {
 		b.onWay = false
 		if err != nil {
+			p.refresh()
 			p.later(l)
 			return
 		}
@@ -172,6 +173,7 @@ func (p *producer) answered(name partitionName, l *produceLine, b *produced, cod
 	case outOfOrder && p.w.kafka.deletedUnheard(name, numbers{p.id, b.first}):
 		l.done(b)
 	case outOfOrder && b.tries < triesMax || e.Retriable:
+		p.refreshAfter(code)
 		p.later(l) // a leader that is cut off and does not know that it leads no more has not seen the last ones
 	default:
 		p.w.failf("%s: batch %d of %v, tried %d times, is refused: %v", p.name, b.first, name, b.tries, e)
@@ -182,8 +184,7 @@ func (l *produceLine) done(b *produced) {
 	l.batches = slices.DeleteFunc(slices.Clone(l.batches), func(other *produced) bool { return other == b })
 }
 
-// later sends again in a while, to whoever leads then.
+// later sends again in a while.
 func (p *producer) later(l *produceLine) {
-	p.refresh()
 	l.pause = p.w.now() + time.Duration(p.w.rand().Int64N(int64(100*time.Millisecond)))
 }

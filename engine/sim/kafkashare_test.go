@@ -165,6 +165,9 @@ func (s *shares) judge() {
 			}
 		}
 		for _, t := range s.w.kafka.sorted() {
+			if t.endedLate {
+				continue
+			}
 			for _, value := range t.records[p] {
 				if t.outcome == committed {
 					check(t.offsets[p], value)
@@ -235,7 +238,9 @@ func (x *shareWorker) fetch() {
 		defer x.again(x.fetch)
 		if err != nil || resp.(*kmsg.ShareFetchResponse).ErrorCode != 0 {
 			x.epoch = 0
-			x.refresh()
+			if err != nil {
+				x.refresh()
+			}
 			return
 		}
 		for _, t := range resp.(*kmsg.ShareFetchResponse).Topics {
@@ -252,7 +257,8 @@ func (x *shareWorker) fetch() {
 
 func (x *shareWorker) take(got *kmsg.ShareFetchResponseTopicPartition, began time.Duration) {
 	if err := kerr.TypedErrorForCode(got.ErrorCode); err != nil {
-		if x.refresh(); !err.Retriable {
+		x.refreshAfter(err.Code)
+		if !err.Retriable {
 			x.w.failf("%s fetches %v: %v: %s", x.name, x.partition, err, *got.ErrorMessage)
 		}
 	}
@@ -274,7 +280,7 @@ func (x *shareWorker) take(got *kmsg.ShareFetchResponseTopicPartition, began tim
 				x.w.failf("%v: node %d delivers offset %d to %s, although its accept was confirmed at %v", x.partition, x.box, offset, x.name, at)
 			}
 			name, _, _ := strings.Cut(x.held[offset], " "+x.partition.String()+" ")
-			if t := x.w.kafka.transactions[name]; t != nil && (t.outcome == undecided || t.outcome == aborted) {
+			if t := x.w.kafka.transactions[name]; t != nil && t.mustBeHidden() {
 				x.w.failf("%v: %s gets %q, which was not committed", x.partition, x.name, x.held[offset])
 			}
 			if x.offsets = append(x.offsets, offset); a.DeliveryCount > 1 {

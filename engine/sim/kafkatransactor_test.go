@@ -25,6 +25,7 @@ type transactor struct {
 	at, groupAt uint64 // the coordinators; 0: not known
 	number      int32
 	now         *transaction
+	abandoned   []abandonedEnd
 	draining    bool
 	idle        bool
 	dead        bool // it has died amid a transaction, and its successor has not begun
@@ -37,6 +38,8 @@ type transaction struct {
 	records map[partitionName][]string
 	offsets map[partitionName]int64 // where they were written
 	outcome outcome
+	// endedLate: the EndTxn of an earlier transaction arrived during this one. See abandonedEnd.
+	endedLate bool
 }
 
 type outcome uint8
@@ -173,7 +176,7 @@ func (x *transactor) answered(t *transaction, what string, code int16, again, ne
 		next()
 	case passes(e):
 		x.w.trace("%s retries %s: %v", x.name, what, e)
-		x.refresh()
+		x.refreshAfter(code)
 		x.again(again)
 	default:
 		x.w.trace("%s: %s in transaction %d: %v", x.name, what, t.number, e)
@@ -314,8 +317,12 @@ func (x *transactor) end(t *transaction, commits bool, next func()) {
 	if x.modern {
 		version = 5
 	}
+	var conn *kafkaConn // nil if the connection is refused
 	x.ask(x.at, req, version, func(resp kmsg.Response, err error) {
 		if err != nil {
+			if conn != nil && !x.modern {
+				x.abandoned = append(x.abandoned, abandonedEnd{t, conn.wire, x.producer, x.epoch})
+			}
 			x.at = 0
 			x.again(again)
 			return
@@ -338,19 +345,27 @@ func (x *transactor) end(t *transaction, commits bool, next func()) {
 			next()
 		})
 	})
+	conn = x.conns[x.at]
+	x.delayEnd(conn)
 }
 
-// last is the number of the last transaction that has committed.
-func (x *transactor) last() (number int64) {
-	for _, t := range x.w.kafka.transactions {
-		if t.outcome == committed && x.owns(t) {
-			number = max(number, int64(t.number))
+// possibleOffsets are the offsets that the transactor's group may have in the end: the number of the
+// last transaction that has committed, or of a later one that a delayed EndTxn has ended.
+func (x *transactor) possibleOffsets() (numbers []int64) {
+	for n := x.number; n > 0; n-- {
+		if t := x.w.kafka.transactions[fmt.Sprintf("%s/%d", x.id, n)]; t.endedLate {
+			numbers = append(numbers, int64(n))
+		} else if t.outcome == committed {
+			return append(numbers, int64(n))
 		}
 	}
-	return number
+	return append(numbers, 0)
 }
 
-func (x *transactor) owns(t *transaction) bool { return t.name == fmt.Sprintf("%s/%d", x.id, t.number) }
+// mustBeHidden reports whether read_committed consumers must not see the transaction's records.
+func (t *transaction) mustBeHidden() bool {
+	return !t.endedLate && (t.outcome == undecided || t.outcome == aborted)
+}
 
 // sorted are all transactions, by name.
 func (k *kafka) sorted() []*transaction {

@@ -31,6 +31,7 @@ type kafka struct {
 	outages      *outages         // nil in a run without
 	events       *events          // nil in a run without conditional appends
 	shares       *shares          // nil in a run without a share group
+	ordinary     *ordinary        // nil except in TestOrdinaryUse
 	ids          map[int64]string // whose a producer id is
 	looked       map[*replica.Replica]*replica.View
 	all          []*replica.Replica // of the present look
@@ -45,13 +46,14 @@ type kafka struct {
 
 // truth is what is known of a partition for good.
 type truth struct {
-	values  map[int64]string // what was acknowledged, or read, at an offset
-	where   map[string]int64 // the offset of each
-	last    int64            // the greatest offset in values
-	written map[place]stamp  // what any box ever had
-	leaders map[int32]uint64 // by epoch
-	high    map[int32]int64  // the greatest high watermark in each epoch, by its leader
-	ends    int64            // the greatest high watermark of all
+	values     map[int64]string // what was acknowledged, or read, at an offset
+	where      map[string]int64 // the offset of each
+	timestamps map[int64]int64  // of the records that a group has read
+	last       int64            // the greatest offset in values
+	written    map[place]stamp  // what any box ever had
+	leaders    map[int32]uint64 // by epoch
+	high       map[int32]int64  // the greatest high watermark in each epoch, by its leader
+	ends       int64            // the greatest high watermark of all
 
 	deleting int64 // records before were asked to be deleted: the log may begin anywhere up to here
 	deleted  int64 // and before here they are
@@ -91,6 +93,9 @@ func newKafka(w *world) *kafka {
 	if w.cfg.single {
 		names = []string{"a", "c", agedTopic, sizedTopic}
 	}
+	if w.cfg.ordinary {
+		names = []string{"a", "c"}
+	}
 	for _, name := range names {
 		k.topics = append(k.topics, name)
 		for n := range k.partitionCount(name) {
@@ -100,7 +105,7 @@ func newKafka(w *world) *kafka {
 			}
 		}
 	}
-	k.outages, k.journals = newOutages(w), newJournals(w)
+	k.outages, k.journals, k.ordinary = newOutages(w), newJournals(w), newOrdinary(w)
 	k.transactions, k.topics = map[string]*transaction{}, append(k.topics, "t")
 	k.atomic = []partitionName{{"t", 0}, {"t", 1}}
 	all := slices.Concat(k.partitions, k.atomic)
@@ -108,12 +113,16 @@ func newKafka(w *world) *kafka {
 		all = append(all, partitionName{catalog.GroupOffsetsTopic, n})
 	}
 	for _, p := range all {
-		k.truth[p] = &truth{
-			values: map[int64]string{}, where: map[string]int64{}, last: -1, written: map[place]stamp{}, leaders: map[int32]uint64{},
-			high: map[int32]int64{}, again: map[string]bool{}, acked: map[string]bool{}, numbered: map[numbers]int64{},
-		}
+		k.truth[p] = newTruth()
 	}
 	return k
+}
+
+func newTruth() *truth {
+	return &truth{
+		values: map[int64]string{}, where: map[string]int64{}, last: -1, written: map[place]stamp{}, leaders: map[int32]uint64{},
+		high: map[int32]int64{}, again: map[string]bool{}, acked: map[string]bool{}, numbered: map[numbers]int64{}, timestamps: map[int64]int64{},
+	}
 }
 
 func (k *kafka) partitionCount(topic string) int32 {
@@ -138,6 +147,7 @@ func (k *kafka) start() {
 	k.outages.start()
 	k.events = startEvents(k.w)
 	k.shares = startShares(k.w)
+	k.ordinary.start()
 }
 
 // drain has nothing new begin.
@@ -154,6 +164,8 @@ func (k *kafka) drain() {
 }
 
 func (t *truth) end() int64 { return t.last + 1 }
+
+func (t *truth) latestEpoch() int32 { return slices.Max(slices.Collect(maps.Keys(t.leaders))) }
 
 // settleOn notes a value for good.
 func (k *kafka) settleOn(p partitionName, offset int64, value, how string) {
@@ -211,7 +223,7 @@ func (k *kafka) parse(value string, p partitionName, number *int32) (who string,
 // nameOf names a replica's partition.
 func nameOf(r *replica.Replica) partitionName {
 	tp := r.TopicPartition()
-	return partitionName{tp.Topic, tp.Partition}
+	return partitionName{incarnationName(tp.Topic, r.TopicID()), tp.Partition}
 }
 
 // replicaOf is the process's open replica of a partition, nil where it has none.
@@ -254,7 +266,7 @@ func (k *kafka) deletedAt(box uint64, p partitionName) int64 {
 	t := k.truth[p]
 	deleted := t.deleted
 	if proc := k.w.boxes[box].proc; proc != nil && proc.Replicas != nil && len(t.leaders) > 0 {
-		latest := slices.Max(slices.Collect(maps.Keys(t.leaders)))
+		latest := t.latestEpoch()
 		proc.Replicas(func(r *replica.Replica) {
 			if v := r.View(); nameOf(r) == p && v.Leader && v.LeaderEpoch < latest {
 				deleted = min(deleted, v.Start)
@@ -269,6 +281,9 @@ func (k *kafka) changed(b *box, r *replica.Replica, old, v *replica.View) {
 	if v.Leader && v.Err == nil { // a scrub also reports the partitions that k.truth lacks
 		k.w.faults.logs.elected(b, p)
 	}
+	if k.truth[p] == nil && p.kafkaTopic() == changingTopic {
+		k.truth[p] = newTruth()
+	}
 	t := k.truth[p]
 	if t == nil || v.Err != nil {
 		return
@@ -280,7 +295,7 @@ func (k *kafka) changed(b *box, r *replica.Replica, old, v *replica.View) {
 			k.w.failf("%v: boxes %d and %d lead in epoch %d", p, other, b.id, v.LeaderEpoch)
 		}
 		t.leaders[v.LeaderEpoch] = b.id
-		if v.LeaderEpoch == slices.Max(slices.Collect(maps.Keys(t.leaders))) && v.Start < t.deleted {
+		if v.LeaderEpoch == t.latestEpoch() && v.Start < t.deleted {
 			k.w.failf("%v: box %d leads in epoch %d from %d on, and everything before %d was deleted", p, b.id, v.LeaderEpoch, v.Start, t.deleted)
 		}
 		for epoch, high := range t.high {
@@ -311,7 +326,7 @@ func (k *kafka) changed(b *box, r *replica.Replica, old, v *replica.View) {
 // promised looks whether what a leader acknowledges is on stable storage wherever it is said to be
 // in sync.
 func (k *kafka) promised(b *box, p partitionName, v *replica.View) {
-	topic := b.proc.Catalog().Topic(p.topic)
+	topic := p.topicIn(b.proc.Catalog())
 	if topic == nil || int(p.partition) >= len(topic.Partitions) || topic.Partitions[p.partition].LeaderEpoch != v.LeaderEpoch {
 		return
 	}
@@ -361,6 +376,9 @@ func (k *kafka) written(b *box, p partitionName, t *truth, old, v *replica.View)
 		} else if !ok {
 			t.written[at] = is
 			k.w.single.appended(b, p, h)
+			if p.kafkaTopic() == changingTopic {
+				k.ordinary.writer.appended(p, h)
+			}
 			t.numbered[numbers{h.ProducerID, h.BaseSequence}] = h.BaseOffset
 		}
 		return nil
@@ -396,19 +414,19 @@ func (k *kafka) inSync() bool { return k.lacks(false) == "" }
 
 // describe says what is missing for everybody to have everything.
 func (k *kafka) describe() string {
-	return k.lacks(true) + k.outages.lacks() + k.events.lacks() + k.shares.lacks()
+	return k.lacks(true) + k.outages.lacks() + k.events.lacks() + k.shares.lacks() + k.ordinary.lacks()
 }
 
 func (k *kafka) lacks(records bool) string {
 	var lacks []string
-	for _, id := range k.w.ids {
+	for _, id := range k.w.brokers {
 		b := k.w.boxes[id]
 		if b.proc == nil {
 			return fmt.Sprintf("box %d is down", id)
 		}
 		s := b.proc.Catalog()
-		for _, p := range slices.Concat(k.partitions, k.atomic) {
-			topic := s.Topic(p.topic)
+		for _, p := range slices.Concat(k.partitions, k.atomic, k.changingPartitions()) {
+			topic := p.topicIn(s)
 			if topic == nil || int(p.partition) >= len(topic.Partitions) {
 				lacks = append(lacks, fmt.Sprintf("box %d does not know %v", id, p))
 				continue
@@ -444,10 +462,11 @@ func (k *kafka) judge() {
 	k.outages.judge()
 	k.events.verify()
 	k.shares.judge()
-	for _, p := range k.partitions {
+	k.ordinary.verify()
+	for _, p := range slices.Concat(k.partitions, k.changingPartitions()) {
 		var boxes []uint64
 		var start int64 // from where on all have it
-		for _, id := range k.w.ids {
+		for _, id := range k.w.brokers {
 			if r := k.w.boxes[id].proc.replicaOf(p); r != nil {
 				boxes = append(boxes, id)
 				start = max(start, r.View().Start)
@@ -478,6 +497,9 @@ func (k *kafka) judgeValues(p partitionName, box uint64, start int64, values []s
 			k.w.failf("%v: box %d: %q at offset %d was acknowledged or read, and is lost", p, box, value, offset)
 			return
 		}
+	}
+	if p.kafkaTopic() == changingTopic {
+		return // its producer does not retry, and so leaves gaps
 	}
 	next := map[string]int32{}
 	for i, value := range values {

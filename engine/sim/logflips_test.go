@@ -30,7 +30,7 @@ type logFlips struct {
 
 // flipsLogs says whether a run has this fault: half of the seeds do.
 func (c *config) flipsLogs() bool {
-	return c.brokers && c.seed%2 == 0 && !c.power && !c.journal && !c.calm && c.bug == nil
+	return c.brokers && c.seed%2 == 0 && !c.power && !c.journal && !c.ordinary && !c.calm && c.bug == nil
 }
 
 func (l *logFlips) start(f *faults) {

@@ -33,11 +33,6 @@ func TestMQTT(t *testing.T) {
 	}
 }
 
-func TestMQTTReplay(t *testing.T) {
-	skipIfShort(t)
-	replays(t, 501, config{seconds: 4, mqtt: true})
-}
-
 // devices are the MQTT clients of a run.
 type devices struct {
 	*devicetest.Fleet

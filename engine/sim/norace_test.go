@@ -2,7 +2,4 @@
 
 package sim
 
-const (
-	seedsDefault = 20
-	replayed     = 3
-)
+const seedsDefault = 20

@@ -1,13 +1,15 @@
 package sim
 
 import (
+	"cmp"
+	"errors"
 	"flag"
 	"fmt"
+	"math"
 	"os"
 	"path/filepath"
 	"runtime"
 	"runtime/debug"
-	"slices"
 	"strings"
 	"testing"
 	"testing/cryptotest"
@@ -18,7 +20,7 @@ import (
 )
 
 var (
-	seeds   = flag.Int("sim.seeds", seedsDefault, "how many seeds")
+	seeds   = flag.Int("sim.seeds", 0, "how many seeds; 0 is the workload's default")
 	from    = flag.Uint64("sim.from", 1, "the first seed")
 	seconds = flag.Int("sim.seconds", 4, "virtual seconds of faults for each seed")
 	traces  = flag.String("sim.trace", "", "a directory for the whole traces of the seeds, with what the boxes log")
@@ -40,16 +42,21 @@ func TestMain(m *testing.M) {
 	flag.Parse()
 	runtime.GOMAXPROCS(1)
 	debug.SetGCPercent(-1)
-	os.Exit(m.Run())
+	debug.SetMemoryLimit(math.MaxInt64)
+	m.Run()
+	if replaySkipped {
+		fmt.Println(notReplayable)
+	}
 }
 
 // simulate runs one seed in a bubble of its own.
 func simulate(t *testing.T, cfg config) *world {
 	t.Helper()
 	cryptotest.SetGlobalRandom(t, cfg.seed)
+	dir := tempDir(t) // random names repeat in a bubble
 	var w *world
 	synctest.Test(t, func(t *testing.T) {
-		w = newWorld(t, cfg)
+		w = newWorld(t, cfg, dir)
 		w.run()
 	})
 	w.judge() // outside of the bubble: the search for a linearization takes real time
@@ -64,10 +71,10 @@ func (w *world) report(t *testing.T) {
 		return
 	}
 	last := func(lines []string) string { return strings.Join(lines[max(0, len(lines)-recentMax):], "\n") }
-	t.Errorf("seed %d, %s\n\nthe last faults:\n%s\n\nthe last steps:\n%s\n\nreplay: go test ./engine/sim -run '%s$' -sim.seeds=1 -sim.from=%d -sim.seconds=%d%s",
-		w.cfg.seed, w.failure, last(w.faults.history), last(w.recent), w.testName(), w.cfg.seed, w.cfg.seconds, w.single.replayFlag())
-	if w.heldUp {
-		t.Log("a step took longer than the Go scheduler's time slice, so a replay may differ from this run")
+	t.Errorf("seed %d, %s\n\nthe last faults:\n%s\n\nthe last steps:\n%s\n\nreplay: %s",
+		w.cfg.seed, w.failure, last(w.faults.history), last(w.recent), w.replayCommand())
+	if !hasOverlay(t) {
+		t.Log("this build lacks the runtime overlay, so a replay may differ from this run")
 	}
 }
 
@@ -77,30 +84,20 @@ func eachSeed(t *testing.T, cfg config, count func(w *world, total map[string]in
 	total := map[string]int{}
 	began := time.Now()
 	cfg.seconds, cfg.trace = *seconds, *traces != ""
-	n := *seeds
-	if cfg.founds && n == seedsDefault {
-		n = foundingSeeds
-	}
-	if cfg.progress && n == seedsDefault {
-		n = progressSeeds
-	}
-	if cfg.single && n == seedsDefault {
-		n = min(n, singleFaultSeeds)
-	} else if testing.Short() && (cfg.journal || cfg.events || cfg.shares) {
-		n = min(n, 2)
-	} else if testing.Short() {
-		n = min(n, shortSeeds)
-	}
+	n := cmp.Or(*seeds, defaultSeeds(cfg))
 	for seed := *from; seed < *from+uint64(n); seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			cfg.seed = seed
 			w := simulate(t, withOutages(cfg))
 			if *traces != "" {
-				if err := os.WriteFile(filepath.Join(*traces, fmt.Sprint(w.testName(), seed)), []byte(w.lines.String()), 0o600); err != nil {
+				name := filepath.Join(*traces, fmt.Sprint(w.testName(), seed))
+				if err := errors.Join(os.MkdirAll(*traces, 0o700), os.WriteFile(name, []byte(w.lines.String()), 0o600)); err != nil {
 					t.Error(err)
 				}
 			}
+			t.Log(w.summary())
 			w.report(t)
+			w.checkReplay(t)
 			for name, n := range w.faults.counts {
 				total[name] += n
 			}
@@ -112,6 +109,23 @@ func eachSeed(t *testing.T, cfg config, count func(w *world, total map[string]in
 	return total
 }
 
+// defaultSeeds is the number of seeds that a workload runs without -sim.seeds.
+func defaultSeeds(cfg config) int {
+	switch {
+	case cfg.founds:
+		return foundingSeeds
+	case cfg.progress:
+		return progressSeeds
+	case cfg.single:
+		return min(seedsDefault, singleFaultSeeds)
+	case !testing.Short():
+		return seedsDefault
+	case cfg.journal || cfg.events || cfg.shares || cfg.ordinary:
+		return 2
+	}
+	return min(seedsDefault, shortSeeds)
+}
+
 // testName is the test that runs such a world for any seed.
 func (w *world) testName() string {
 	switch {
@@ -121,6 +135,8 @@ func (w *world) testName() string {
 		return "TestSingleFault"
 	case w.cfg.journal:
 		return "TestJournal"
+	case w.cfg.ordinary:
+		return "TestOrdinaryUse"
 	case w.cfg.shares:
 		return "TestShareGroups"
 	case w.cfg.events:
@@ -162,54 +178,3 @@ func TestABugIsFound(t *testing.T) {
 		w.report(t)
 	}
 }
-
-// sameTrace compares two traces of a seed.
-func sameTrace(t *testing.T, seed uint64, a, b []string) {
-	t.Helper()
-	for i := range max(len(a), len(b)) {
-		if i >= len(a) || i >= len(b) || a[i] != b[i] {
-			t.Fatalf("seed %d: of %d and %d lines, line %d is\n%s\nand\n%s", seed, len(a), len(b), i+1, strings.Join(a[max(0, i-5):min(len(a), i+1)], "\n"),
-				strings.Join(b[max(0, i-5):min(len(b), i+1)], "\n"))
-		}
-	}
-}
-
-// replays fails the test unless each seed gives one trace, byte for byte, twice. A run in which the
-// machine held a step up is made again: the runtime hands the processor on in the middle of what
-// lasts, and goroutines that became runnable together go in another order.
-func replays(t *testing.T, from uint64, cfg config) {
-	t.Helper()
-	trace := func(seed uint64) []string {
-		cfg.seed, cfg.trace, cfg.unlessHeldUp = seed, true, true
-		for range heldUpMax {
-			w := simulate(t, cfg)
-			if !w.givenUp {
-				w.report(t)
-			}
-			if !w.heldUp {
-				return strings.Split(w.lines.String(), "\n")
-			}
-		}
-		t.Skipf("seed %d: %d runs, and each was held up: too busy a machine to see whether a seed replays", seed, heldUpMax)
-		return nil
-	}
-	var other []string
-	for seed := from; seed < from+replayed; seed++ {
-		a := trace(seed)
-		sameTrace(t, seed, a, trace(seed))
-		if len(a) < 5000 {
-			t.Fatalf("seed %d: a trace of %d lines: nothing happened", seed, len(a))
-		}
-		if slices.Equal(a, other) {
-			t.Fatal("two seeds, one trace: the seed decides nothing")
-		}
-		other = a
-	}
-}
-
-// heldUpMax is how often a run is made again.
-const heldUpMax = 50
-
-// One seed is one trace: every step, every frame and message, every batch that is applied. Two
-// seeds are two.
-func TestASeedReplays(t *testing.T) { replays(t, 101, config{seconds: 3}) }

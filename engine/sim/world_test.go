@@ -12,8 +12,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"cairn/engine/ensemble"
 	"cairn/engine/ensemble/jute"
 	"cairn/engine/ensemble/zkserver"
@@ -35,7 +33,9 @@ type world struct {
 	began time.Time // of the bubble
 
 	ids, voters, learners []uint64
-	admits                bool // the boxes decide who votes
+	witness               uint64   // 0 if there is none
+	brokers               []uint64 // the other nodes
+	admits                bool     // the boxes decide who votes
 	boxes                 map[uint64]*box
 	wires                 []*wire
 	wireCount             int
@@ -77,8 +77,6 @@ type world struct {
 	longestOutage time.Duration // of any service, with config.progress
 
 	snapshots, powerCuts int
-	heldUp               bool // a step took so long that the runtime may have let other goroutines go between
-	givenUp              bool // for that reason, by config.unlessHeldUp
 }
 
 type digest struct {
@@ -104,6 +102,10 @@ type config struct {
 	events bool
 	// shares: a share group also consumes. See kafkashare_test.go.
 	shares bool
+	// ordinary: groups also consume, and topics change. See ordinary_test.go.
+	ordinary bool
+	// delayedEnds: many EndTxn requests arrive after their retries. See kafkalateend_test.go.
+	delayedEnds bool
 	// progress: one fault lasts, and both protocols must be served meanwhile. See progress_test.go.
 	progress bool
 	// single: one of three nodes is faulty, and the site loses power. See singlefault_test.go.
@@ -125,8 +127,6 @@ type config struct {
 	amid func(*world)
 	// trace keeps all of it.
 	trace bool
-	// unlessHeldUp ends the run at the first step that the machine held up.
-	unlessHeldUp bool
 	// server has the last word about the servers.
 	server func(zkserver.Config) zkserver.Config
 }
@@ -135,6 +135,8 @@ const (
 	recentMax = 80
 	// collectEvery is after how many steps garbage is collected: never during a step.
 	collectEvery = 20_000
+	// settledEvery is the number of steps between two checks for the end of a run, which are costly.
+	settledEvery = 32
 	// quietMax is how long the boxes may take to serve, all of them, and to agree, once nothing
 	// goes wrong any more.
 	quietMax = 20 * time.Second
@@ -142,11 +144,11 @@ const (
 	wholeMax = 40 * time.Second
 )
 
-func newWorld(t *testing.T, cfg config) *world {
+func newWorld(t *testing.T, cfg config, dir string) *world {
 	if cfg.began.IsZero() {
 		cfg.began = time.Unix(1_700_000_000, 0)
 	}
-	w := &world{t: t, cfg: cfg, clock: clock.NewVirtual(cfg.began), began: time.Now()}
+	w := &world{t: t, cfg: cfg, dir: dir, clock: clock.NewVirtual(cfg.began), began: time.Now()}
 	w.sched = mailbox.NewScheduler(cfg.seed, w.clock)
 	w.sched.Trace = func(line string) {
 		w.shardStepped = w.shardStepped || strings.Contains(line, "step shard")
@@ -158,7 +160,6 @@ func newWorld(t *testing.T, cfg config) *world {
 	if cfg.trace {
 		w.lines = &strings.Builder{}
 	}
-	w.dir = tempDir(t)
 	w.shape()
 	w.single = newSingleFault(w)
 	if cfg.brokers {
@@ -202,6 +203,10 @@ func (w *world) shape() {
 			w.learners = append(w.learners, id)
 		}
 	}
+	if w.cfg.ordinary && r.IntN(3) == 0 {
+		w.witness, _ = anyOf(w, w.voters)
+	}
+	w.brokers = slices.DeleteFunc(slices.Clone(w.ids), func(id uint64) bool { return id == w.witness })
 	slices.Reverse(w.learners)
 	w.limits = smallLimits()
 	if r.IntN(3) == 0 { // a box that lags is brought a snapshot soon
@@ -238,6 +243,11 @@ func (w *world) trace(format string, args ...any) {
 
 func (w *world) note(line string) {
 	w.hash = w.hash*1_099_511_628_211 ^ sum([]byte(line))
+	w.show(line)
+}
+
+// show adds a line to what a failure and -sim.trace print, but not to the trace's hash.
+func (w *world) show(line string) {
 	if w.lines != nil {
 		w.lines.WriteString(line + "\n")
 	}
@@ -268,8 +278,6 @@ func (w *world) step() {
 	if w.steps++; w.steps%collectEvery == 0 {
 		runtime.GC()
 	}
-	began := realTime(w.t)
-	defer func() { w.tookSince(began) }()
 	w.sched.Pass()
 	before := w.now()
 	w.sched.Step()
@@ -298,36 +306,20 @@ func (w *world) step() {
 	w.shardStepped = false
 	if w.kafka != nil {
 		w.kafka.spring()
+		for _, x := range w.kafka.transactors {
+			x.watchAbandonedEnds()
+		}
 	}
 }
 
 // stillStepsMax is far above the steps that any burst of work takes.
 const stillStepsMax = 200_000
 
-// tookSince notes whether a step that began then was held up.
-func (w *world) tookSince(began time.Duration) {
-	w.heldUp = w.heldUp || realTime(w.t)-began >= sliceMax
-	if w.heldUp && w.cfg.unlessHeldUp && w.failure == "" {
-		w.givenUp = true
-		w.failf("a step was held up")
-	}
-}
-
-// sliceMax is how long a goroutine is let run before the runtime takes the processor from it
-// (forcePreemptNS).
-const sliceMax = 10 * time.Millisecond
-
-// realTime is the machine's own, of which the bubble knows nothing.
-func realTime(t *testing.T) time.Duration {
-	var now unix.Timespec
-	if err := unix.ClockGettime(unix.CLOCK_MONOTONIC, &now); err != nil {
-		t.Fatal(err)
-	}
-	return time.Duration(now.Nano())
-}
-
 // look checks what must hold of a box, and follows it when it ends by itself.
 func (w *world) look(b *box) {
+	if b.proc != nil && w.kafka != nil && w.shardStepped { // a node that is stopping still appends
+		w.kafka.look(b)
+	}
 	b.watchPower()
 	if b.proc == nil || b.stopping {
 		return
@@ -338,9 +330,6 @@ func (w *world) look(b *box) {
 			w.failf("boxes %d and %d lead in term %d", other, b.id, s.Term)
 		}
 		w.leaders[s.Term] = b.id
-	}
-	if w.kafka != nil && w.shardStepped {
-		w.kafka.look(b)
 	}
 	if err := b.proc.Ensemble.Failed(); err != nil {
 		if !b.proc.faulty() && !w.faults.own.excuses(b, err) {
@@ -410,12 +399,10 @@ func (w *world) runUntil(limit time.Duration, cond func() bool) bool {
 
 // run is the whole run.
 func (w *world) run() {
-	began := realTime(w.t)
 	for _, id := range w.ids {
 		w.boxes[id].open()
 	}
 	synctest.Wait()
-	w.tookSince(began)
 	limit := quietMax
 	if w.founding != nil {
 		w.losePower()
@@ -487,6 +474,9 @@ func (w *world) settle() {
 		w.kafka.drain()
 	}
 	calm := func() bool {
+		if w.steps%settledEvery != 0 {
+			return false
+		}
 		if w.kafka != nil && !w.kafka.whole() || w.mqtt.lacks() != "" {
 			return false
 		}
