@@ -2,6 +2,7 @@ package controller
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
 	"cairn/engine/broker/catalog"
@@ -86,5 +87,12 @@ func TestRepeatedISRChangeRecognisesOnlyItsOwnWrite(t *testing.T) {
 		if err := request(); (err == nil) != (name == "own") {
 			t.Errorf("%s: %s", name, show(err))
 		}
+	}
+}
+
+func TestRefillingJoinerDoesNotBlockAnExchangeOfISRMembers(t *testing.T) {
+	c, proposed := newScene("isr=1,2 refilling=4"), []InSyncReplica{{Broker: 1}, {Broker: 3}, {Broker: 4}}
+	if got := withoutRefillingJoiners(c.w.now, c.p, proposed); !slices.Equal(got, proposed[:2]) {
+		t.Error(got)
 	}
 }
