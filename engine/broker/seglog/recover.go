@@ -3,6 +3,7 @@ package seglog
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"sort"
@@ -484,7 +485,7 @@ func (d *Dir) finishSwap(path string, f foundFiles) error {
 		}
 		low, high = min(low, base), max(high, end)
 	}
-	for base := range f.logs {
+	for _, base := range slices.Sorted(maps.Keys(f.logs)) {
 		if base < low || base >= high {
 			continue
 		}
