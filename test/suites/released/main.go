@@ -19,6 +19,7 @@ type suite struct {
 	commit   string // of old
 	dir      string
 	long     bool
+	helps    map[string]commands // by binary
 }
 
 // parts of the suite, in their order.
@@ -43,7 +44,7 @@ var parts = []struct {
 }
 
 func main() {
-	s := &suite{}
+	s := &suite{helps: map[string]commands{}}
 	flag.StringVar(&s.old, "old", "", "binary of the released build")
 	flag.StringVar(&s.new, "new", "", "binary of the new build")
 	flag.StringVar(&s.commit, "commit", "", "the released commit, as in releases.txt")

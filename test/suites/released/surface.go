@@ -38,7 +38,7 @@ func (s *suite) checkSurface(ctx context.Context) error {
 	if s.atLeast(fifthRelease) {
 		lines = append(lines, linesOf(fifthReleaseLines)...)
 	}
-	help, err := readHelp(ctx, s.old)
+	help, err := s.help(ctx, s.old)
 	if err != nil {
 		return err
 	}
@@ -84,10 +84,18 @@ func (s *suite) checkSurface(ctx context.Context) error {
 	return nil
 }
 
+// help reads a build's help only once, because each page costs a process.
+func (s *suite) help(ctx context.Context, binary string) (_ commands, err error) {
+	if s.helps[binary] == nil {
+		s.helps[binary], err = readHelp(ctx, binary)
+	}
+	return s.helps[binary], err
+}
+
 // look starts one node, runs the lines, and notes everything that has a name.
 func (s *suite) look(ctx context.Context, dir, server, tool string, lines []string) (Facts, error) {
 	f := Facts{}
-	help, err := readHelp(ctx, tool)
+	help, err := s.help(ctx, tool)
 	if err != nil {
 		return nil, err
 	}
