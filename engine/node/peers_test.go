@@ -187,8 +187,9 @@ func (s *servers) eventually(what string, f func() bool) {
 
 func eventually(t *testing.T, what string, f func() bool) {
 	t.Helper()
-	for deadline := time.Now().Add(patience); !f(); time.Sleep(5 * time.Millisecond) {
-		if time.Now().After(deadline) {
+	// The pauses grow, because a long wait in virtual time costs only its checks.
+	for began := time.Now(); !f(); time.Sleep(5*time.Millisecond + time.Since(began)/20) {
+		if time.Since(began) > patience {
 			t.Fatalf("not within %v: %s", patience, what)
 		}
 	}
