@@ -104,6 +104,7 @@ func TestMaxTimestampOfWhatCannotBeUnpacked(t *testing.T) {
 	r := newRig(t)
 	r.topic("t", 1, "max.message.bytes", "10000000")
 	c := r.dial()
+	_ = c.conn.SetDeadline(time.Time{}) // the batch takes seconds of CPU time
 	before := time.Now().UnixMilli()
 	b := batchOf(func(o *batch.Options) { o.Codec = batch.Gzip }, string(make([]byte, r.limits.OpenBatchBytesMax+1)))
 	if p := c.tryProduce(9, produceRequest("t", 0, -1, b)); p.ErrorCode != 0 {
