@@ -187,10 +187,12 @@ func (s *servers) eventually(what string, f func() bool) {
 
 func eventually(t *testing.T, what string, f func() bool) {
 	t.Helper()
-	// The pauses grow, because a long wait in virtual time costs only its checks.
-	for began := time.Now(); !f(); time.Sleep(5*time.Millisecond + time.Since(began)/20) {
+	for began := time.Now(); !f(); time.Sleep(5 * time.Millisecond) {
 		if time.Since(began) > patience {
 			t.Fatalf("not within %v: %s", patience, what)
+		}
+		if timetest.InBubble() { // a long wait in virtual time costs only its checks
+			time.Sleep(time.Since(began) / 20)
 		}
 	}
 }
