@@ -1,6 +1,7 @@
 package topics
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -72,6 +73,20 @@ func (o *owner) retryOpens() {
 		}
 	}
 	o.openNext()
+}
+
+// retryDeletion leaves a deleted topic's partition to retryOpens if a shortage has prevented the
+// deletion of its files, and reports whether it did. A new partition of the same name does not wait
+// for the shortage to end: it sets the old directory aside.
+func (o *owner) retryDeletion(p *part, err error) bool {
+	lacks := seglog.Lacked(err)
+	if !p.deleted || p.orphan || lacks == "" || o.stopping != nil || o.assignedTopic(p.tp) != nil {
+		return false
+	}
+	o.repairs.forget(p)
+	p.phase, p.err, p.lacks = phaseOffline, err, lacks
+	o.retryOpensAt = cmp.Or(o.retryOpensAt, o.now.Mono+openRetryInterval)
+	return true
 }
 
 // opening holds the inputs and results of opening one partition, which happens outside the Topics
@@ -280,6 +295,9 @@ func (o *owner) onOpened(p *part, r *replica.Replica, err error) {
 }
 
 func (o *owner) offline(p *part, err error) {
+	if o.retryDeletion(p, err) {
+		return
+	}
 	if p.remove {
 		if !errors.Is(err, seglog.ErrNotExist) {
 			o.deps.Observer.Log.Warn("cannot remove the files of a deleted partition; they are set aside at the next start",
@@ -338,6 +356,9 @@ func (o *owner) onClosed(p *part, err error) {
 	o.release(p)
 	if err != nil {
 		o.deps.Observer.Log.Error("partition not closed cleanly", "topic", p.tp.Topic, "partition", p.tp.Partition, "error", err)
+		if o.retryDeletion(p, err) {
+			return
+		}
 		// Errors are collected for Topics.Close to return. The exception is a failed log directory
 		// before shutdown: the replica was then closed just to move it off that directory.
 		if o.stopping != nil || !errors.Is(err, seglog.ErrFailed) {
@@ -386,11 +407,19 @@ func (o *owner) forget(p *part) {
 	if o.stopping != nil {
 		return
 	}
-	if t := o.applied.Topic(p.tp.Topic); t != nil && !t.Deleting {
-		if cp := t.Partition(p.tp.Partition); cp.Holds(o.cfg.BrokerID) && cp.HasState {
-			o.add(p.tp, t, o.configOf(t)).outdated = p.outdated && !p.remove
+	if t := o.assignedTopic(p.tp); t != nil {
+		o.add(p.tp, t, o.configOf(t)).outdated = p.outdated && !p.remove
+	}
+}
+
+// assignedTopic returns a partition's topic if the cluster metadata assigns the partition to this node.
+func (o *owner) assignedTopic(tp seglog.TopicPartition) *catalog.Topic {
+	if t := o.applied.Topic(tp.Topic); t != nil && !t.Deleting {
+		if cp := t.Partition(tp.Partition); cp.Holds(o.cfg.BrokerID) && cp.HasState {
+			return t
 		}
 	}
+	return nil
 }
 
 // stop closes all partitions, and calls the stopped callback when the last is closed.
