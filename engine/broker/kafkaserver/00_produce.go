@@ -165,7 +165,7 @@ func (s *Server) handle00Produce(r *request) {
 			continue
 		}
 		r.conn.useProducerOf(a.Batch)
-		a.Behind = r.conn.refused.before(a)
+		a.Behind, a.BehindAt = r.conn.refused.before(a)
 		a.leader.Append(r.context(), &a.AppendRequest)
 	}
 	p.done1()

@@ -66,25 +66,25 @@ func (f *refusedFirst) note(a *produceAppend) {
 }
 
 // before returns the header of an earlier, rejected batch that the producer must retry before this
-// append may succeed. Usually there is none, and the result is nil.
-func (f refusedFirst) before(a *produceAppend) *batch.Header {
+// append may succeed, and the time of its rejection. Usually there is none, and the header is nil.
+func (f refusedFirst) before(a *produceAppend) (*batch.Header, time.Duration) {
 	if len(f) == 0 {
-		return nil
+		return nil, 0
 	}
 	h, err := batch.Parse(a.Batch)
 	if err != nil {
-		return nil
+		return nil, 0
 	}
 	at := a.sequence(&h)
 	was, ok := f[at]
 	switch {
 	case !ok:
-		return nil
+		return nil, 0
 	case was.ProducerEpoch == h.ProducerEpoch && was.BaseSequence != h.BaseSequence && a.now()-was.at < refusedFor:
-		return was.Header
+		return was.Header, was.at
 	}
 	delete(f, at) // this is the retry, the producer has a new epoch, or the entry has expired
-	return nil
+	return nil, 0
 }
 
 func (a *produceAppend) now() time.Duration { return a.p.s.deps.Clock.Now().Mono }

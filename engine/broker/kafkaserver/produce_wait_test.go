@@ -111,11 +111,11 @@ func TestARefusedBatchIsWaitedForAnew(t *testing.T) {
 	refused.note(numbered(1))
 	refused.note(numbered(0))
 	now.Advance(refusedFor - time.Second)
-	if h := refused.before(numbered(1)); h == nil || h.BaseSequence != 0 {
+	if h, _ := refused.before(numbered(1)); h == nil || h.BaseSequence != 0 {
 		t.Errorf("the one behind it is let through: %+v", h)
 	}
 	now.Advance(time.Second)
-	if h := refused.before(numbered(1)); h != nil {
+	if h, _ := refused.before(numbered(1)); h != nil {
 		t.Errorf("it is waited for too long: %+v", h)
 	}
 }

@@ -160,7 +160,8 @@ func (s *shard) prepare(r *Replica, a *AppendRequest, at int64) (retry bool, err
 	if a.Restored {
 		return prepareRestored(r, a, at)
 	}
-	if a.Behind != nil {
+	// If the log was emptied since the rejection, the retry may be among the deleted records.
+	if a.Behind != nil && a.BehindAt >= o.emptiedAt {
 		o.state.Producers.Refused(a.Behind, s.now.Mono)
 	}
 	scan := batch.Scan(a.Batch)

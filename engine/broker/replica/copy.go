@@ -319,6 +319,7 @@ func (s *shard) resetLog(r *Replica, offset int64) error {
 		return err
 	}
 	o.state.StartedAnew(offset)
+	o.emptiedAt = s.now.Mono
 	o.sharedStart = offset
 	return s.reload(r)
 }
@@ -335,6 +336,7 @@ func (s *shard) startInside(r *Replica, batches []byte) error {
 	info, err := o.log.StartInside(s.now, at, batches)
 	if o.log.View().StartOffset() == at { // otherwise the log is unchanged
 		o.state.StartedAnew(at)
+		o.emptiedAt = s.now.Mono
 	}
 	if errors.Is(err, seglog.ErrFailed) {
 		return err // the change may be half done, which only recovery can handle

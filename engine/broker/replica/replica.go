@@ -62,6 +62,8 @@ type AppendRequest struct {
 	// rejected before it reached this partition, and must be appended first. See
 	// partition.Producers.Refused.
 	Behind *batch.Header
+	// BehindAt is the monotonic time at which Behind was rejected.
+	BehindAt time.Duration
 	// Conditions must be set for a client's append to a topic with conditional appends, and only
 	// then. Batch must be a single batch. A rejection wraps keyindex.ErrRejected. It is reported when
 	// the records that were appended before it are acknowledged, so that the client can read them.
@@ -160,6 +162,8 @@ type owned struct {
 	unflushed     int  // ticks since records became unflushed; see shard.flushIfDue
 	checkpointDue bool // high watermark moved since the last checkpoint
 	changed       bool // view must be published
+	// emptiedAt is when the log last started again at the leader's log start offset.
+	emptiedAt time.Duration
 }
 
 // counts holds a replica's traffic counters since it was opened, and its followers' lag.
