@@ -241,8 +241,8 @@ func (w *world) observer(b *box) *observe.Observer {
 		return observe.Discard()
 	}
 	handler := slog.NewTextHandler(logged{w, b}, &slog.HandlerOptions{Level: slog.LevelDebug, ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
-		if a.Key == slog.TimeKey || strings.Contains(a.Value.String(), w.dir) {
-			return slog.Attr{} // the one is the bubble's, the other another one in each run
+		if a.Key == slog.TimeKey {
+			return slog.Attr{} // it is the bubble's, not the node's
 		}
 		return a
 	}})

@@ -40,6 +40,9 @@ func skipIfShort(t *testing.T) {
 // goroutine that a step wakes does not run before the step is over.
 func TestMain(m *testing.M) {
 	flag.Parse()
+	if dir, err := filepath.Abs(*traces); err == nil && *traces != "" {
+		*traces = dir // each run changes the working directory
+	}
 	runtime.GOMAXPROCS(1)
 	debug.SetGCPercent(-1)
 	debug.SetMemoryLimit(math.MaxInt64)
@@ -53,10 +56,10 @@ func TestMain(m *testing.M) {
 func simulate(t *testing.T, cfg config) *world {
 	t.Helper()
 	cryptotest.SetGlobalRandom(t, cfg.seed)
-	dir := tempDir(t) // random names repeat in a bubble
+	t.Chdir(tempDir(t))
 	var w *world
 	synctest.Test(t, func(t *testing.T) {
-		w = newWorld(t, cfg, dir)
+		w = newWorld(t, cfg)
 		w.run()
 	})
 	w.judge() // outside of the bubble: the search for a linearization takes real time

@@ -144,11 +144,15 @@ const (
 	wholeMax = 40 * time.Second
 )
 
-func newWorld(t *testing.T, cfg config, dir string) *world {
+// workingDir names a run's temporary directory. Paths reach the replicated tree, so they must be the
+// same in a replay.
+const workingDir = "/proc/self/cwd"
+
+func newWorld(t *testing.T, cfg config) *world {
 	if cfg.began.IsZero() {
 		cfg.began = time.Unix(1_700_000_000, 0)
 	}
-	w := &world{t: t, cfg: cfg, dir: dir, clock: clock.NewVirtual(cfg.began), began: time.Now()}
+	w := &world{t: t, cfg: cfg, dir: workingDir, clock: clock.NewVirtual(cfg.began), began: time.Now()}
 	w.sched = mailbox.NewScheduler(cfg.seed, w.clock)
 	w.sched.Trace = func(line string) {
 		w.shardStepped = w.shardStepped || strings.Contains(line, "step shard")
