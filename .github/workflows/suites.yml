@@ -26,7 +26,7 @@ jobs:
           fetch-depth: 0 # released builds are made from the history
           persist-credentials: false
       - name: Let root use the checkout
-        run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
+        run: git config --system --add safe.directory '*' # the runner also clones it
       - uses: actions/setup-go@v6
         with:
           go-version: '1.26.x'

@@ -195,7 +195,7 @@ func (d *dispatcher) deadline(job schedule.Job) time.Time {
 		return time.Time{}
 	case d.run.Gate:
 		from, limit = d.began, gateLimit
-	case job.Class == schedule.Background:
+	case d.suites[job.Name].Background:
 		limit = backgroundLimit
 	}
 	return from.Add(cmp.Or(d.options.limit, limit))

@@ -77,6 +77,9 @@ func parseOptions(args []string) (o options, err error) {
 	if o.selection != "" && len(o.args) > argsMax[o.selection] {
 		return o, fmt.Errorf("%w: too many after --%s", errUsage, o.selection)
 	}
+	if o.limit < 0 || o.retries < -1 {
+		return o, fmt.Errorf("%w: --limit and --retries cannot be negative", errUsage)
+	}
 	o.results, err = filepath.Abs(o.results)
 	return o, err
 }
