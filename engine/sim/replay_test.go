@@ -86,6 +86,9 @@ func TestASeedReplays(t *testing.T) {
 	hash := func(seed uint64, trace bool) uint64 {
 		w := simulate(t, config{seed: seed, seconds: 2, brokers: true, trace: trace})
 		w.report(t)
+		if w.kafka.acks == 0 {
+			t.Errorf("seed %d: no record was acknowledged", seed)
+		}
 		return w.hash
 	}
 	first, other, again := hash(101, false), hash(103, false), hash(101, true)
