@@ -110,7 +110,7 @@ func TestDeletedLogFreesItsSpace(t *testing.T) {
 func TestBarrierLeavesNoEntryInEitherJournalFile(t *testing.T) {
 	for _, switched := range []bool{false, true} {
 		p := played(t, vfs.NewMem(), oneSegment+journaled, withJournal(9))
-		j := p.dir.Journal
+		j := &p.dir.Journal
 		if switched {
 			j.switchFiles()
 		}

@@ -35,7 +35,7 @@ func writingOperations(t *testing.T) disktest.Operations {
 		"flush-large":    scripted(t, oneSegment, "append 1 800; flush", withJournal(9)),
 		"checkpoint":     scripted(t, "append 1 200; append 1 200; flush", "rest; checkpoint"),
 		"retire-journal": func(fs vfs.FS) func() error {
-			j := played(t, fs, oneSegment+journaled, withJournal(9)).dir.Journal
+			j := &played(t, fs, oneSegment+journaled, withJournal(9)).dir.Journal
 			j.switchFiles()
 			return func() error { return errors.Join(j.retirePrevious(), j.retirePrevious()) }
 		},

@@ -19,7 +19,7 @@ func TestOnlyAnUnprovenTailOfTheLastSegmentIsCut(t *testing.T) {
 	}{
 		"nothing":                      {nil, true, "intact"},
 		"preallocated":                 {zeros, true, "loose"},
-		"more zeros":                   {append(zeros, 0), true, "cut"},
+		"more zeros":                   {make([]byte, len(zeros)+1), true, "cut"},
 		"zeros before a segment":       {zeros[:1], false, "corrupt"},
 		"torn":                         {torn, true, "cut"},
 		"torn before a segment":        {torn, false, "corrupt"},
