@@ -83,7 +83,7 @@
 //	control/bind            opens listeners that a reconfiguration can move
 //	control/httpjson        helpers for JSON routes
 //	control/clustertime     the cluster's time, which all timestamps and all expiry use
-//	  clustertime/agreement decides that time from the nodes' clocks; pure
+//	  clustertime/agreement decides that time, and what counts as age; pure
 //	control/builddate       checks wall-clock times against the binary's date
 //
 // The kit for services, in internal/servicekit. It imports no feature:

@@ -8,12 +8,17 @@ import (
 
 const (
 	// A node's clock differs from the cluster's time by more than a minute, and is ignored. From 15
-	// minutes on, this is a problem. Correct that node's clock. Grade: note or bad.
+	// minutes on, this is a problem, unless the machine has no hardware clock. Correct that clock or,
+	// if it is right, run `cairn cluster set-time`. Grade: note or bad.
 	codeClockDiffers Code = "clock-differs"
-	// A clock has stepped, and neither most nodes, NTP nor an admin has confirmed the step, so it
-	// does not count towards expiry. If the clock is right, run `cairn cluster confirm-time`. It is
-	// bad while a clock is over 15 minutes off. Grade: note or bad.
+	// The time has stepped forward, for example during a downtime, and nothing proves that this time
+	// has passed, so it does not count towards expiry. Run `cairn cluster set-time`. It is bad while
+	// clocks disagree by over 15 minutes. Grade: note or bad.
 	codeClockStepUnconfirmed Code = "clock-step-unconfirmed"
+	// No clock has kept the time, so timestamps continue from the last known time; or the time was
+	// corrected within the last week. The finding names the period of the guessed timestamps. Run an
+	// NTP client or `cairn cluster set-time`. Grade: note.
+	codeTimeGuessed Code = "time-guessed"
 )
 
 // The differences between clocks from which there is a note, and a problem; and the sum of the
@@ -22,6 +27,12 @@ const (
 	skewNote        = time.Minute
 	skewBad         = 15 * time.Minute
 	unconfirmedNote = time.Hour
+)
+
+// A corrected guess is reported for guessShown, unless it was as short as a boot's wait for NTP.
+const (
+	guessShown = 7 * 24 * time.Hour
+	guessShort = 5 * time.Minute
 )
 
 // ClusterTime describes the time that a node uses for timestamps and expiry.
@@ -35,6 +46,17 @@ type ClusterTime struct {
 	Unconfirmed time.Duration
 	// Clocks are those of the nodes that have responded, starting with this node.
 	Clocks []NodeClock
+	// GuessedSince is zero unless Time is a guess. Undated means that it is not even a possible date.
+	GuessedSince time.Time
+	Undated      bool
+	// Guesses are the earlier periods with guessed timestamps, oldest first.
+	Guesses []GuessedPeriod
+}
+
+// GuessedPeriod is a range of timestamps, after which the time was corrected.
+type GuessedPeriod struct {
+	From, Until time.Time
+	Correction  time.Duration
 }
 
 // NodeClock is the clock of a node's machine.
@@ -44,37 +66,58 @@ type NodeClock struct {
 	Ahead time.Duration
 	// Plausible means that the clock is synchronised, or shows a possible date.
 	Synchronised, Plausible bool
+	// Stopped means that the clock stood still while the machine was off, and Overruled that an admin
+	// has confirmed another time. Such a clock has no vote.
+	Stopped, Overruled bool
 }
 
-const confirmAdvice = "run an NTP client, or, if the clock is right, `cairn cluster confirm-time`"
+const timeAdvice = "run an NTP client, or set the time in the console or with `cairn cluster set-time`"
 
-// clocks reports the clocks that differ from the cluster's time, and unconfirmed steps.
+// clocks reports the clocks that differ from the cluster's time, unconfirmed steps and guesses.
 func (d *diagnosis) clocks(t *ClusterTime) {
 	if t.Source == "" {
 		return
 	}
-	anySet := slices.ContainsFunc(t.Clocks, func(c NodeClock) bool { return c.Plausible })
 	for _, c := range t.Clocks {
-		if c.Ahead.Abs() <= skewNote || !anySet { // without any date, codeClockWrong says enough
-			continue
+		if c.Ahead.Abs() > skewNote && t.GuessedSince.IsZero() && (len(t.Clocks) > 1 || c.Plausible) {
+			d.differingClock(t, c)
 		}
-		grade := Note
-		if c.Ahead.Abs() > skewBad {
-			grade = Bad
-		}
-		differs := fmt.Sprintf("the clock of node %d is %s the cluster's time (%s)", c.Node, describeSkew(c.Ahead), t.Time.UTC().Format(time.RFC3339))
-		if len(t.Clocks) > 1 || t.Confirmed {
-			d.addf(grade, codeClockDiffers, about(c.Node), "%s; cairn ignores that clock, but clients on that machine use it: correct it, for example with NTP", differs)
-		}
-		if !t.Confirmed && c.Plausible && grade == Bad {
-			d.addf(Bad, codeClockStepUnconfirmed, about(c.Node), "%s, and nothing confirms it, so timestamps and expiry advance by running time: correct the clock, %s", differs, confirmAdvice)
-		}
+	}
+	if !t.GuessedSince.IsZero() {
+		d.addf(Note, codeTimeGuessed, "cluster", "the cluster's time is a guess, because no clock has kept the time; timestamps from %s on may be too early: %s",
+			formatTime(t.GuessedSince), timeAdvice)
+		return
 	}
 	if t.Unconfirmed > unconfirmedNote {
 		d.addf(Note, codeClockStepUnconfirmed, "cluster",
-			"%s passed by the clock while cairn was not running, or in steps; that time does not count towards expiry until it is confirmed: %s", describeSpan(t.Unconfirmed), confirmAdvice)
+			"%s passed by the clock while cairn was not running, or in steps; records are kept longer, because nothing proves that time: %s", describeSpan(t.Unconfirmed), timeAdvice)
+	}
+	for _, g := range slices.Backward(t.Guesses) {
+		if g.Until.Sub(g.From) > guessShort && t.Time.Sub(g.Until.Add(g.Correction)) < guessShown {
+			d.addf(Note, codeTimeGuessed, "cluster", "timestamps from %s to %s may be wrong: the time was then %s the corrected time; those records keep their full retention",
+				formatTime(g.From), formatTime(g.Until), describeSkew(-g.Correction))
+			return
+		}
 	}
 }
+
+func (d *diagnosis) differingClock(t *ClusterTime, c NodeClock) {
+	grade := Note
+	if c.Ahead.Abs() > skewBad && !c.Stopped {
+		grade = Bad
+	}
+	differs := fmt.Sprintf("the clock of node %d is %s the cluster's time (%s)", c.Node, describeSkew(c.Ahead), formatTime(t.Time))
+	if !c.Plausible || c.Stopped || c.Overruled {
+		d.addf(grade, codeClockDiffers, about(c.Node), "%s; cairn ignores that clock, but clients on that machine use it: correct it, for example with NTP", differs)
+		return
+	}
+	d.addf(grade, codeClockDiffers, about(c.Node), "%s, and is ignored: correct that clock, or, if it is right, overrule the others with `cairn cluster set-time`", differs)
+	if !t.Confirmed && grade == Bad {
+		d.addf(Bad, codeClockStepUnconfirmed, about(c.Node), "%s, and no majority decides which is right: %s", differs, timeAdvice)
+	}
+}
+
+func formatTime(t time.Time) string { return t.UTC().Format(time.RFC3339) }
 
 func describeSkew(ahead time.Duration) string {
 	if ahead < 0 {

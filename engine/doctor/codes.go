@@ -35,8 +35,8 @@ const (
 	codeClockSynchronised Code = "clock-synchronised"
 	// The kernel does not report the clock as synchronised. Grade: note.
 	codeClockUnsynchronised Code = "clock-unsynchronised"
-	// The clock shows an implausible date. Retention by time is suspended unless the node knows the
-	// cluster's time. It is bad if retention is suspended. Grade: note or bad.
+	// The clock shows an implausible date. It is bad if no node knows the date, because
+	// timestamps are then wrong. Grade: note or bad.
 	codeClockWrong Code = "clock-wrong"
 	// A node has repaired corrupt files, and nothing was lost. Grade: note.
 	codeCorruptionRepaired Code = "corruption-repaired"

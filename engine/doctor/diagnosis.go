@@ -504,11 +504,11 @@ func (d *diagnosis) time(f *Facts) {
 	switch {
 	case f.GoodClock:
 		d.addf(Fine, codeClockSynchronised, about(d.node), "the clock is synchronised or trusted")
-	case !f.Credible && f.ClusterTime.Source != "":
+	case !f.Credible && f.ClusterTime.Source != "" && !f.ClusterTime.Undated:
 		d.addf(Note, codeClockWrong, about(d.node), "the clock shows %s, and is ignored in favour of the cluster's time; run an NTP client", f.Clock.UTC().Format(time.DateOnly))
 	case !f.Credible:
 		d.addf(Bad, codeClockWrong, about(d.node),
-			"the clock shows %s: time-based retention is suspended until the clock is correct; run an NTP client", f.Clock.UTC().Format(time.DateOnly))
+			"the clock shows %s, and no node knows the date, so timestamps are wrong; run an NTP client, or set the clock", f.Clock.UTC().Format(time.DateOnly))
 	default:
 		d.addf(Note, codeClockUnsynchronised, about(d.node),
 			"the kernel does not report the clock as synchronised; run an NTP client, or start with --clock trusted")

@@ -91,7 +91,7 @@ func (o *owner) measure(p *proposal, entry *znode.Entry) {
 	if p != nil && p.offered != 0 {
 		o.e.metrics.acks.Add((o.now.Mono - p.offered).Milliseconds())
 	}
-	if ms := o.now.Wall.UnixMilli() - entry.TimeMs; ms >= 0 && (o.raft.Ready || o.raft.Follows()) {
+	if ms := o.now.Wall.UnixMilli() - entry.TimeMs; ms >= 0 && entry.TimeMs >= 0 && (o.raft.Ready || o.raft.Follows()) {
 		o.e.metrics.propagation.Add(ms)
 	}
 }

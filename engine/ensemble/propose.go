@@ -336,6 +336,9 @@ func (w *writes) holds(write *Write) error {
 func (w *writes) stamp(p *proposal) {
 	e := &p.write.Entry
 	e.TimeMs = w.stampNow()
+	if alone := len(w.raft.Conf.Voters)+len(w.raft.Conf.Learners) == 1; alone && w.time.setBack(w.now, e.TimeMs) {
+		e.TimeMs = -w.now.UnixMilli()
+	}
 	if e.Kind != znode.KindSetRules {
 		e.Rules = w.e.tree.Rules()
 	}

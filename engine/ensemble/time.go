@@ -30,6 +30,17 @@ func (l *leaderTime) now(now clock.Now, treeMs int64) int64 {
 	return is
 }
 
+// setBack returns to the cluster's time if the timestamp ms is far ahead of it, and reports whether it
+// did. A single node follows its own clock, so one wrong date would otherwise stay for years. A larger
+// ensemble must not do this, because members with an older release would keep the later time.
+func (l *leaderTime) setBack(now clock.Now, ms int64) bool {
+	if now.Basis == nil || !now.Known() || now.UnixMilli() <= 0 || clock.Millis(ms-now.UnixMilli()) <= time.Minute {
+		return false
+	}
+	l.ms, l.at = now.UnixMilli(), now.Mono
+	return true
+}
+
 // stampedTree is a tree whose time is the leader's next timestamp, which advances without writes too.
 type stampedTree struct {
 	*znode.Tree

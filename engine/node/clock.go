@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"path"
 	"slices"
 
@@ -13,12 +14,26 @@ import (
 // openClusterTime replaces the node's clock with the cluster's time, for all components that open
 // later.
 func (n *Node) openClusterTime() error {
-	n.time = clustertime.Open(
-		clustertime.Config{NodeID: uint64(n.id.Number), Data: n.cfg.Data, LogDir: path.Join(n.cfg.Data, ensembleDir), Standalone: n.cfg.Ensemble == nil},
-		clustertime.Deps{
-			Runtime: n.deps.Runtime, Clock: n.deps.Clock, FS: n.deps.FS, Log: n.deps.Observer.Log, Synchronised: n.clockSynchronised, Plausible: builddate.Plausible,
-		})
+	cfg := clustertime.Config{
+		NodeID: uint64(n.id.Number), Data: n.cfg.Data, LogDir: path.Join(n.cfg.Data, ensembleDir), Standalone: n.cfg.Ensemble == nil, Built: builddate.Time,
+	}
+	deps := clustertime.Deps{
+		Runtime: n.deps.Runtime, Clock: n.deps.Clock, FS: n.deps.FS, Log: n.deps.Observer.Log, Synchronised: n.clockSynchronised, Plausible: builddate.Plausible,
+	}
+	if host := n.deps.Host; host != "" {
+		cfg.BootID, cfg.LostTime = host.BootID(), host.LostTime(builddate.Plausible)
+		deps.Booted, deps.Suspended = clock.Booted, clock.Suspended
+	}
+	machine := n.appliance()
+	if machine != nil {
+		deps.SetClock = machine.SetClock
+	}
+	n.time = clustertime.Open(cfg, deps)
 	n.onClose("cluster time", n.time.Close)
+	if deps.SetClock != nil {
+		machine.OnTime(func() error { return n.time.Confirm(context.Background(), n.time.System()) })
+		n.onClose("time confirmation", func() error { machine.OnTime(nil); return nil })
+	}
 	n.deps.Clock, n.deps.Runtime = n.time, mailbox.WithTime(n.deps.Runtime, n.time.Adjust)
 	return nil
 }

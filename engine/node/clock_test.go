@@ -162,38 +162,64 @@ func TestOneWrongClockExpiresNothing(t *testing.T) {
 		for _, c := range clocks {
 			c.ahead.Store(int64(month))
 		}
-		p.want(0)
+		s.eventually("the corrected time", func() bool {
+			return s.each(func(n *Node) bool { return n.time.Now().Wall.Sub(clocks[1].Now().Wall).Abs() < time.Minute })
+		})
+		p.awaitExpiry(3)
+		p.want(3)
 	})
 }
 
-func TestAStepOnASingleNodeCountsOnceConfirmed(t *testing.T) {
+func TestDowntimeOfASingleNodeCountsOnceConfirmed(t *testing.T) {
 	t.Parallel()
-	for name, step := range map[string]time.Duration{"followed": 10 * 24 * time.Hour, "held back": month} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			cfg, c := testConfig(t.TempDir()), &steppedClock{Clock: clock.System()}
-			connect := func() (*Node, perishables) {
-				n := openStepped(t, cfg, testDeps(), c)
-				<-n.Ready()
-				client := kafkaClient(t, n, byPartition)
-				return n, perishables{t, client, kadm.NewClient(client), zookeeperClient(t, n)}
-			}
-			n, p := connect()
-			p.create(1, time.Now())
-			p.tree.Close()
-			closeNode(t, n)
+	cfg, c := testConfig(t.TempDir()), &steppedClock{Clock: clock.System()}
+	connect := func() (*Node, perishables) {
+		n := openStepped(t, cfg, testDeps(), c)
+		<-n.Ready()
+		client := kafkaClient(t, n, byPartition)
+		return n, perishables{t, client, kadm.NewClient(client), zookeeperClient(t, n)}
+	}
+	n, p := connect()
+	p.create(1, time.Now())
+	p.tree.Close()
+	closeNode(t, n)
 
-			c.ahead.Store(int64(step))
-			n, p = connect()
-			defer closeNode(t, n)
-			defer p.tree.Close()
-			p.want(3) // also loads the group
-			p.awaitExpiry(1)
-			p.want(3)
-			if err := n.time.Confirm(inTime(t), c.Now().Wall); err != nil {
-				t.Fatal(err)
-			}
-			p.want(0)
+	c.ahead.Store(int64(month))
+	n, p = connect()
+	defer closeNode(t, n)
+	defer p.tree.Close()
+	p.want(3) // also loads the group
+	p.awaitExpiry(1)
+	p.want(3)
+	if err := n.time.Set(inTime(t), c.Now().Wall); err != nil {
+		t.Fatal(err)
+	}
+	p.want(0)
+}
+
+func TestZnodeTimesRecoverFromAWrongDate(t *testing.T) {
+	t.Parallel()
+	c := &steppedClock{Clock: clock.System()}
+	n := openStepped(t, testConfig(t.TempDir()), testDeps(), c)
+	defer closeNode(t, n)
+	<-n.Ready()
+	tree := zookeeperClient(t, n)
+	defer tree.Close()
+	step := func(ahead time.Duration) {
+		c.ahead.Store(int64(ahead))
+		eventually(t, "the znode's time", func() bool {
+			known := n.time.Now().Known()
+			stat, err := tree.Set("/", nil, -1)
+			return known && err == nil && c.Now().Wall.Sub(time.UnixMilli(stat.Mtime)).Abs() < time.Minute
 		})
 	}
+	step(100 * month)
+	if _, err := tree.CreateTTL("/ttl", nil, zk.FlagTTL, zk.WorldACL(zk.PermAll), 3*time.Second); err != nil {
+		t.Fatal(err)
+	}
+	step(0)
+	eventually(t, "the expiry of a znode from the future", func() bool {
+		exists, _, err := tree.Exists("/ttl")
+		return err == nil && !exists
+	})
 }

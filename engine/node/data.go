@@ -9,6 +9,7 @@ import (
 	"cairn/engine/broker"
 	"cairn/engine/datadir"
 	"cairn/engine/internal/control/cluster"
+	"cairn/engine/internal/control/clustertime"
 	"cairn/engine/internal/control/security"
 	"cairn/engine/internal/control/zkconfig"
 	"cairn/engine/internal/storage/damage"
@@ -107,7 +108,7 @@ func (n *Node) loadMembership() (err error) {
 // machine returns the data directory and dependencies that package cluster needs to join a cluster.
 func (n *Node) machine() *cluster.Machine {
 	return &cluster.Machine{
-		Dir: n.cfg.Data, Files: n.files, EnsembleDir: ensembleDir, DataNames: []string{broker.TopicsDir, spoolDir, datadir.File},
+		Dir: n.cfg.Data, Files: n.files, EnsembleDir: ensembleDir, DataNames: []string{broker.TopicsDir, spoolDir, datadir.File, clustertime.FileName, clustertime.ProgressName},
 		Version: n.cfg.Version, Security: n.securitySettings(), FS: n.deps.FS, Random: n.deps.Random, Dial: n.deps.Dial, Log: n.deps.Observer.Log,
 	}
 }

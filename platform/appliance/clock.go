@@ -10,6 +10,7 @@ import (
 	"cairn/platform/appliance/status"
 	"cairn/platform/appliance/timekeeping"
 	"cairn/platform/clock"
+	"cairn/platform/host"
 )
 
 // peerError is the maximum error of a measured offset between this node's clock and another node's.
@@ -20,6 +21,14 @@ const peerError = time.Second
 type wallClock struct {
 	requests chan timekeeping.Request
 	source   atomic.Pointer[timekeeping.Source] // what last synchronised the clock; nil if nothing has
+	confirm  atomic.Pointer[func() error]       // see status.Operations.OnTime
+}
+
+// setBy records that a source has set or confirmed the clock.
+func (c *wallClock) setBy(source timekeeping.Source) {
+	if c.source.Swap(&source) == nil {
+		_ = host.This.MarkClockSet() // or the node takes its time for a guess
+	}
 }
 
 // setClock corrects an implausible clock, and reports whether it did. It is called twice during
@@ -42,9 +51,20 @@ func (m *machine) setClock(guessed bool) bool {
 
 // setTime handles a status.TimeRequest.
 func (m *machine) setTime(q status.TimeRequest) error {
+	if err := m.setClockTo(q.Time); err != nil {
+		return err
+	}
+	if confirm := m.clock.confirm.Load(); confirm != nil && *confirm != nil {
+		return (*confirm)()
+	}
+	return nil
+}
+
+// setClockTo sets the system clock and the hardware clock, unless they follow NTP or other nodes.
+func (m *machine) setClockTo(at time.Time) error {
 	done := make(chan error, 1)
 	select {
-	case m.clock.requests <- timekeeping.Request{Time: q.Time, Received: time.Now(), Done: done}:
+	case m.clock.requests <- timekeeping.Request{Time: at, Received: time.Now(), Done: done}:
 		return <-done
 	case <-m.ending.ctx.Done():
 		return errors.New("the node is stopping: retry after it has restarted")

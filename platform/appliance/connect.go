@@ -44,7 +44,7 @@ func (m *machine) connect() {
 			return timekeeping.Servers{Set: s.TimeServers}
 		},
 		Peers: m.peerClocks, Requests: m.clock.requests,
-		Synchronised: func(s timekeeping.Source) { m.clock.source.Store(&s) },
+		Synchronised: m.clock.setBy,
 		Report:       func(what string) { m.log.Info("clock: " + what) },
 	})
 }

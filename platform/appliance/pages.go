@@ -34,7 +34,7 @@ func (m *machine) operations() status.Operations {
 		Settings: m.settingsStore.file, TrySettings: m.trySettings, Confirm: m.confirmSettings,
 		Restart: func() { m.ending.whenSafe(reboot) }, Off: func() { m.ending.whenSafe(powerOff) },
 		AddPeer: m.addPeer, Peers: m.peers.all, Admin: m.settingsStore.admin, SharedSettings: m.sharedSettings,
-		Encryption: m.crypt.operations(),
+		Encryption: m.crypt.operations(), SetClock: m.setClockTo, OnTime: func(confirm func() error) { m.clock.confirm.Store(&confirm) },
 	}
 }
 

@@ -154,7 +154,7 @@ func (m *machine) setupDeps(screen io.Writer) setup.Deps {
 			}
 			return orderEncryption(files)
 		},
-		Blink: func() {
+		SetClock: m.setClockTo, Blink: func() {
 			if blinking.Swap(true) {
 				return
 			}

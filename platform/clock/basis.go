@@ -2,6 +2,7 @@ package clock
 
 import (
 	"math"
+	"slices"
 	"time"
 )
 
@@ -10,7 +11,7 @@ import (
 type Basis struct {
 	// Provisional means that the node has not yet compared its clock with those of other nodes.
 	Provisional bool
-	// Known means that the time is a real date, by which data may be deleted.
+	// Known means that Steps are up to date, so that data may be deleted by its age.
 	Known bool
 	// Disputed means that this machine's clock, even if synchronised, does not confirm the time.
 	Disputed bool
@@ -18,19 +19,21 @@ type Basis struct {
 	PreferSystem bool
 	// SystemAhead is how far this machine's clock is ahead of the cluster's time.
 	SystemAhead time.Duration
-	// Steps are the forward steps that do not count as age, oldest first.
+	// Steps are the jumps of the time that are not proven to be age, in the order of their occurrence.
 	Steps []Step
 	// ProducerLag describes the slowest clock with which a producer may have stamped records, and
 	// SystemLag describes this machine's clock, which stamps files.
 	ProducerLag, SystemLag Lag
+	// SystemSlow is a more exact form of SystemLag. Both apply.
+	SystemSlow []SlowSpan
 }
 
-// Step is a forward step of the cluster's time that does not add to the age of the timestamps
-// between From and the step. All fields are milliseconds.
+// Step is a jump of the cluster's time that does not change the age of the timestamps between From
+// and the step. All fields are milliseconds.
 type Step struct {
 	// From is the earliest timestamp concerned, or Always.
 	From int64 `json:"from"`
-	// End is the time just after the step, and By is the step's size.
+	// End is the time just after the step, and By is the step's size, negative for a step back.
 	End int64 `json:"end"`
 	By  int64 `json:"by"`
 }
@@ -42,6 +45,14 @@ const Always = math.MinInt64
 type Lag struct {
 	By    int64 `json:"by"`
 	Until int64 `json:"until"`
+}
+
+// SlowSpan says that a clock was up to By milliseconds behind while it showed the Unix milliseconds
+// from From to To.
+type SlowSpan struct {
+	From int64 `json:"from"`
+	To   int64 `json:"to"`
+	By   int64 `json:"by"`
 }
 
 // lagSlack allows for the interval at which lags are measured, and for producers' delays.
@@ -71,7 +82,7 @@ func (n Now) System() time.Time {
 }
 
 // ForCredentials returns the time against which certificates and tokens are validated. Their dates
-// come from outside the cluster, so a time that is held back must not be used.
+// come from outside the cluster, so a guessed time must not be used.
 func (n Now) ForCredentials() time.Time {
 	if n.Basis != nil && n.Basis.PreferSystem {
 		return n.System()
@@ -86,17 +97,71 @@ func (n Now) Grace(keep time.Duration) time.Duration {
 		return 0
 	}
 	nominal := n.UnixMilli() - keep.Milliseconds()
-	cutoff := nominal
-	for i := len(n.Basis.Steps) - 1; i >= 0; i-- {
-		if s := n.Basis.Steps[i]; cutoff < s.End {
-			cutoff = max(cutoff-s.By, min(cutoff, s.From))
+	return min(Millis(nominal-n.cutoff(nominal)), math.MaxInt64-keep)
+}
+
+// cutoff returns the lowest timestamp that was assigned during a retention time, which would have
+// begun at nominal without any step. The result is at most nominal.
+func (n Now) cutoff(nominal int64) int64 {
+	began, lowest := nominal, nominal
+	for _, s := range slices.Backward(n.Basis.Steps) {
+		if began >= s.End {
+			break
+		}
+		began, lowest = max(began-s.By, min(began, s.From)), min(lowest, s.End)
+	}
+	return min(began, lowest)
+}
+
+// Age returns the proven age of a timestamp that the cluster has assigned, in Unix milliseconds: the
+// longest retention time by which it has expired. A timestamp in the future counts from the step
+// back that put it there.
+func (n Now) Age(timestamp int64) time.Duration {
+	now := n.UnixMilli()
+	switch {
+	case n.Basis == nil:
+		return Millis(max(now-timestamp, 0))
+	case !n.Basis.Known:
+		return 0
+	case timestamp > now:
+		age, _ := n.sinceShown(timestamp)
+		return Millis(age)
+	}
+	low, high := int64(0), now-timestamp
+	for low < high {
+		if keep := high - (high-low)/2; n.cutoff(now-keep) >= timestamp {
+			low = keep
+		} else {
+			high = keep - 1
 		}
 	}
-	return min(Millis(nominal-cutoff), math.MaxInt64-keep)
+	return Millis(low)
+}
+
+// sinceShown returns the milliseconds since the time stepped back from the given time or a later one.
+func (n Now) sinceShown(future int64) (age int64, shown bool) {
+	until := n.UnixMilli()
+	for _, s := range slices.Backward(n.Basis.Steps) {
+		age, until = age+max(until-s.End, 0), s.End-s.By
+		if until >= future {
+			return age, true
+		}
+	}
+	return 0, false
+}
+
+// FileTimesDiffer reports whether files may have modification times that are off by more than limit,
+// because this machine's clock is wrong or has stepped back.
+func (n Now) FileTimesDiffer(limit time.Duration) bool {
+	if n.Basis == nil {
+		return false
+	}
+	_, steppedBack := n.sinceShown(n.UnixMilli() + limit.Milliseconds())
+	return steppedBack || n.Basis.SystemAhead.Abs() > limit
 }
 
 // FileTime converts a file's modification time, in Unix milliseconds of this machine's clock, to the
-// cluster's time. The clock's error at that moment is not recorded, so the result is the latest
+// cluster's time. The clock may have shown that time more than once, so the result is the latest
 // possible time that is not in the future.
 func (n Now) FileTime(modified int64) int64 {
 	b := n.Basis
@@ -105,13 +170,18 @@ func (n Now) FileTime(modified int64) int64 {
 	}
 	limit := n.UnixMilli() + lagSlack
 	latest := modified
-	if at := modified - b.SystemAhead.Milliseconds(); at <= limit && (at > latest || latest > limit) {
-		latest = at
+	if at := modified - b.SystemAhead.Milliseconds(); at <= limit {
+		latest = max(latest, at)
 	}
 	if at := modified + b.SystemLag.By; at <= min(limit, b.SystemLag.Until+lagSlack) {
 		latest = max(latest, at)
 	}
-	return latest
+	for _, s := range b.SystemSlow {
+		if s.From-lagSlack <= modified && modified <= s.To+lagSlack {
+			latest = max(latest, modified+s.By)
+		}
+	}
+	return min(latest, n.UnixMilli())
 }
 
 // LatestStamp returns the latest time at which a producer may have stamped a record, given that some

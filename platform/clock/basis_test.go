@@ -44,7 +44,8 @@ func TestFileTimeNeverMakesAFileOlder(t *testing.T) {
 		modified int64
 	}{
 		"before a step forward": {fast, written},
-		"after a step forward":  {fast, written + month},
+		"while it was slow":     {Basis{SystemSlow: []SlowSpan{{written - month, written - month, month}}}, written - month},
+		"before it was slow":    {Basis{SystemSlow: []SlowSpan{{0, hourMs, nowMs - hourMs}}}, written},
 		"before a step back":    {slow, written},
 		"after a step back":     {slow, written - month},
 		"corrected since":       {Basis{SystemLag: Lag{month, written}}, written - month},
@@ -52,6 +53,9 @@ func TestFileTimeNeverMakesAFileOlder(t *testing.T) {
 		if got := at(c.basis).FileTime(c.modified); got != written {
 			t.Errorf("%s: off by %v", name, Millis(got-written))
 		}
+	}
+	if got := at(fast).FileTime(written + month); got != nowMs {
+		t.Errorf("a file from the future is %v old", Millis(nowMs-got))
 	}
 }
 
@@ -66,6 +70,26 @@ func TestLatestStampAllowsForASlowClock(t *testing.T) {
 	} {
 		if got := now.LatestStamp(c.timestamp, c.written); got != c.want {
 			t.Errorf("%s: off by %v", name, Millis(got-c.want))
+		}
+	}
+}
+
+func TestAgeAfterAnExcursion(t *testing.T) {
+	// For the day before yesterday, the time was off by a month.
+	excursion := func(by int64) Now {
+		return at(Basis{Known: true, Steps: []Step{{Always, nowMs - 2*dayMs + by, by}, {Always, nowMs - dayMs, -by}}})
+	}
+	const month = 30 * dayMs
+	for name, c := range map[string]struct{ by, timestamp, want int64 }{
+		"before it was ahead":       {month, nowMs - 3*dayMs, 3 * dayMs},
+		"while it was ahead":        {month, nowMs - dayMs + month, dayMs},
+		"never shown":               {month, nowMs + month, 0},
+		"while it was behind":       {-month, nowMs - 2*dayMs - month + hourMs, 2*dayMs - hourMs},
+		"long before it was behind": {-month, nowMs - 2*month, 2 * month},
+		"afterwards":                {-month, nowMs - hourMs, hourMs},
+	} {
+		if got := excursion(c.by).Age(c.timestamp); got != Millis(c.want) {
+			t.Errorf("%s: %v, want %v", name, got, Millis(c.want))
 		}
 	}
 }

@@ -75,7 +75,7 @@ type OOMKills struct {
 
 // OOMKills reads the counters.
 func (r Root) OOMKills() OOMKills {
-	k := OOMKills{Boot: r.text("proc/sys/kernel/random/boot_id")}
+	k := OOMKills{Boot: r.BootID()}
 	k.Machine, _ = strconv.ParseInt(r.fields(" ", "proc/vmstat")["oom_kill"], 10, 64) // absent before Linux 4.13
 	for _, g := range memoryGroups(r.path("proc/self/cgroup"), r.path("sys/fs/cgroup")) {
 		file := "memory.events"

@@ -102,6 +102,8 @@ func (osFS) Modified(name string) (time.Time, error) {
 	return info.ModTime(), nil
 }
 
+func (osFS) SetModified(name string, at time.Time) error { return os.Chtimes(name, time.Time{}, at) }
+
 func infoOf(info fs.FileInfo) Info {
 	if info.IsDir() {
 		return Info{Name: info.Name(), IsDir: true}

@@ -71,6 +71,8 @@ func (f *retryFS) Modified(name string) (time.Time, error) {
 	return retried(f.retrier, func() (time.Time, error) { return Modified(f.inner, name) })
 }
 
+func (f *retryFS) SetModified(name string, at time.Time) error { return SetModified(f.inner, name, at) }
+
 func (f *retryFS) allocated(name string) (int64, error) {
 	return retried(f.retrier, func() (int64, error) { return allocatedBytes(f.inner, name) })
 }

@@ -128,3 +128,11 @@ func Modified(fs FS, name string) (time.Time, error) {
 	}
 	return time.Time{}, nil
 }
+
+// SetModified sets a file's modification time, if the file system can. The change is not flushed.
+func SetModified(fs FS, name string, at time.Time) error {
+	if d, ok := fs.(interface{ SetModified(string, time.Time) error }); ok {
+		return d.SetModified(name, at)
+	}
+	return nil
+}

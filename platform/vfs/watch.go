@@ -21,9 +21,10 @@ const (
 // reads no clock: operations age only by calls of Advance. So an operation costs two uncontended
 // locks, and time in which the process did not run need not count.
 type Watch struct {
-	dirs  []*watchedDir
-	wake  func()
-	awake atomic.Bool // wake was called since the last Advance
+	dirs   []*watchedDir
+	wake   func()
+	awake  atomic.Bool // wake was called since the last Advance
+	writes atomic.Uint64
 }
 
 type watchedDir struct {
@@ -132,6 +133,22 @@ func BeginOn(d Descriptor) Pending {
 		return f.dir.begin()
 	}
 	return Pending{}
+}
+
+// Writes counts the writes and flushes of files in the watched directories. It returns 0 unless fs is
+// from Watch.Wrap.
+func Writes(fs FS) uint64 {
+	if w, ok := fs.(*trackedFS); ok {
+		return w.watch.writes.Load()
+	}
+	return 0
+}
+
+// countWrite adds to Writes. The receiver may be nil.
+func (d *watchedDir) countWrite() {
+	if d != nil {
+		d.watch.writes.Add(1)
+	}
 }
 
 // begin registers an operation. The receiver may be nil.

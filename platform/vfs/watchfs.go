@@ -73,6 +73,11 @@ func (w *trackedFS) Modified(name string) (time.Time, error) {
 	return Modified(w.fs, name)
 }
 
+func (w *trackedFS) SetModified(name string, at time.Time) error {
+	defer w.begin(name).End()
+	return SetModified(w.fs, name, at)
+}
+
 // allocated assumes that an existing file occupies enough space, if the file system does not say.
 func (w *trackedFS) allocated(name string) (int64, error) {
 	defer w.begin(name).End()
@@ -152,6 +157,7 @@ func (f *trackedFile) ReadAt(p []byte, off int64) (int, error) {
 
 func (f *trackedFile) WriteAt(p []byte, off int64) (int, error) {
 	defer f.dir.begin().End()
+	f.dir.countWrite()
 	return f.file.WriteAt(p, off)
 }
 
@@ -172,6 +178,7 @@ func (f *trackedFile) Preallocate(offset, length int64) error {
 
 func (f *trackedFile) Sync() error {
 	defer f.dir.begin().End()
+	f.dir.countWrite()
 	return f.file.Sync()
 }
 

@@ -18,3 +18,9 @@ func (c *Client) ConfirmTime(ctx context.Context, now time.Time) (result api.Clu
 	err = c.Do(ctx, http.MethodPost, "/cluster/time/confirm", api.TimeConfirmation{TimeMs: api.Int64(now.UnixMilli())}, &result)
 	return result, err
 }
+
+// SetTime is like ConfirmTime, but first sets the node's clock if it runs the cairn image.
+func (c *Client) SetTime(ctx context.Context, now time.Time) (result api.ClusterTime, err error) {
+	err = c.Do(ctx, http.MethodPut, "/cluster/time", api.TimeConfirmation{TimeMs: api.Int64(now.UnixMilli())}, &result)
+	return result, err
+}

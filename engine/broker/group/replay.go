@@ -159,7 +159,7 @@ func (s *Groups) Loaded(now Time) {
 // Expire must be called only while the wall clock is trusted.
 func (s *Groups) Expire(now Time) {
 	s.now = now
-	if s.unknownSince == 0 {
+	if s.unknownSince == 0 && now.Wall >= WallMin {
 		s.unknownSince = now.Wall
 	}
 	for _, id := range inOrder(s.groups) {
@@ -176,7 +176,7 @@ func (s *Groups) Expire(now Time) {
 
 // WallMin is the start of 2020 in Unix milliseconds. An earlier timestamp must come from a node
 // whose clock was not set. For such a timestamp, retention counts from when expiry first ran with a
-// trusted clock (Groups.unknownSince).
+// later time (Groups.unknownSince). Until then, it counts from the timestamp.
 const WallMin = 1_577_836_800_000
 
 func (s *Groups) expireOffsets(g *group) (expired int) {
@@ -200,11 +200,11 @@ func (s *Groups) expireOffsets(g *group) (expired int) {
 			o := g.offsets[topic][p]
 			base := since(o)
 			if base < WallMin {
-				base = s.unknownSince
+				base = max(base, s.unknownSince)
 			}
 			old := s.now.Wall-s.now.GraceMs-base >= s.settings.Retention.Milliseconds()
 			if o.expire >= 0 {
-				old = s.now.Wall-s.now.GraceMs >= o.expire
+				old = s.now.Wall-s.now.graceFor(o.expire-o.committed) >= o.expire
 			}
 			if old && !s.hasPendingTxn(g, topic, p) {
 				s.tombstone(g, topic, p)

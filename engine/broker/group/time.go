@@ -1,6 +1,10 @@
 package group
 
-import "time"
+import (
+	"time"
+
+	"cairn/platform/clock"
+)
 
 // Time is one reading of the monotonic clock and the wall clock, supplied by the coordinator.
 type Time struct {
@@ -11,6 +15,15 @@ type Time struct {
 	Wall int64
 	// GraceMs extends the offsets' retention by the steps of the wall clock that do not count as age.
 	GraceMs int64
+	// Basis, if set, gives the grace for offsets that have their own retention time.
+	Basis *clock.Basis
+}
+
+func (t Time) graceFor(keepMs int64) int64 {
+	if t.Basis == nil {
+		return t.GraceMs
+	}
+	return clock.Now{Wall: time.UnixMilli(t.Wall), Basis: t.Basis}.Grace(clock.Millis(keepMs)).Milliseconds()
 }
 
 // Settings holds a broker's group settings. They may change between calls of Groups.Step.

@@ -9,7 +9,6 @@ import (
 
 	"cairn/engine/broker/batch"
 	"cairn/platform/clock"
-	"cairn/platform/vfs"
 )
 
 // FutureTolerance is how far a record's timestamp may be ahead of the local clock and still be
@@ -124,6 +123,7 @@ func (a aged) backdatedIn(n int) (sum *Backdated) {
 
 func (v *View) aged(now clock.Now, configured time.Duration, reported int64) (aged, error) {
 	out := aged{doubtful: -1}
+	v.pinWriteTimes(now)
 	nowMs, retention := now.UnixMilli(), configured+now.Grace(configured)
 	for i, s := range v.segs {
 		if i == len(v.segs)-1 && v.tail.size == 0 {
@@ -135,14 +135,11 @@ func (v *View) aged(now clock.Now, configured time.Duration, reported int64) (ag
 		}
 		written := int64(0)
 		if newest.timestamp == batch.NoTimestamp || nowMs-newest.timestamp > retention.Milliseconds() || newest.timestamp > nowMs {
-			if written, err = s.written(); err != nil {
+			if written, err = s.written(now); err != nil {
 				return out, v.log.dir.check("read the modification time of a segment", err)
 			}
 		}
 		known := s.dated.Load()
-		if written > 0 {
-			written = now.FileTime(written)
-		}
 		if newest.timestamp != batch.NoTimestamp { // clients on a node with a slow clock stamp records too early
 			newest.timestamp = now.LatestStamp(newest.timestamp, min(written, nowMs))
 		}
@@ -173,25 +170,13 @@ func (v *View) aged(now clock.Now, configured time.Duration, reported int64) (ag
 	return out, nil
 }
 
-// written returns the modification time of the segment's file in Unix milliseconds, or 0 if it is
-// unknown.
-func (s *segment) written() (int64, error) {
-	at, err := vfs.Modified(s.files.dir.fs, s.files.logName)
-	if err != nil || at.IsZero() {
-		if isGone(err) {
-			err = nil
-		}
-		return 0, err
-	}
-	return at.UnixMilli(), nil
-}
-
 // Doubt is a segment whose age is uncertain: its batch headers are past the retention time, but the
 // file was written recently. Doubt.Settle must scan the record timestamps before retention can
 // decide whether to delete the segment.
 type Doubt struct {
 	view    View
 	segment int
+	now     clock.Now
 	over    atomic.Bool
 }
 
@@ -210,7 +195,7 @@ func (l *Log) doubt(now clock.Now, i, n int) (*Doubt, error) {
 			return nil, err
 		}
 	}
-	return &Doubt{view: l.View(), segment: i}, nil
+	return &Doubt{view: l.View(), segment: i, now: now}, nil
 }
 
 // Settle scans the timestamps of the segment's records and stores the result for retention. It may
@@ -223,7 +208,7 @@ func (d *Doubt) Settle() error {
 		return nil // the segment was deleted, or the scan was stopped
 	}
 	if err != nil {
-		written, statErr := s.written()
+		written, statErr := s.written(d.now)
 		if statErr != nil {
 			return errors.Join(err, statErr)
 		}

@@ -290,6 +290,10 @@ func (l *Log) old(timestamp int64, now clock.Now) bool {
 		return false
 	}
 	age := max(l.cfg.SegmentAge.Milliseconds()-l.age.jitter, 1)
+	if nowMs := now.UnixMilli(); l.tail.first > nowMs+FutureTolerance.Milliseconds() && now.Age(l.tail.first) > 0 {
+		// The time has stepped back, so later timestamps may not reach the first one for years.
+		return l.age.created > nowMs || nowMs-l.age.created > age
+	}
 	if l.tail.first >= 0 {
 		return timestamp-l.tail.first > age
 	}

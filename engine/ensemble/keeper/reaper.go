@@ -64,10 +64,10 @@ func (r *reaper) scan(now clock.Now, tree Tree, most int, neverUsedMs int64) ([]
 	}
 	return aging.ReapableAt(r.cursor, reapScan, most, neverUsedMs, func(mtime, keepMs int64) int64 {
 		switch {
-		case now.Provisional():
+		case !now.Known():
 			return mtime
 		case mtime > now.UnixMilli():
-			return latest
+			return max(latest, mtime+now.Age(mtime).Milliseconds())
 		}
 		return now.UnixMilli() - now.Grace(clock.Millis(keepMs)).Milliseconds()
 	})

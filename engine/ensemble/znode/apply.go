@@ -34,6 +34,9 @@ func (t *Tree) Apply(e *Entry) Outcome {
 	}
 	t.zxid++
 	t.timeMs = max(t.timeMs, e.TimeMs)
+	if e.TimeMs < 0 {
+		t.timeMs = -e.TimeMs
+	}
 	t.dropStale()
 	out := Outcome{Kind: e.Kind, Op: e.Op(), Zxid: t.zxid, TimeMs: t.timeMs}
 	x := txn{t: t, e: e, zxid: t.zxid, time: t.timeMs, owner: e.Session, acc: e.access(), out: &out}

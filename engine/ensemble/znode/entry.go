@@ -127,8 +127,8 @@ type Entry struct {
 	// Rules is the version of the apply semantics (see RulesVersion) that the entry requires. If
 	// the tree's version is lower, the entry fails with Unimplemented.
 	Rules uint32
-	// TimeMs is the leader's time in Unix milliseconds. The tree's time never decreases, so an
-	// earlier value is treated as the tree's current time.
+	// TimeMs is the leader's time in Unix milliseconds. A value before the tree's time is treated as
+	// that time. A negative value sets the tree's time back to -TimeMs; older releases ignore it.
 	TimeMs int64
 	// Session is the requesting session, or 0 for internal entries and local sessions. For
 	// KindExpireSession it is the session to expire, and for KindCreateSession the session to

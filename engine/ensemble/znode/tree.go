@@ -109,7 +109,7 @@ func empty() *Tree {
 // Zxid returns the zxid of the last applied entry.
 func (t *Tree) Zxid() int64 { return t.zxid }
 
-// TimeMs returns the time of the last applied entry. A leader never uses an earlier timestamp.
+// TimeMs returns the time of the last applied entry.
 func (t *Tree) TimeMs() int64 { return t.timeMs }
 
 // Rules returns the version of the apply semantics that is in effect (the rules version). If it

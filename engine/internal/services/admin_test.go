@@ -21,6 +21,7 @@ var adminRows = []row{
 	{ID: "getScrub", Path: "/scrub", Want: forViewers},
 	{ID: "startScrub", Path: "/scrub", Want: forAdmins(200)},
 	{ID: "getClusterTime", Path: "/cluster/time", Want: forViewers},
+	{ID: "setClusterTime", Path: "/cluster/time", Body: fields{"time_ms": "1"}, Want: forAdmins(409)},
 	{ID: "confirmClusterTime", Path: "/cluster/time/confirm", Body: fields{"time_ms": "1"}, Want: forAdmins(409)},
 	{ID: "downloadBackup", Path: "/backup", Want: forAdmins(200)},
 	{ID: "restoreBackup", Path: "/restore", Body: "not a backup", Want: forAdmins(400)},

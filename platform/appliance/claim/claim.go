@@ -59,6 +59,8 @@ type Request struct {
 	ID       string `json:"id"`
 	Code     string `json:"code,omitempty"`
 	Settings string `json:"settings,omitempty"` // a cairn.toml with a join secret
+	// TimeMs is the owner's time in a reservation, in Unix milliseconds. The commit sets the clock by it.
+	TimeMs int64 `json:"time_ms,omitempty"`
 }
 
 // Refusal is a machine's response to a request that has failed.

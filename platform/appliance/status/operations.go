@@ -3,6 +3,7 @@ package status
 import (
 	"io"
 	"net/http"
+	"time"
 )
 
 // Operations are what an admin can do with a machine. Each is the function behind the endpoint of
@@ -29,6 +30,10 @@ type Operations struct {
 	Admin func() (name, password string)
 	// SharedSettings returns the part of the settings that suits a further machine.
 	SharedSettings func() (string, error)
+	// SetClock only sets the clock. Time then also calls the function that was last given to OnTime,
+	// unless that is nil.
+	SetClock func(time.Time) error
+	OnTime   func(confirm func() error)
 }
 
 // MachineHandler is the handler of the endpoint Machine. A node that is given this handler offers

@@ -2,12 +2,13 @@
 // nodes, applies the rules of package agreement, and presents the result as a clock.Clock. The node
 // gives that clock to all components, so every timestamp and every expiry uses the cluster's time.
 //
-// One event loop owns the state, and readers use an immutable view. The package never sets the
-// machine's clock, and must work without a quorum.
+// One event loop owns the state, and readers use an immutable view. The package sets the machine's
+// clock only for an admin, and must work without a quorum.
 package clustertime
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"sync"
 	"sync/atomic"
@@ -27,6 +28,11 @@ type Config struct {
 	Data, LogDir string
 	// Standalone means that the node has no link to other nodes.
 	Standalone bool
+	// Built is the earliest plausible time.
+	Built time.Time
+	// BootID and LostTime are those of agreement.Start.
+	BootID   string
+	LostTime bool
 }
 
 // Deps are a Keeper's dependencies. Runtime and Clock have the machine's own time.
@@ -39,6 +45,11 @@ type Deps struct {
 	Synchronised func() bool
 	// Plausible reports whether a clock may really show a time.
 	Plausible func(time.Time) bool
+	// Booted and Suspended are the functions of package clock. Both are nil for a virtual clock.
+	Booted    func() time.Time
+	Suspended func() time.Duration
+	// SetClock sets the machine's clock, and may block. It is nil unless cairn owns that clock.
+	SetClock func(time.Time) error
 }
 
 // Cluster connects a Keeper to the other nodes. Its functions must not block.
@@ -78,9 +89,16 @@ const inboxMax = 64
 // Open loads the saved time. A standalone node knows its time when Open returns. On other nodes the
 // time is provisional until Attach has been called and a majority has responded.
 func Open(cfg Config, deps Deps) *Keeper {
+	if deps.Booted == nil {
+		deps.Booted, deps.Suspended = func() time.Time { return time.UnixMilli(0) }, func() time.Duration { return 0 }
+	}
 	k := &Keeper{cfg: cfg, deps: deps, file: newFile(cfg, deps), settled: make(chan struct{}), closed: make(chan struct{})}
 	now := deps.Clock.Now()
-	k.owner = newOwner(k, agreement.New(k.file.load(now), now.Mono.Milliseconds()))
+	k.owner = newOwner(k, agreement.New(k.file.load(now), agreement.Start{
+		Mono: now.Mono.Milliseconds(), Wall: now.UnixMilli(), Suspended: deps.Suspended().Milliseconds(),
+		BootID: cfg.BootID, Booted: deps.Booted().UnixMilli(), LostTime: cfg.LostTime,
+	}))
+	k.owner.saver = saver{started: now.Mono, notBefore: now.Mono - saveBurst*savePause}
 	k.inbox = mailbox.New(deps.Runtime, "cluster time", inboxMax, k.owner)
 	k.owner.observe(now)
 	k.inbox.Wake()
@@ -107,15 +125,26 @@ func (k *Keeper) Now() clock.Now { return k.Adjust(k.deps.Clock.Now()) }
 func (k *Keeper) System() time.Time { return k.deps.Clock.Now().Wall }
 
 // Adjust converts a reading of the machine's clock to the cluster's time. The result derives from
-// the monotonic clock, so a step of the machine's clock has no effect before the rules accept it.
+// the monotonic clock, so a step of the machine's clock ages nothing before the rules have seen it.
+//
+// A single node stamps by a forward step at once. The step may be a suspend, which would otherwise
+// count as age for the first records after it.
 func (k *Keeper) Adjust(now clock.Now) clock.Now {
 	v := k.view.Load()
-	if agreed := v.origin.Add(now.Mono); now.Wall.Sub(agreed).Abs() > clock.Millis(agreement.Noise) {
+	now.Basis = &v.Basis
+	agreed := v.origin.Add(now.Mono)
+	switch ahead := now.Wall.Sub(agreed); {
+	case ahead.Abs() <= clock.Millis(agreement.Noise):
+	case ahead > 0 && v.FollowsOwn && k.deps.Plausible(now.Wall):
+		now.Basis = &stepping
+	default:
 		now.Wall = agreed
 	}
-	now.Basis = &v.Basis
 	return now
 }
+
+// stepping is the basis of a time whose last step is not yet recorded.
+var stepping = clock.Basis{Disputed: true}
 
 // Settle waits until the time is no longer provisional, but at most for one round of requests. A node
 // calls it when it has reached a quorum, so that its first records get the cluster's time.
@@ -132,8 +161,23 @@ func (k *Keeper) Settle() {
 	}
 }
 
+// Set sets this machine's clock if cairn owns it, and then calls Confirm.
+func (k *Keeper) Set(ctx context.Context, at time.Time) error {
+	began := k.deps.Clock.Now().Mono
+	var refused error
+	if k.deps.SetClock != nil {
+		refused = k.deps.SetClock(at)
+	}
+	err := k.Confirm(ctx, at.Add(k.deps.Clock.Now().Mono-began))
+	if err != nil && refused != nil {
+		return fmt.Errorf("%w, and this machine's cannot be set: %w", err, refused)
+	}
+	return err
+}
+
 // Confirm applies an admin's statement that it is now the given time, here and on the other reachable
-// nodes. It returns agreement.ErrOutvoted or agreement.ErrNoClock if the time is refused.
+// nodes. Each sets its clock if it owns it. Confirm returns agreement.ErrNoClock if no clock shows
+// that time.
 func (k *Keeper) Confirm(ctx context.Context, at time.Time) error {
 	origin, done := originOf(at, k.deps.Clock.Now().Mono), make(chan error, 1)
 	err := k.inbox.Send(func(clock.Now) {
@@ -156,12 +200,19 @@ func (k *Keeper) Confirm(ctx context.Context, at time.Time) error {
 func (k *Keeper) Close() error {
 	close(k.closed)
 	k.inbox.Close()
+	if k.cfg.Standalone {
+		k.owner.observe(k.deps.Clock.Now()) // a step in the last second must not look like downtime
+	}
 	var last *agreement.Saved
 	if !k.view.Load().Basis.Provisional {
-		last = new(k.owner.state.Saved(k.deps.Clock.Now().Mono.Milliseconds()))
+		last = new(k.saved(k.deps.Clock.Now()))
 	}
 	k.file.close(last)
 	return nil
+}
+
+func (k *Keeper) saved(now clock.Now) agreement.Saved {
+	return k.owner.state.Saved(now.Mono.Milliseconds(), k.deps.Booted().UnixMilli())
 }
 
 // originOf returns the origin of a clock that shows wall at the monotonic time mono.

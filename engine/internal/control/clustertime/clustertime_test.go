@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"cairn/engine/doctor"
-	"cairn/engine/internal/control/clustertime/agreement"
 	"cairn/platform/clock"
 	"cairn/platform/mailbox"
 	"cairn/platform/vfs"
@@ -17,14 +16,21 @@ import (
 
 const day = 24 * time.Hour
 
+var built = time.Date(2026, time.December, 1, 0, 0, 0, 0, time.UTC)
+
+func plausible(at time.Time) bool { return at.After(built) && at.Year() < 2047 }
+
 // machine has its own wall clock and disk. It runs a Keeper, an older release, or nothing.
 type machine struct {
 	*clock.Virtual
-	ahead    time.Duration
-	fs       *vfs.Mem
-	keeper   *Keeper
-	older    bool
-	requests int
+	ahead time.Duration
+	fs    vfs.FS
+	// owned means that cairn sets the clock.
+	lostTime, synchronised, owned bool
+	suspended                     time.Duration
+	keeper                        *Keeper
+	older                         bool
+	requests                      int
 }
 
 func (m *machine) Now() clock.Now {
@@ -44,7 +50,7 @@ func newRig(t *testing.T, n uint64) *rig {
 	virtual := clock.NewVirtual(time.Date(2027, time.March, 1, 0, 0, 0, 0, time.UTC))
 	r := &rig{Scheduler: mailbox.NewScheduler(1, virtual), t: t, machines: map[uint64]*machine{}}
 	for id := uint64(1); id <= n; id++ {
-		r.machines[id], r.members = &machine{Virtual: virtual, fs: vfs.NewMem()}, append(r.members, id)
+		r.machines[id], r.members = &machine{Virtual: virtual, fs: vfs.NewWatch([]string{"/data"}, func() {}).Wrap(vfs.NewMem())}, append(r.members, id)
 		if err := r.machines[id].fs.MkdirAll("/data"); err != nil {
 			t.Fatal(err)
 		}
@@ -55,10 +61,15 @@ func newRig(t *testing.T, n uint64) *rig {
 func (r *rig) start(ids ...uint64) {
 	for _, id := range ids {
 		m := r.machines[id]
-		m.keeper = Open(Config{NodeID: id, Data: "/data", LogDir: "/data/log", Standalone: len(r.members) == 1}, Deps{
-			Runtime: r.Group(m), Clock: m, FS: m.fs, Log: slog.New(slog.DiscardHandler),
-			Synchronised: func() bool { return false }, Plausible: func(at time.Time) bool { return at.Year() >= 2026 },
-		})
+		deps := Deps{
+			Runtime: r.Group(m), Clock: m, FS: m.fs, Log: slog.New(slog.DiscardHandler), Plausible: plausible,
+			Synchronised: func() bool { return m.synchronised },
+			Booted:       func() time.Time { return built }, Suspended: func() time.Duration { return m.suspended },
+		}
+		if m.owned {
+			deps.SetClock = func(at time.Time) error { m.ahead = at.Sub(m.Virtual.Now().Wall); return nil }
+		}
+		m.keeper = Open(Config{NodeID: id, Data: "/data", LogDir: "/data/log", Standalone: len(r.members) == 1, Built: built, LostTime: m.lostTime}, deps)
 		if len(r.members) > 1 {
 			m.keeper.Attach(Cluster{Members: func() ([]uint64, bool) { return r.members, false }, Request: r.request})
 		}
@@ -69,6 +80,22 @@ func (r *rig) start(ids ...uint64) {
 func (r *rig) stop(id uint64) {
 	r.machines[id].keeper.Close()
 	r.machines[id].keeper = nil
+}
+
+func (r *rig) kill(id uint64) {
+	r.machines[id].keeper.file.close(nil)
+	r.machines[id].keeper.inbox.Close()
+	r.machines[id].keeper = nil
+}
+
+func (r *rig) stamp(id uint64) int64 { return r.machines[id].keeper.Now().UnixMilli() }
+
+// wantAge checks that a timestamp has the given age, or up to a minute more.
+func (r *rig) wantAge(id uint64, timestamp int64, want time.Duration) {
+	r.t.Helper()
+	if age := r.machines[id].keeper.Now().Age(timestamp); age < want || age > want+time.Minute {
+		r.t.Fatalf("node %d: the age is %v, want %v", id, age, want)
+	}
 }
 
 func (r *rig) request(to uint64, request []byte, done func([]byte, error)) {
@@ -96,7 +123,7 @@ func (r *rig) want(id uint64, ahead time.Duration, findings ...string) {
 	}
 	var got []string
 	for _, f := range doctor.Diagnose(&doctor.Facts{Node: int32(id), ClusterTime: k.Status()}) {
-		if f.Code == "clock-differs" || f.Code == "clock-step-unconfirmed" {
+		if f.Code == "clock-differs" || f.Code == "time-guessed" || f.Code == "clock-step-unconfirmed" {
 			got = append(got, fmt.Sprint(f.Grade, " ", f.Code, " ", f.Subject))
 		}
 	}
@@ -168,8 +195,8 @@ func TestAConfirmationReachesTheOtherNodes(t *testing.T) {
 	r.want(1, 0, "bad clock-differs node/2", "bad clock-step-unconfirmed node/2")
 	r.confirm(1, 30*day)
 	r.RunFor(10 * time.Minute)
-	r.want(1, 30*day, "bad clock-differs node/1")
-	r.want(2, 30*day, "bad clock-differs node/1")
+	r.want(1, 30*day, "bad clock-differs node/1", "note time-guessed cluster")
+	r.want(2, 30*day, "bad clock-differs node/1", "note time-guessed cluster")
 }
 
 func TestASingleNodeAcrossRestarts(t *testing.T) {
@@ -190,7 +217,7 @@ func TestASingleNodeAcrossRestarts(t *testing.T) {
 	for range 2 {
 		r.stop(1)
 		r.start(1)
-		r.want(1, 0, "bad clock-step-unconfirmed node/1")
+		r.want(1, 30*day, "note clock-step-unconfirmed cluster")
 	}
 }
 
@@ -198,34 +225,58 @@ func TestAnIdleClusterRarelyWritesOrAsks(t *testing.T) {
 	r := newRig(t, 3)
 	r.start(1, 2, 3)
 	m := r.machines[1]
-	before, err := vfs.ReadFile(m.fs, "/data/"+FileName, fileBytesMax)
+	before := vfs.Writes(m.fs)
 	m.requests = 0
 	r.RunFor(2 * time.Hour)
-	if after, _ := vfs.ReadFile(m.fs, "/data/"+FileName, fileBytesMax); err != nil || string(after) != string(before) {
-		t.Errorf("the file has changed from %s to %s: %v", before, after, err)
+	if after := vfs.Writes(m.fs); before == 0 || after != before {
+		t.Errorf("the writes have gone from %d to %d", before, after)
 	}
 	if m.requests > 2*121 {
 		t.Errorf("%d requests in two hours", m.requests)
 	}
 }
 
-func FuzzDecode(f *testing.F) {
-	f.Add(encodeSaved(agreement.Saved{Time: 1, Dated: true, Steps: []clock.Step{{From: clock.Always, End: 1, By: 1}}}))
-	f.Add([]byte(`{"server":2,"clock":"9999-01-01T00:00:00Z","clock_kept":true,"cluster_time":"0002-01-01T00:00:00Z","time_source":"ntp"}`))
-	f.Fuzz(func(t *testing.T, b []byte) {
-		saved, err := decodeSaved(b)
-		if err != nil {
-			saved = agreement.Saved{}
-		} else if _, err := decodeSaved(encodeSaved(saved)); err != nil {
-			t.Fatal(err)
-		}
-		state, round := agreement.New(saved, 1), agreement.Round{Mono: 2, Members: []uint64{1, 2}, Complete: true}
-		if reading, _, ok := decodeResponse(2, b, time.Second, func(time.Time) bool { return true }); ok {
-			round.Peers = append(round.Peers, reading)
-		}
-		state.Observe(round)
-		if v := state.View(round.Own); (clock.Now{Wall: time.UnixMilli(v.Origin), Basis: &v.Basis}).Grace(time.Hour) < 0 {
-			t.Fatalf("negative grace: %+v", v)
-		}
-	})
+func TestAConfirmationSetsTheClocksThatCairnOwns(t *testing.T) {
+	r := newRig(t, 3)
+	for id, m := range r.machines {
+		m.ahead, m.lostTime, m.owned = -30*day, true, id != 3
+	}
+	r.start(1, 2, 3)
+	r.want(2, -30*day, "note time-guessed cluster")
+	fresh := r.stamp(1)
+	r.machines[1].ahead = 0
+	r.confirm(1, 0)
+	for _, id := range r.members {
+		r.want(id, 0, "note clock-differs node/3")
+		r.wantAge(id, fresh, 0)
+	}
+}
+
+func TestAReplacedNodeLearnsOfEarlierCorrections(t *testing.T) {
+	r := newRig(t, 3)
+	r.start(1, 2)
+	fresh := r.stamp(1)
+	for _, m := range r.machines {
+		m.ahead = 14 * day
+	}
+	r.RunFor(3 * time.Second)
+	r.kill(1)
+	r.kill(2)
+	r.start(3, 2)
+	r.want(3, 14*day)
+	r.wantAge(3, fresh, 0)
+}
+
+func TestASuspendAgesOnlyTheEarlierRecords(t *testing.T) {
+	r := newRig(t, 1)
+	m := r.machines[1]
+	m.synchronised = true
+	r.start(1)
+	before := r.stamp(1)
+	m.ahead, m.suspended = 30*day, 30*day
+	after := r.stamp(1)
+	r.wantAge(1, before, 0) // the step is not yet known to be a suspend
+	r.RunFor(2 * time.Second)
+	r.wantAge(1, before, 30*day)
+	r.wantAge(1, after, 0)
 }

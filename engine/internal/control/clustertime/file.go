@@ -2,13 +2,13 @@ package clustertime
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"hash/crc32"
 	"log/slog"
 	"path"
-	"slices"
 	"sync"
 	"time"
 
@@ -17,62 +17,113 @@ import (
 	"cairn/platform/vfs"
 )
 
-// FileName is the file in the data directory that holds the saved time. Older releases ignore it.
-// It has two lines:
+// The files in the data directory. Each begins with two lines:
 //
-//	agreement.Saved as JSON
+//	a JSON object
 //	the CRC-32 (IEEE) of the first line, as eight hexadecimal digits
-//
-// It is replaced atomically. Losing it, or finding an older copy, can only delay expiry.
-const FileName = "cluster-time"
-
 const (
-	fileBytesMax = 16 << 10
-	// savePause is the shortest time between two writes that no admin has caused.
-	savePause = time.Minute
-	// saveInterval is how often an unconfirmed time is saved, which bounds the running time that a
-	// power cut forgets. A confirmed time is saved at saveIntervalConfirmed.
-	saveInterval          = time.Hour
-	saveIntervalConfirmed = 12 * time.Hour
+	// FileName holds a stored, and is replaced atomically.
+	FileName = "cluster-time"
+	// ProgressName holds a progress. It is overwritten in place and never flushed, so it adds no
+	// flush to the node's other writes. If it is torn or lost, data expires later.
+	ProgressName = "running-time"
 )
 
+const fileBytesMax = 32 << 10
+
+// stored also has the fields of release 5dc0186c, so that each version can read the other's file.
+type stored struct {
+	agreement.Saved
+	// Dated means that the time derives from a plausible clock.
+	Dated bool `json:"dated"`
+	// Steps are the forward steps. That release forgets those from clock.Always at a confirmation.
+	Steps []clock.Step `json:"steps,omitempty"`
+	// DoubtSince is the time since which that release has ignored a clock, or 0.
+	DoubtSince int64 `json:"doubt_since,omitempty"`
+}
+
+// progress is the running time since FileName was saved with the given time, in milliseconds.
+type progress struct {
+	Saved   int64 `json:"saved"`
+	Running int64 `json:"running"`
+}
+
 type file struct {
-	fs           vfs.FS
-	name, logDir string
-	log          *slog.Logger
+	fs          vfs.FS
+	dir, logDir string
+	log         *slog.Logger
+	plausible   func(time.Time) bool
+	built       time.Time
 
 	mu     sync.Mutex // orders the writes, and protects closed
 	closed bool
 }
 
 func newFile(cfg Config, deps Deps) *file {
-	return &file{fs: deps.FS, name: path.Join(cfg.Data, FileName), logDir: cfg.LogDir, log: deps.Log}
+	return &file{fs: deps.FS, dir: cfg.Data, logDir: cfg.LogDir, log: deps.Log, plausible: deps.Plausible, built: cfg.Built}
 }
 
-// load returns the saved state. Without one, the time since the raft log was last written becomes an
-// unconfirmed step.
+// load returns the saved state. Without one, the time since the raft log was last written is downtime.
 func (f *file) load(now clock.Now) agreement.Saved {
-	b, err := vfs.ReadFile(f.fs, f.name, fileBytesMax)
-	var saved agreement.Saved
+	saved, err := f.read()
 	if err == nil {
-		saved, err = decodeSaved(b)
-	}
-	written := f.lastWrite(f.logDir, 1)
-	if err == nil {
-		// The node has run long after the file was saved, so the file is an older copy, or an older
-		// release has run. The time since then may be long, and is still no reason to doubt the clock.
-		if saved.DoubtSince == 0 && written.UnixMilli()-saved.Time > agreement.DowntimeMax {
-			saved.Dated = false
-		}
 		return saved
 	}
+	written := f.lastWrite(f.logDir, 1)
+	s := stored{Dated: true}
+	s.Time = f.usable(cmp.Or(written, now.Wall).UnixMilli())
 	if !errors.Is(err, vfs.ErrNotExist) {
-		f.log.Warn("cannot read the saved cluster time; the file will be rewritten", "file", f.name, "error", err)
+		f.log.Warn("cannot read the saved cluster time; unless another node has it, all data gets its full retention time again", "file", path.Join(f.dir, FileName), "error", err)
+		s.Steps = []clock.Step{{From: 0, End: s.Time, By: s.Time}}
+	} else if written.IsZero() {
+		return s.Saved // a new node
 	}
-	if written.Unix() > 0 {
-		return agreement.Saved{Time: written.UnixMilli()}
+	return s.migrate()
+}
+
+func (f *file) read() (agreement.Saved, error) {
+	var s stored
+	if err := f.decode(FileName, &s); err != nil {
+		return s.Saved, err
 	}
-	return agreement.Saved{Time: now.UnixMilli()}
+	if s.History.Trust == 0 {
+		s.Time = f.usable(s.Time)
+		s.Saved = s.migrate()
+		s.History.Version = 2 // outranks the history that a new node begins
+	}
+	if !s.History.Valid() {
+		return s.Saved, errors.New("invalid steps")
+	}
+	var p progress
+	if f.decode(ProgressName, &p) == nil && p.Saved == s.Time {
+		return s.After(p.Running), nil
+	}
+	return s.Saved, nil
+}
+
+// usable replaces a time that is implausibly late, because it would expire the producers' timestamps.
+func (f *file) usable(ms int64) int64 {
+	if f.plausible(time.UnixMilli(ms)) {
+		return ms
+	}
+	return min(ms, f.built.UnixMilli())
+}
+
+// migrate converts the fields of an older release. Nothing says that its time was right, so only an
+// admin can confirm the downtime of the upgrade.
+func (s stored) migrate() agreement.Saved {
+	h := agreement.History{Trust: agreement.Unconfirmed, Since: cmp.Or(s.DoubtSince, s.Time)}
+	if !s.Dated || s.DoubtSince != 0 {
+		h.Trust = agreement.Guessed
+	}
+	for i, step := range s.Steps {
+		h.Steps = append(h.Steps, agreement.Step{Step: step})
+		if step.From == clock.Always {
+			h.Steps[i].Before = agreement.Unconfirmed
+		}
+	}
+	s.History, s.Clock.Measures = h, true
+	return s.Saved
 }
 
 // lastWrite returns the latest modification time of the files in dir and in depth levels below it.
@@ -92,15 +143,14 @@ func (f *file) lastWrite(dir string, depth int) (latest time.Time) {
 	return latest
 }
 
-func (f *file) write(saved agreement.Saved) {
+// unlessClosed runs a write, unless close has been called.
+func (f *file) unlessClosed(write func() error) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.closed {
-		return
+		return nil
 	}
-	if err := vfs.WriteFile(f.fs, f.name, encodeSaved(saved)); err != nil {
-		f.log.Info("cannot save the cluster time; after a restart, data may expire later", "error", err)
-	}
+	return write()
 }
 
 // close writes last, unless it is nil, and prevents further writes.
@@ -109,64 +159,45 @@ func (f *file) close(last *agreement.Saved) {
 	defer f.mu.Unlock()
 	f.closed = true
 	if last != nil {
-		_ = vfs.WriteFile(f.fs, f.name, encodeSaved(*last)) // the older file is safe
+		_ = f.write(*last) // with the older file, some running time becomes downtime
 	}
 }
 
-func encodeSaved(saved agreement.Saved) []byte {
-	b, _ := json.Marshal(saved) // cannot fail
+func (f *file) write(saved agreement.Saved) error {
+	s := stored{Saved: saved, Dated: f.plausible(time.UnixMilli(saved.Time))}
+	for _, step := range saved.History.Steps {
+		if step.Before <= agreement.Guessed {
+			step.From = max(step.From, 0)
+		}
+		if step.By > 0 {
+			s.Steps = append(s.Steps, step.Step)
+		}
+	}
+	return vfs.WriteFile(f.fs, path.Join(f.dir, FileName), encode(s))
+}
+
+func (f *file) writeProgress(p progress) error {
+	out, err := f.fs.Open(path.Join(f.dir, ProgressName), vfs.Create)
+	if err != nil {
+		return err
+	}
+	_, err = out.WriteAt(encode(p), 0)
+	return errors.Join(err, out.Close())
+}
+
+func encode(value any) []byte {
+	b, _ := json.Marshal(value) // cannot fail
 	return fmt.Appendf(b, "\n%08x\n", crc32.ChecksumIEEE(b))
 }
 
-func decodeSaved(b []byte) (saved agreement.Saved, err error) {
-	line, sum, _ := bytes.Cut(b, []byte("\n"))
-	if string(sum) != fmt.Sprintf("%08x\n", crc32.ChecksumIEEE(line)) {
-		return saved, errors.New("wrong checksum")
+func (f *file) decode(name string, value any) error {
+	b, err := vfs.ReadFile(f.fs, path.Join(f.dir, name), fileBytesMax)
+	if err != nil {
+		return err
 	}
-	if err := json.Unmarshal(line, &saved); err != nil {
-		return saved, err
+	line, rest, _ := bytes.Cut(b, []byte("\n"))
+	if !bytes.HasPrefix(rest, fmt.Appendf(nil, "%08x\n", crc32.ChecksumIEEE(line))) {
+		return errors.New("wrong checksum")
 	}
-	if len(saved.Steps) > agreement.StepsMax || slices.ContainsFunc(saved.Steps, func(s clock.Step) bool { return s.By <= 0 }) {
-		return saved, errors.New("invalid steps")
-	}
-	return saved, nil
-}
-
-// saver decides when the state is written: once after the start, after a change, and periodically.
-type saver struct {
-	last    agreement.Saved
-	at      time.Duration // of the last write, or 0
-	writing bool
-	urgent  bool
-}
-
-func (s *saver) saveIfDue(o *owner, now clock.Now) {
-	v := o.k.view.Load()
-	if s.writing || v.Basis.Provisional {
-		return
-	}
-	saved, passed := o.state.Saved(now.Mono.Milliseconds()), now.Mono-s.at
-	interval := saveIntervalConfirmed
-	switch {
-	case s.at == 0 || s.urgent:
-		interval = 0
-	case s.changed(saved, passed):
-		interval = savePause
-	case v.Source != agreement.Majority && v.Source != agreement.NTP, saved.ProducerLag != s.last.ProducerLag:
-		interval = saveInterval
-	}
-	if passed < interval {
-		return
-	}
-	*s = saver{last: saved, at: now.Mono, writing: true}
-	o.k.deps.Runtime.Spawn("save cluster time", func() { o.k.file.write(saved) }, func() {
-		o.k.inbox.Post(func(clock.Now) { s.writing = false })
-	})
-}
-
-// changed reports whether the state differs from the file by more than the time that has passed.
-func (s *saver) changed(saved agreement.Saved, passed time.Duration) bool {
-	return (clock.Millis(saved.Time-s.last.Time)-passed).Abs() > reportedSkew ||
-		saved.Dated != s.last.Dated || saved.DoubtSince != s.last.DoubtSince || !slices.Equal(saved.Steps, s.last.Steps) ||
-		saved.ProducerLag.By != s.last.ProducerLag.By || saved.SystemLag.By != s.last.SystemLag.By
+	return json.Unmarshal(line, value)
 }

@@ -180,7 +180,7 @@ func (o *owner) members() (nodes []uint64, serving bool) {
 }
 
 func (o *owner) round(now clock.Now) agreement.Round {
-	r := agreement.Round{Mono: now.Mono.Milliseconds(), Own: o.k.reading(now), Complete: !o.open}
+	r := agreement.Round{Mono: now.Mono.Milliseconds(), Suspended: o.k.deps.Suspended().Milliseconds(), Own: o.k.reading(now), Complete: !o.open}
 	r.Members, r.Serving = o.members()
 	for _, node := range slices.Sorted(maps.Keys(o.peers)) {
 		if slices.Contains(r.Members, node) {
@@ -203,19 +203,21 @@ func (o *owner) confirm(now clock.Now, origin int64, forward bool) error {
 		return err
 	}
 	o.publish(now, r)
-	o.saver.urgent = true
+	if v := o.k.view.Load(); o.k.deps.SetClock != nil && v.Basis.SystemAhead != 0 {
+		o.k.deps.Runtime.Spawn("set clock", func() { o.k.alignClock(v.origin) }, func() {})
+	}
 	if forward {
 		request := peerRequest{Confirmed: time.UnixMilli(origin).Add(now.Mono)}
 		for _, p := range r.Peers {
-			o.send(p.Node, request, func([]byte, error) {}) // a node that misses it keeps its finding
+			o.send(p.Node, request, func([]byte, error) {}) // a node that misses it adopts the history
 		}
 	}
 	return nil
 }
 
 func (o *owner) publish(now clock.Now, r agreement.Round) {
-	v := &view{View: o.state.View(r.Own), readings: append([]agreement.Reading{r.Own}, r.Peers...)}
-	v.origin = time.UnixMilli(v.Origin)
+	v := &view{View: o.state.View(r.Own)}
+	v.origin, v.readings = time.UnixMilli(v.Origin), append([]agreement.Reading{v.Own}, r.Peers...)
 	old := o.k.view.Load()
 	if old != nil && !r.Complete && len(old.readings) > len(v.readings) {
 		v.readings = append(v.readings[:1], old.readings[1:]...)
@@ -227,11 +229,17 @@ func (o *owner) publish(now clock.Now, r agreement.Round) {
 	if old == nil {
 		return
 	}
-	step := clock.Millis(v.Origin - old.Origin)
-	if (v.Source != old.Source && v.Source != agreement.Majority) || step.Abs() > reportedSkew {
-		o.wanted, o.changes = true, o.changes+1 // the peers' rules use this node's time and its source
+	if clock.Millis(v.Origin-old.Origin).Abs() > reportedSkew || v.Own.History.Trust != old.Own.History.Trust || v.Own.Stopped != old.Own.Stopped {
+		o.wanted, o.changes = true, o.changes+1 // the peers' rules use these
 	}
 	o.k.logChanges(old, v, now)
+}
+
+// alignClock sets the machine's clock to a confirmed time.
+func (k *Keeper) alignClock(origin time.Time) {
+	if err := k.deps.SetClock(origin.Add(k.deps.Clock.Now().Mono)); err != nil { // a clock that then differs is a finding
+		k.deps.Log.Info("this machine's clock was not set to the confirmed time", "error", err)
+	}
 }
 
 // reading returns this machine's clock.

@@ -29,9 +29,12 @@ type peerResponse struct {
 	Server       uint64    `json:"server"`
 	Clock        time.Time `json:"clock"`
 	Synchronised bool      `json:"clock_kept"`
-	// Time is the cluster's time. Older releases send neither of these fields.
+	// Time is the cluster's time. The first releases send none of the following fields.
 	Time   time.Time        `json:"cluster_time,omitzero"`
 	Source agreement.Source `json:"time_source,omitempty"`
+	// Release 5dc0186c sends neither of these.
+	Evidence agreement.Evidence `json:"clock_evidence,omitzero"`
+	History  *agreement.History `json:"time_history,omitempty"`
 }
 
 // HandlePeerRequest responds to another node's Keeper. It returns nil for any other request.
@@ -47,9 +50,17 @@ func (k *Keeper) HandlePeerRequest(request []byte) []byte {
 	} else if q.Changed {
 		_ = k.inbox.Send(func(clock.Now) { k.owner.wanted = true })
 	}
-	b, _ := json.Marshal(peerResponse{ // fails only after the year 9999
-		Server: k.cfg.NodeID, Clock: now.Wall.UTC(), Synchronised: k.deps.Synchronised(), Time: v.origin.Add(now.Mono).UTC(), Source: v.Source,
-	})
+	p := peerResponse{
+		Server: k.cfg.NodeID, Clock: now.Wall.UTC(), Synchronised: k.deps.Synchronised(),
+		Time: time.UnixMilli(v.Own.Time).Add(now.Mono).UTC(), Evidence: v.Own.Evidence, History: v.Own.History,
+	}
+	if clock.Millis(originOf(now.Wall, now.Mono)-v.Own.Clock).Abs() > clock.Millis(agreement.Noise) {
+		p.Evidence.Measures = false // the event loop has not yet seen this step
+	}
+	if k.deps.Plausible(p.Time) { // an older release takes any time with a source for a real date
+		p.Source = v.Source
+	}
+	b, _ := json.Marshal(p) // fails only after the year 9999
 	return b
 }
 
@@ -67,13 +78,14 @@ func (o *owner) confirmForwarded(origin int64) {
 // decodeResponse converts a node's response, which was made at the monotonic time mono.
 func decodeResponse(node uint64, b []byte, mono time.Duration, plausible func(time.Time) bool) (r agreement.Reading, older, ok bool) {
 	var p peerResponse
-	if json.Unmarshal(b, &p) != nil || p.Server != node || p.Clock.IsZero() {
+	if json.Unmarshal(b, &p) != nil || p.Server != node || p.Clock.IsZero() || (p.History != nil && !p.History.Valid()) {
 		return r, false, false
 	}
 	r = agreement.Reading{Node: node, Clock: originOf(p.Clock, mono), Synchronised: p.Synchronised, Plausible: p.Synchronised || plausible(p.Clock)}
+	r.Time = r.Clock
 	if p.Time.IsZero() {
 		return r, true, true
 	}
-	r.Time, r.Source = originOf(p.Time, mono), p.Source
+	r.Time, r.Evidence, r.History = originOf(p.Time, mono), p.Evidence, p.History
 	return r, false, true
 }

@@ -20,8 +20,19 @@ func (k *Keeper) Status() doctor.ClusterTime {
 		Time: k.Now().Wall, Source: string(v.Source), Confirmed: v.Source != "" && v.Source != agreement.RunningTime,
 		Unconfirmed: clock.Millis(v.Unconfirmed),
 	}
+	h := v.Own.History
+	if v.Basis.Known && h.Trust == agreement.Guessed {
+		s.GuessedSince = time.UnixMilli(h.Since)
+	}
+	s.Undated = !k.deps.Plausible(s.Time)
+	for _, g := range h.Guesses {
+		s.Guesses = append(s.Guesses, doctor.GuessedPeriod{From: time.UnixMilli(g.From), Until: time.UnixMilli(g.Until), Correction: clock.Millis(g.By)})
+	}
 	for _, r := range v.readings {
-		s.Clocks = append(s.Clocks, doctor.NodeClock{Node: r.Node, Ahead: clock.Millis(r.Clock - v.Origin), Synchronised: r.Synchronised, Plausible: r.Plausible})
+		s.Clocks = append(s.Clocks, doctor.NodeClock{
+			Node: r.Node, Ahead: clock.Millis(r.Clock - v.Origin), Synchronised: r.Synchronised, Plausible: r.Plausible,
+			Stopped: r.Stopped && !r.Synchronised, Overruled: h.IsOverruled(r.Node),
+		})
 	}
 	return s
 }
@@ -34,10 +45,14 @@ func (k *Keeper) Facts() func(*doctor.Facts) {
 
 // WriteMetrics writes the metrics in the Prometheus text format.
 func (k *Keeper) WriteMetrics(w io.Writer) {
-	v, known := k.view.Load(), 0
+	v, known, guessed := k.view.Load(), 0, 0
 	if v.Basis.Known {
 		known = 1
 	}
+	if v.Own.History.Trust == agreement.Guessed {
+		guessed = 1
+	}
+	_, _ = fmt.Fprintf(w, "%s %d\n", "cairn_cluster_time_guessed", guessed)
 	_, _ = fmt.Fprintf(w, "%s %d\n", "cairn_cluster_time_known", known)
 	_, _ = fmt.Fprintf(w, "%s %d\n", "cairn_cluster_time_unconfirmed_seconds", v.Unconfirmed/1000)
 	_, _ = fmt.Fprintf(w, "%s %d\n", "cairn_clock_ahead_seconds", v.Basis.SystemAhead/time.Second)

@@ -44,7 +44,7 @@ func open(srv *server.Server) service.Open {
 		}
 		private := broker.PrivateOf(env.Broker)
 		srv.Attach(env.Host.Context(), server.Deps{
-			NodeID: cfg.NodeID, Version: cfg.Version, Memory: cfg.Limits.Memory, Runtime: private.Runtime, Log: env.Observer.Log, TrustedClock: private.KeptClock,
+			NodeID: cfg.NodeID, Version: cfg.Version, Memory: cfg.Limits.Memory, Runtime: private.Runtime, Log: env.Observer.Log,
 			Topic: privatelog.Topic{Broker: env.Broker, Name: catalog.MQTTTopic, Feature: catalog.MQTT},
 			// A node with a stalled disk still knows the leader, but would not learn that the hub has moved.
 			HasQuorum: func() bool { return env.Ensemble.Status().Leader != 0 && env.Ensemble.Serving() },

@@ -56,7 +56,7 @@ func AddApplianceRoutes(t *api.Table, machine *status.Operations, wall clock.Clo
 	api.Handle(t, route("rebootAppliance", http.MethodPost, "/reboot", "Reboot this machine", ""), command(func() error { a.Restart(); return nil }))
 	api.Handle(t, route("powerOffAppliance", http.MethodPost, "/power-off", "Power this machine off", ""), command(func() error { a.Off(); return nil }))
 	api.Handle(t, route("resetAppliance", http.MethodPost, "/reset", "Erase this machine's data, and reboot", ""), a.reset)
-	api.Handle(t, route("setApplianceTime", http.MethodPut, "/time", "Set this machine's clock", ""), a.setTime)
+	api.Handle(t, route("setApplianceTime", http.MethodPut, "/time", "Set this machine's clock", "A running node then sets and confirms the cluster's time."), a.setTime)
 	api.Handle(t, route("listApplianceDisks", http.MethodGet, "/disks", "List this machine's disks", ""), a.disks)
 	api.Handle(t, route("moveAppliance", http.MethodPost, "/disks/move", "Move the system or the data to another disk", "The list of disks shows the progress."), a.move)
 	a.addNetworkRoutes(t, wall)

@@ -45,6 +45,7 @@ func (s *Server) serveOrder(w http.ResponseWriter, r *http.Request) {
 
 // coordinate claims this machine, once all machines of the order are reserved.
 func (s *Server) coordinate(ctx context.Context, o *order, id string) error {
+	browser := ownerClock{o.TimeMs, s.deps.Uptime()}
 	slices.SortFunc(o.Machines, func(a, b claim.Target) int { return cmp.Compare(a.Fingerprint, b.Fingerprint) })
 	own := slices.IndexFunc(o.Machines, func(m claim.Target) bool { return m.Fingerprint == s.fingerprint })
 	if own < 0 || len(o.Machines) > claim.MachinesMax {
@@ -58,7 +59,7 @@ func (s *Server) coordinate(ctx context.Context, o *order, id string) error {
 	if err != nil {
 		return err
 	}
-	reserved, err := s.reserveAll(o.Machines, id)
+	reserved, err := s.reserveAll(o.Machines, id, browser)
 	if err == nil {
 		err = s.commit(claim.Request{ID: id, Code: code, Settings: p.Settings}, p)
 	}
@@ -70,9 +71,9 @@ func (s *Server) coordinate(ctx context.Context, o *order, id string) error {
 	return err
 }
 
-func (s *Server) reserveAll(machines []claim.Target, id string) (reserved []claim.Target, _ error) {
+func (s *Server) reserveAll(machines []claim.Target, id string, browser ownerClock) (reserved []claim.Target, _ error) {
 	for i, m := range machines {
-		if err := s.send(m, claim.PathReserve, claim.Request{ID: id}, s.reserve); err != nil {
+		if err := s.send(m, claim.PathReserve, claim.Request{ID: id, TimeMs: browser.at(s.deps.Uptime())}, s.reserve); err != nil {
 			return machines[:i], fmt.Errorf("%w. No machine was changed", err)
 		}
 	}
@@ -94,7 +95,11 @@ func (s *Server) send(to claim.Target, path string, q claim.Request, local func(
 func (s *Server) reserve(q claim.Request) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.gate.reserve(q, s.deps.Uptime())
+	err := s.gate.reserve(q, s.deps.Uptime())
+	if err == nil {
+		s.reserved = ownerClock{q.TimeMs, s.deps.Uptime()}
+	}
+	return err
 }
 
 func (s *Server) release(q claim.Request) error {
@@ -114,6 +119,9 @@ func (s *Server) commit(q claim.Request, p *plan) error {
 	}
 	if err := s.checkSettings(q.Settings); err != nil {
 		return err
+	}
+	if s.gate.holder == next.holder {
+		s.setClock()
 	}
 	if parsed, _ := s.deps.Settings([]byte(q.Settings)); parsed.Encryption.Key() != "" { // they are valid
 		if err := s.handOver(q.Settings, p); err != nil {

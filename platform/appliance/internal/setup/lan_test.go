@@ -45,6 +45,7 @@ type machine struct {
 	disk   atomic.Pointer[vfs.Mem]
 	shown  atomic.Pointer[Presence]
 	blinks atomic.Int32
+	clock  atomic.Int64                      // what Deps.SetClock was given
 	handed atomic.Pointer[map[string][]byte] // to Deps.Encrypt
 }
 
@@ -104,6 +105,7 @@ func (m *machine) boot() {
 		Name:   func() string { return "cairn-" + m.target.Address[8:] },
 		Peers:  claim.Client{Networks: func() []netip.Prefix { return networks }, Dial: l.dialer(""), Browse: l.browse},
 		Show:   func(p Presence) { m.shown.Store(&p) }, Blink: func() { m.blinks.Add(1) },
+		SetClock: func(at time.Time) error { m.clock.Store(at.UnixMilli()); return nil },
 		Settings: parseSettings, SiteFile: l.loadSite,
 		Encrypt: func(files map[string][]byte) error { m.handed.Store(&files); return nil },
 		Node:    Node{Call: l.call, Restore: m.restoreFile, FindCluster: findCluster},

@@ -35,6 +35,8 @@ type order struct {
 	Machines   []claim.Target    `json:"machines"` // includes the coordinator
 	MQTT       bool              `json:"mqtt"`
 	Encryption *encryptionChoice `json:"encryption"`
+	// TimeMs is the browser's time in Unix milliseconds, or 0.
+	TimeMs int64 `json:"time_ms"`
 	// Join names an existing cluster. The fields after it describe a new one.
 	Join     *existingCluster `json:"join"`
 	Site     string           `json:"site"`

@@ -45,8 +45,9 @@ type Deps struct {
 	Listen func(network, address string) (net.Listener, error)
 	Peers  claim.Client
 	// Show is called at each poll, and with the zero Presence when the ports close.
-	Show  func(Presence)
-	Blink func()
+	Show     func(Presence)
+	Blink    func()
+	SetClock func(time.Time) error
 	// Assets serves the web console's files below /ui/.
 	Assets   http.Handler
 	Settings func(file []byte) (settings.Settings, error)
@@ -79,6 +80,7 @@ type Server struct {
 
 	mu       sync.Mutex // protects the fields below; held while the settings are stored
 	gate     gate
+	reserved ownerClock // of the last reservation
 	stored   bool
 	plan     *plan         // immutable; nil unless this machine is the coordinator
 	activity activity      // of the plan's current step

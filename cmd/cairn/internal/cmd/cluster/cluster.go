@@ -32,7 +32,7 @@ func Command() *cobra.Command {
 	cli.Group(c)
 	c.AddCommand(clusterStatus(), clusterMembers(), clusterAdd(), clusterRole("promote", "participant", "Promote observers (non-voting nodes) to voters, in a single configuration change"),
 		clusterRole("demote", "observer", "Demote voting nodes to observers, which do not count toward the quorum"), clusterRemove(), clusterDrain(), clusterCA(), clusterInvite(), clusterSecret(), clusterEvict(), clusterTransfer(), clusterUpdate(), clusterRebalance(), clusterAcknowledgeTrims(), clusterRecover(), clusterRejoin(),
-		clusterTime(), clusterConfirmTime(), clusterEncryption())
+		clusterTime(), clusterSetTime(), clusterConfirmTime(), clusterEncryption())
 	return c
 }
 

@@ -28,23 +28,37 @@ func clusterTime() *cobra.Command {
 	}
 }
 
+func clusterSetTime() *cobra.Command {
+	return statingTime((*client.Client).SetTime, &cobra.Command{
+		Use: "set-time [TIME]", Short: "Set and confirm the cluster's time", Args: cobra.MaximumNArgs(1),
+		Long: "State that it is now TIME (RFC 3339), or the time of this computer. Machines that run the cairn\n" +
+			"image set their clocks. Elsewhere, first correct the clock of at least one node; the clocks that\n" +
+			"still differ lose their vote. Downtime then counts towards expiry. Records that were stamped\n" +
+			"while the time was wrong keep their full retention.",
+		Example: "  cairn cluster set-time\n  cairn cluster set-time 2027-03-01T14:30:00+01:00",
+	})
+}
+
 func clusterConfirmTime() *cobra.Command {
-	c := &cobra.Command{
-		Use: "confirm-time [TIME]", Short: "Confirm a step of the clock, so that it counts towards expiry", Args: cobra.MaximumNArgs(1),
-		Long: "State that it is now TIME (RFC 3339), or the time of this computer. This is needed only if\n" +
-			"neither NTP nor most nodes confirm a step, as on a single node that was switched off. Data that\n" +
-			"has expired by that time is then deleted. The clock of a reachable node must show the time,\n" +
-			"within five minutes, and the clocks of most nodes must not agree on another. No clock is set.",
+	return statingTime((*client.Client).ConfirmTime, &cobra.Command{
+		Use: "confirm-time [TIME]", Short: "Confirm the time that a node's clock shows", Args: cobra.MaximumNArgs(1),
+		Long: "Like `cairn cluster set-time`, but the clock of a reachable node must already show the time,\n" +
+			"within five minutes.",
 		Example: "  cairn cluster confirm-time\n  cairn cluster confirm-time 2027-03-01T14:30:00+01:00",
-	}
+	})
+}
+
+// statingTime completes a command that sends the present time to a node.
+func statingTime(send func(*client.Client, context.Context, time.Time) (api.ClusterTime, error), c *cobra.Command) *cobra.Command {
 	yes := c.Flags().Bool("yes", false, "use this computer's time without asking")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		now, err := statedTime(c, args, *yes)
 		if err != nil {
 			return err
 		}
+		stated := time.Now() // a login may prompt for a password
 		got, err := cli.FetchAPI(c, timeArea, func(node *client.Client, ctx context.Context) (api.ClusterTime, error) {
-			return node.ConfirmTime(ctx, now)
+			return send(node, ctx, now.Add(time.Since(stated)))
 		})
 		if err != nil {
 			return err
@@ -77,7 +91,15 @@ func printTime(out cli.Printer, t api.ClusterTime) error {
 		return out.Response(t)
 	}
 	span := func(ms api.Int64) time.Duration { return clock.Millis(int64(ms)).Round(time.Second) }
-	out.Line(fmt.Sprintf("%s, source: %s", time.UnixMilli(int64(t.TimeMs)).UTC().Format(time.RFC3339), t.Source))
+	date := func(ms api.Int64) string { return time.UnixMilli(int64(ms)).UTC().Format(time.RFC3339) }
+	out.Line(fmt.Sprintf("%s, source: %s", date(t.TimeMs), t.Source))
+	for _, p := range t.GuessedPeriods {
+		if p.CorrectionMs == 0 {
+			out.Line(fmt.Sprintf("the time is a guess, and so are the timestamps from %s on", date(p.FromMs)))
+		} else {
+			out.Line(fmt.Sprintf("timestamps from %s to %s may be guesses; the time then stepped by %v", date(p.FromMs), date(p.UntilMs), span(p.CorrectionMs)))
+		}
+	}
 	if unconfirmed := span(t.UnconfirmedMs); unconfirmed > 0 {
 		out.Line(fmt.Sprintf("steps of %v are unconfirmed, and do not count towards expiry", unconfirmed))
 	}
@@ -86,6 +108,9 @@ func printTime(out cli.Printer, t api.ClusterTime) error {
 		synchronised := "no"
 		if n.Synchronised {
 			synchronised = "yes"
+		}
+		if n.NoVote != "" {
+			out.Line(fmt.Sprintf("the clock of node %d has no vote: %s", n.Node, n.NoVote))
 		}
 		rows = append(rows, []any{n.Node, span(n.AheadMs).String(), synchronised})
 	}

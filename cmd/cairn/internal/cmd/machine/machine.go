@@ -154,7 +154,7 @@ func machineSetTime() *cobra.Command {
 		Use: "set-time [TIME]", Short: "Set the clock of a machine that has no time server", Args: cobra.MaximumNArgs(1),
 		Long: "Set the machine's system clock and hardware clock to TIME (RFC 3339), or to this computer's\n" +
 			"time. The request is refused if the machine gets its time from NTP or from other nodes.\n" +
-			"A step counts towards retention once most nodes agree, or after `cairn cluster confirm-time`.",
+			"If its node is running, this also does what `cairn cluster set-time` does.",
 		Example: "  cairn machine set-time\n  cairn machine set-time 2027-03-01T14:30:00+01:00",
 		RunE: func(c *cobra.Command, args []string) error {
 			request := status.TimeRequest{Time: time.Now()}

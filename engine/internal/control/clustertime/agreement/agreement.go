@@ -1,13 +1,9 @@
-// Package agreement decides the cluster's time from the clocks of the nodes. It is pure.
+// Package agreement decides the cluster's time, and how much of it is proven to be age. It is pure.
 //
-// The time advances with the node's monotonic clock. After each round of readings, the first of
-// these rules that applies may move it:
-//
-//  1. If the clocks of a majority of the members agree, the time is theirs.
-//  2. If the synchronised clocks agree, and no majority has contradicted them, the time is theirs.
-//  3. Otherwise the time follows an ordinary step, such as a weekend without power, so that
-//     timestamps stay right. The step is unconfirmed, and does not count as age (clock.Now.Grace).
-//     Any other step is not followed until rule 1, rule 2 or an admin confirms it.
+//   - Timestamps follow the best available clock (vote.go).
+//   - The time advances with the monotonic clock, and that always counts as age. Every other change
+//     is a step, which does not count. Only downtime can later be proven (history.go).
+//   - A node holds records that other nodes have stamped, so all nodes share one history.
 //
 // All times are milliseconds. A clock is represented by its origin: the Unix time that it showed
 // at monotonic time zero. An origin is constant until the clock steps, so readings that were taken
@@ -19,32 +15,27 @@ import (
 	"errors"
 	"maps"
 	"slices"
-
-	"cairn/platform/clock"
 )
 
 const (
 	second = int64(1000)
 	minute = 60 * second
-	day    = 24 * 60 * minute
+	hour   = 60 * minute
+	day    = 24 * hour
 
-	// Noise is the difference up to which two readings count as the same time.
+	// Noise is the difference up to which two readings of one clock count as the same time.
 	Noise = second
+	// peerNoise is the same for readings that have crossed the network.
+	peerNoise = 10 * second
 	// Tolerance is the difference up to which clocks agree. Clocks without NTP drift apart by about
 	// a minute a month.
 	Tolerance = 5 * minute
-	// CorrectionMax is the largest unconfirmed step that a running node follows.
-	CorrectionMax = 15 * minute
-	// DowntimeMax is the largest unconfirmed step that a starting node takes for time spent offline.
-	DowntimeMax = 21 * day
-	// absentWait is how long NTP's word waits for absent members, which might outvote it.
-	absentWait = 5 * minute
 	// silentWait is how long a node that has a quorum waits for a majority to report their clocks.
 	// The first releases do not report them.
 	silentWait = 30 * second
 )
 
-// Source says what the cluster's time rests on. It is empty while a node does not know the time.
+// Source says what confirms the cluster's time. It is empty while a node does not know the time.
 type Source string
 
 // The sources.
@@ -63,14 +54,19 @@ type Reading struct {
 	// Synchronised means that the node claims NTP or a trusted clock. Plausible means that it does,
 	// or that the clock shows a possible date. Other clocks have no vote.
 	Synchronised, Plausible bool
-	// Time is the origin of the node's cluster time. It is valid if Source is not empty.
-	Time   int64
-	Source Source
+	// Evidence is filled in by the State for the node's own clock.
+	Evidence
+	// Time is the origin of the node's cluster time, and History leads up to it. Older releases have
+	// no History.
+	Time    int64
+	History *History
 }
 
 // Round holds the readings that were requested together.
 type Round struct {
 	Mono int64
+	// Suspended is how long the machine has been suspended since it booted.
+	Suspended int64
 	// Members are all nodes of the cluster. It is empty while they are not known.
 	Members []uint64
 	Own     Reading
@@ -81,95 +77,102 @@ type Round struct {
 	Serving bool
 }
 
-func (r *Round) majority() int { return len(r.Members)/2 + 1 }
-
-func (r *Round) readings() []Reading { return append([]Reading{r.Own}, r.Peers...) }
+func (r *Round) readings() []Reading { return slices.Concat([]Reading{r.Own}, r.Peers) }
 
 // State is one node's knowledge of the cluster's time.
 type State struct {
-	saved  Saved // its Time stays as it was loaded
-	origin int64
-	source Source
-	// settled is set by the first decision of this process, and settledAt is the time that it chose.
-	settled   bool
-	settledAt int64
-	// verified means that a synchronised clock has agreed with the time since the process started.
-	verified bool
+	origin  int64
+	history History
+	source  Source // empty until the first decision of this process
+	own     ownClock
+	lags    Lags
+	alone   bool // the cluster has no other member
 	// last holds the latest reading of each other member, including members that are now offline.
 	last map[uint64]Reading
-	// servingSince and claimSince are the monotonic times since which the node has had a quorum, and
-	// since which the synchronised clocks have shown the origin claim. They are 0 otherwise.
-	servingSince, claimSince, claim int64
+	// servingSince is the monotonic time since which the node has had a quorum, or 0.
+	servingSince int64
 }
 
-// New continues from a saved state. The time between saving and mono does not count yet.
-func New(saved Saved, mono int64) *State {
-	return &State{saved: saved, origin: saved.Time - mono, last: map[uint64]Reading{}}
+// Saved is the part of a State that survives a restart. With an older copy, the time since then
+// becomes downtime.
+type Saved struct {
+	// Time is the cluster's time, in Unix milliseconds.
+	Time    int64   `json:"time"`
+	History History `json:"history"`
+	Clock   Clock   `json:"clock"`
+	Lags
+}
+
+// After returns the state after the given running time, in which no clock has stepped.
+func (s Saved) After(running int64) Saved {
+	s.Lags = s.extended(s.Time, s.Time+running)
+	s.Time += running
+	return s
+}
+
+// New continues from a saved state. The time between saving and start does not count yet.
+func New(saved Saved, start Start) *State {
+	s := &State{origin: saved.Time - start.Mono, history: saved.History, own: newOwnClock(saved, start), lags: saved.Lags, last: map[uint64]Reading{}}
+	s.history.Paused = true
+	return s
+}
+
+// Saved returns the state to store. booted is the current value of Start.Booted.
+func (s *State) Saved(mono, booted int64) Saved {
+	saved := Saved{Time: s.origin + mono, History: s.history, Clock: s.own.Clock, Lags: s.lags}
+	saved.Clock.Booted = booted
+	return saved
 }
 
 // Observe applies the rules to a round. It may be called again as more responses arrive.
 func (s *State) Observe(r Round) {
-	s.remember(&r)
-	switch low, high, agreed := majorityRange(r.readings(), r.majority()); {
-	case len(r.Members) == 0:
+	defer s.recordLags(&r)
+	if !s.prepare(&r) {
 		return
-	case agreed && len(r.Members) > 1:
-		s.claimSince = 0
-		s.confirm(&r, min(max(s.origin, low), high), Majority)
-	case !r.Complete || !s.mayDecide(&r):
-		return
-	default:
-		if origin, ok := s.synchronised(&r); ok {
-			s.confirm(&r, origin, NTP)
-		} else {
-			s.follow(&r)
-		}
 	}
-	s.settle(r.Mono)
-	s.recordLags(&r)
+	s.history.restoreVotes(&r, s.origin)
+	if v, ok := s.vote(&r); ok {
+		s.apply(&r, v)
+	}
 }
 
-// Errors of Confirm.
-var (
-	ErrOutvoted = errors.New("the clocks of most nodes agree on another time")
-	ErrNoClock  = errors.New("the clock of no reachable node shows that time")
-)
+// ErrNoClock is the error of Confirm.
+var ErrNoClock = errors.New("the clock of no reachable node shows that time")
 
 // Confirm applies an admin's statement that the time is origin. The result is the nearest clock of
-// a node, so that a typing error cannot expire data.
+// a node, so that a typing error cannot expire data. All clocks that differ lose their vote.
 func (s *State) Confirm(r Round, origin int64) error {
-	if low, high, agreed := majorityRange(r.readings(), r.majority()); agreed && len(r.Members) > 1 {
-		if origin < low-Tolerance || origin > high+Tolerance {
-			return ErrOutvoted
-		}
-		return nil
-	}
-	clocks := origins(r.readings(), isPlausible)
-	clocks = slices.DeleteFunc(clocks, func(c int64) bool { return !near(c, origin, Tolerance) })
+	clocks := origins(r.readings(), func(c Reading) bool { return c.Plausible && near(c.Clock, origin, Tolerance) })
 	if len(clocks) == 0 {
 		return ErrNoClock
 	}
-	s.confirm(&r, slices.MinFunc(clocks, func(a, b int64) int { return cmp.Compare(abs(a-origin), abs(b-origin)) }), Admin)
-	s.settle(r.Mono)
+	current := s.prepare(&r)
+	version := s.history.Version
+	origin = slices.MinFunc(clocks, func(a, b int64) int { return cmp.Compare(abs(a-origin), abs(b-origin)) })
+	s.apply(&r, verdict{origin, Verified, Admin})
+	s.history.overrule(&r, origin)
+	s.recordLags(&r)
+	if !current { // this history must not replace a newer one
+		s.history.Version = version
+	}
 	return nil
 }
 
-// settle records the first decision of this process.
-func (s *State) settle(mono int64) {
-	if s.settled {
-		return
+// prepare records a round, and adopts the newest history. It reports whether that history is current,
+// which needs a majority. The time of an isolated node only advances with its running time.
+func (s *State) prepare(r *Round) (current bool) {
+	s.alone = len(r.Members) == 1
+	if resumed := s.own.observe(r); resumed && s.alone {
+		s.history.Paused = true
+	} else if resumed { // until the next decision, records are stamped too early
+		s.history.Trust = min(s.history.Trust, Guessed)
 	}
-	s.settled, s.settledAt = true, s.origin+mono
-	for _, lag := range []*clock.Lag{&s.saved.ProducerLag, &s.saved.SystemLag} {
-		if lag.By > 0 && s.saved.Time-lag.Until <= Tolerance { // it may have lasted beyond the last save
-			lag.Until = max(lag.Until, s.settledAt)
-		}
-	}
-}
-
-func (s *State) remember(r *Round) {
+	r.Own.Evidence = s.own.Evidence
 	for _, p := range r.Peers {
 		s.last[p.Node] = p
+		if p.History != nil && p.History.newerThan(&s.history, p.Time-s.origin) {
+			s.history, s.origin = *p.History, p.Time
+		}
 	}
 	maps.DeleteFunc(s.last, func(node uint64, _ Reading) bool { return !slices.Contains(r.Members, node) })
 	if !r.Serving {
@@ -177,57 +180,34 @@ func (s *State) remember(r *Round) {
 	} else if s.servingSince == 0 {
 		s.servingSince = max(r.Mono, 1)
 	}
+	return len(r.Members) > 0 && (1+len(r.Peers) > len(r.Members)/2 || s.hasServed(r, silentWait))
 }
 
-// mayDecide is false on an isolated node, whose time only advances with its running time.
-func (s *State) mayDecide(r *Round) bool {
-	if 1+len(r.Peers) >= r.majority() || (s.servingSince != 0 && r.Mono-s.servingSince >= silentWait) {
-		return true
-	}
-	s.claimSince = 0
-	return false
+func (s *State) hasServed(r *Round, duration int64) bool {
+	return s.servingSince != 0 && r.Mono-s.servingSince >= duration
 }
 
-// majorityRange reports whether the clocks of a majority agree. If so, a majority shows at least
-// low, and a majority shows at most high, so one wrong clock cannot move a correct time.
-func majorityRange(readings []Reading, majority int) (low, high int64, agreed bool) {
-	clocks := origins(readings, isPlausible)
-	for i := 0; i+majority <= len(clocks); i++ {
-		if clocks[i+majority-1]-clocks[i] <= Tolerance {
-			low, high = clocks[len(clocks)-majority], clocks[majority-1]
-			return min(low, high), max(low, high), true
-		}
+func (s *State) apply(r *Round, v verdict) {
+	s.history.move(s.origin+r.Mono, v.origin+r.Mono, v, s.measured(r, v.origin))
+	if v.source != RunningTime || s.source != Admin || s.history.Trust != Verified {
+		s.source = v.source
 	}
-	return 0, 0, false
+	s.origin, s.own.Set = v.origin, false
+	s.own.Measures = near(r.Own.Clock, s.origin, Tolerance)
+	if s.history.Trust > Guessed && near(r.Own.Clock, s.origin, peerNoise) {
+		s.own.Stopped = false
+	}
 }
 
-// synchronised returns the time of the synchronised clocks, if it counts as confirmed.
-func (s *State) synchronised(r *Round) (origin int64, ok bool) {
-	clocks := origins(r.readings(), isSynchronised)
-	if len(clocks) == 0 || clocks[len(clocks)-1]-clocks[0] > Tolerance || s.outvoted(r, clocks[0]) {
-		s.claimSince = 0
-		return 0, false
+// measured returns how sure it is that a step to origin is downtime, and no correction.
+func (s *State) measured(r *Round, origin int64) Trust {
+	showing := slices.DeleteFunc(r.readings(), func(c Reading) bool { return !near(c.Clock, origin, Tolerance) })
+	if s.history.Trust == Verified && !slices.ContainsFunc(showing, func(c Reading) bool { return c.Set }) {
+		return Verified
 	}
-	origin = min(max(s.origin, clocks[0]), clocks[len(clocks)-1])
-	if s.claimSince == 0 || !near(origin, s.claim, Tolerance) {
-		s.claimSince, s.claim = max(r.Mono, 1), origin
-	}
-	if r.Own.Synchronised && len(clocks) == 1 && len(r.Peers) > 0 {
-		// Another node must accept the claim first. It may remember a majority against this clock.
-		return origin, slices.ContainsFunc(r.Peers, func(p Reading) bool { return p.Source == NTP && near(p.Time, origin, Tolerance) })
-	}
-	return origin, 1+len(r.Peers) >= len(r.Members) || r.Mono-s.claimSince >= absentWait
+	measuring := origins(showing, func(c Reading) bool { return c.Measures && !c.Set && !c.Stopped })
+	return min(Guessed+Trust(len(measuring)), Agreed)
 }
-
-// outvoted reports whether a majority agrees on another time, counting the last readings of the
-// members that are offline.
-func (s *State) outvoted(r *Round, origin int64) bool {
-	low, high, agreed := majorityRange(append(slices.Collect(maps.Values(s.last)), r.Own), r.majority())
-	return agreed && (origin < low-Tolerance || origin > high+Tolerance)
-}
-
-func isPlausible(r Reading) bool    { return r.Plausible }
-func isSynchronised(r Reading) bool { return r.Synchronised }
 
 // origins returns the selected clocks in ascending order.
 func origins(readings []Reading, selected func(Reading) bool) (clocks []int64) {

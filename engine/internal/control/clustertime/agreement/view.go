@@ -1,51 +1,46 @@
 package agreement
 
-import (
-	"math"
-	"slices"
-
-	"cairn/platform/clock"
-)
+import "cairn/platform/clock"
 
 // View is the result of the rules.
 type View struct {
-	// Origin is the origin of the cluster's time.
+	// Origin is the origin of the time for timestamps.
 	Origin int64
 	Source Source
 	Basis  clock.Basis
-	// Unconfirmed is the sum of the steps that the time has followed, but that do not count as age.
+	// Unconfirmed is how far the time has stepped forward since it was last confirmed.
 	Unconfirmed int64
+	// FollowsOwn means that the time will follow any step of this machine's clock to a plausible date.
+	FollowsOwn bool
+	// Own is what this node reports to the others.
+	Own Reading
 }
 
 // View returns the current result, given this machine's clock.
 func (s *State) View(own Reading) View {
-	v := View{Origin: s.origin, Unconfirmed: s.unconfirmed()}
-	if !s.settled && own.Plausible && s.isOrdinaryStep(own.Clock) {
-		v.Origin = own.Clock
+	h, known := s.history, s.source != "" && !s.history.Paused
+	own.Evidence, own.Time, own.History = s.own.Evidence, s.origin, &h
+	v := View{Origin: s.origin, Source: s.source, Unconfirmed: h.unconfirmed(), Own: own}
+	if h.Paused && s.source == "" && h.hasVote(own) {
+		v.Origin = max(v.Origin, own.Clock) // a timestamp that is too late deletes nothing
 	}
-	known := s.settled && s.saved.Dated
-	if known {
-		v.Source = s.source
-	}
+	v.FollowsOwn = s.alone && near(own.Clock, v.Origin, Noise)
 	backed := near(own.Clock, v.Origin, Tolerance)
-	var ahead int64 // of the other nodes' cluster time
 	for _, p := range s.last {
 		backed = backed || (p.Synchronised && near(p.Clock, v.Origin, Tolerance))
-		if p.Source != "" {
-			ahead = max(ahead, v.Origin-p.Time)
-		}
 	}
-	confirmed := known && s.source != RunningTime
+	confirmed := known && h.Trust >= Agreed
 	v.Basis = clock.Basis{
-		Provisional: !s.settled, Known: known, Disputed: !known || !backed || v.Unconfirmed > Tolerance,
-		PreferSystem: own.Plausible && (!confirmed || (own.Synchronised && !backed)),
-		Steps:        s.saved.Steps, ProducerLag: s.saved.ProducerLag, SystemLag: s.saved.SystemLag,
+		Provisional: s.source == "", Known: known, Disputed: !confirmed || !backed,
+		PreferSystem: h.hasVote(own) && ((!confirmed && s.source != NTP) || (own.Synchronised && !backed)),
+		ProducerLag:  s.lags.ProducerLag, SystemLag: s.lags.SystemLag, SystemSlow: s.lags.SystemSlow,
+	}
+	v.Basis.Steps = make([]clock.Step, len(h.Steps))
+	for i, step := range h.Steps {
+		v.Basis.Steps[i] = step.Step
 	}
 	if !near(own.Clock, v.Origin, Noise) {
 		v.Basis.SystemAhead = clock.Millis(own.Clock - v.Origin)
-	}
-	if !confirmed && ahead > 10*Noise { // while the nodes have different times, the earliest decides
-		v.Basis.Steps = append(slices.Clone(s.saved.Steps), clock.Step{From: clock.Always, End: math.MaxInt64, By: ahead})
 	}
 	return v
 }

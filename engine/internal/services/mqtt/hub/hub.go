@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"cairn/engine/internal/services/mqtt/state"
+	"cairn/platform/clock"
 )
 
 // Effects carries out what the hub decides. No method may block or call the hub.
@@ -89,9 +90,10 @@ type Config struct {
 // Now is a reading of the node's clocks.
 type Now struct {
 	Mono time.Duration
-	// Wall is in Unix milliseconds. Trusted means that it is synchronized.
-	Wall    int64
-	Trusted bool
+	// Wall is in Unix milliseconds.
+	Wall int64
+	// Basis is that of the clock.Now.
+	Basis *clock.Basis
 }
 
 // Hub is the state machine.
@@ -132,8 +134,9 @@ func New(cfg Config, effects Effects, loaded *state.Loaded, now Now) *Hub {
 	h := &Hub{cfg: cfg, effects: effects, state: loaded.State, users: users{rights: map[string]Rights{}}}
 	last := loaded.Header
 	h.origin = last.Time + 1 - state.Time(now.Mono.Milliseconds())
-	if now.Trusted && last.Wall != 0 {
-		h.origin += state.Time(max(now.Wall-last.Wall, 0))
+	if last.Wall != 0 {
+		age := clock.Now{Wall: time.UnixMilli(now.Wall), Basis: now.Basis}.Age(last.Wall)
+		h.origin += state.Time(age.Milliseconds())
 	}
 	h.log = commitLog{Writer: state.Writer{Header: last, Next: loaded.End}, committed: loaded.End, appended: loaded.End}
 	h.cache = cache{start: loaded.Start, bytesMax: cfg.Limits.CacheBytes}
@@ -162,10 +165,7 @@ func New(cfg Config, effects Effects, loaded *state.Loaded, now Now) *Hub {
 // Advance sets the time.
 func (h *Hub) Advance(now Now) {
 	h.now = h.origin + state.Time(now.Mono.Milliseconds())
-	h.log.Time, h.log.Timestamp, h.log.Wall = h.now, now.Wall, 0
-	if now.Trusted {
-		h.log.Wall = now.Wall
-	}
+	h.log.Time, h.log.Timestamp, h.log.Wall = h.now, now.Wall, now.Wall
 }
 
 // SetSpace sets the log's budget, and whether its disk is full.

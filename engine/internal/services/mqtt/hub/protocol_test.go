@@ -6,6 +6,7 @@ import (
 
 	"cairn/engine/internal/services/mqtt/packet"
 	"cairn/engine/internal/services/mqtt/state"
+	"cairn/platform/clock"
 )
 
 func TestNothingOvertakesAnUncommittedMessage(t *testing.T) {
@@ -93,14 +94,17 @@ func TestACleanStartCancelsADelayedWill(t *testing.T) {
 	r.compareWithReplay()
 }
 
-func TestDowntimeCountsOnlyWithATrustedClock(t *testing.T) {
-	for trusted, want := range map[bool][]string{false: {"CONNACK 0100", "t qos1 #1"}, true: {"CONNACK 0100"}} {
+func TestDowntimeCountsOnlyIfProven(t *testing.T) {
+	for proven, want := range map[bool][]string{false: {"CONNACK 0100", "t qos1 #1"}, true: {"CONNACK 0100"}} {
 		r := newRig(t)
-		r.now.Trusted = trusted
 		r.pass(0)
 		r.join(persistent("s"), 1, "t").hangUp()
 		r.publish(1, state.Message{Topic: "t", QoS: 1, Expiry: 60})
 		r.now.Wall += 61_000
+		r.now.Basis = &clock.Basis{Known: true}
+		if !proven {
+			r.now.Basis.Steps = []clock.Step{{From: clock.Always, End: r.now.Wall, By: 61_000}}
+		}
 		r.crash(0)
 		w := r.open(persistent("s"))
 		w.expect(want...)

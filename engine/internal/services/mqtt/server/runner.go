@@ -102,7 +102,6 @@ func (r *runner) begin(loaded *state.Loaded, found machine) {
 	s := r.server
 	var seed [4]byte
 	_, _ = rand.Read(seed[:]) // never fails
-	r.now.Trusted = found.trustedClock
 	r.hub = hub.New(hub.Config{
 		Limits: hub.LimitsFor(s.deps.Memory), Authorize: s.options.Authorize, Deleted: s.options.Deleted,
 		InitialFeeds: s.initialFeeds, Seed: binary.BigEndian.Uint32(seed[:]),
@@ -130,20 +129,17 @@ func (r *runner) logDisconnect(who Identity, why state.Reason) {
 
 // machine has the facts whose measurement may block.
 type machine struct {
-	diskBytes              uint64
-	diskFull, trustedClock bool
+	diskBytes uint64
+	diskFull  bool
 }
 
 func (r *runner) measure() (m machine) {
-	deps := &r.server.deps
 	m.diskBytes, m.diskFull = r.log.Space()
-	now := deps.Runtime.Clock().Now()
-	m.trustedClock = deps.TrustedClock != nil && now.Undisputed() && deps.TrustedClock(now)
 	return m
 }
 
 func (r *runner) adapt(m machine) {
-	if r.now.Trusted = m.trustedClock; r.hub != nil && m.diskBytes > 0 {
+	if r.hub != nil && m.diskBytes > 0 {
 		r.hub.SetSpace(hub.LogBytesFor(m.diskBytes), m.diskFull)
 	}
 }
@@ -234,7 +230,8 @@ func (r *runner) lose(p *peer) {
 
 // Step implements mailbox.Owner.
 func (r *runner) Step(now clock.Now, events []event) time.Duration {
-	if r.now.Mono, r.now.Wall = now.Mono, now.UnixMilli(); r.hub != nil {
+	r.now = hub.Now{Mono: now.Mono, Wall: now.UnixMilli(), Basis: now.Basis}
+	if r.hub != nil {
 		r.hub.Advance(r.now)
 	}
 	for i := range events {

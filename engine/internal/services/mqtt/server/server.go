@@ -25,7 +25,6 @@ import (
 	"cairn/engine/internal/control/privatelog"
 	"cairn/engine/internal/services/mqtt/hub"
 	"cairn/engine/internal/services/mqtt/state"
-	"cairn/platform/clock"
 	"cairn/platform/mailbox"
 )
 
@@ -85,8 +84,6 @@ type Deps struct {
 	Topic   privatelog.Topic
 	Runtime mailbox.Runtime
 	Log     *slog.Logger
-	// TrustedClock reports whether the wall clock is synchronized.
-	TrustedClock func(clock.Now) bool
 	// HasQuorum reports whether this node knows a leader of the ensemble.
 	HasQuorum func() bool
 	// Dial connects to ServeLink on another node.

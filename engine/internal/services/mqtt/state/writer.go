@@ -30,7 +30,7 @@ func Fence(timestamp int64) []byte {
 // Header is the first record of each batch, except those of a fence or a checkpoint.
 type Header struct {
 	Time Time
-	// Wall is the same moment in Unix milliseconds, or 0 if the clock was not trusted.
+	// Wall is the same moment in Unix milliseconds. Older releases wrote 0 without a synchronised clock.
 	Wall int64
 	// Position is the number of bytes that were ever appended before this batch.
 	Position int64

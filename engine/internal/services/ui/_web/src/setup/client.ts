@@ -63,7 +63,7 @@ export const setup = {
   recoveryKey: () => call<EncryptionChoice>('recovery-key'),
   order(order: Order) {
     if (!token.get()) token.set(toBase64(crypto.getRandomValues(new Uint8Array(24))))
-    return call('order', order)
+    return call('order', { ...order, time_ms: Date.now() })
   },
   progress: () => call<Progress>('progress'),
   upload: (file: File, onProgress: (ratio: number) => void) => call('backup', file, onProgress),

@@ -29,6 +29,7 @@ import {
   Toolbar,
   toast,
 } from '../../ui'
+import { askTime } from './ClusterTime'
 import { AddPeer, Reach } from './Connectivity'
 import { Disks } from './Disks'
 
@@ -60,13 +61,7 @@ export function Appliance({ params }: PageProps) {
   const [dialog, setDialog] = useState<'update' | 'reset'>()
   const close = () => setDialog(undefined)
   const tab = params.tab ?? 'status'
-  const setClock = () =>
-    confirm({
-      title: "Set the machine's clock to this computer's?",
-      body: `This computer's time is ${dateTime(Date.now())}. Retention deletes records by the machine's clock.`,
-      action: 'Set clock',
-      run: () => api('PUT /appliance/time', { body: { time_ms: String(Date.now()) } }).then(status.reload),
-    })
+  const setClock = () => askTime((body) => api('PUT /appliance/time', { body }).then(status.reload))
   const actions = admin && status.data && (
     <>
       <Button kind="primary" icon="upload" onClick={() => setDialog('update')}>
@@ -75,7 +70,7 @@ export function Appliance({ params }: PageProps) {
       <Menu
         label="More actions"
         items={[
-          { label: 'Set clock', onSelect: setClock },
+          { label: 'Set time', onSelect: setClock },
           { label: 'Reboot', onSelect: reboot },
           { label: 'Power off', danger: true, onSelect: powerOff },
           { label: 'Factory reset', danger: true, onSelect: () => setDialog('reset') },

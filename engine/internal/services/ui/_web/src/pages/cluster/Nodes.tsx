@@ -6,6 +6,7 @@ import { capitalize, dateTime, plural } from '../../lib/format'
 import { useSession } from '../../lib/session'
 import { Button, Card, confirm, Dialog, FormDialog, Load, Menu, Message, Notice, Page, Text, toast } from '../../ui'
 import { Adopt } from './Adopt'
+import { ClusterTime } from './ClusterTime'
 import { UpdateDialog, UpdateProgress } from './ClusterUpdate'
 import { Encryption } from './Encryption'
 import { AddNode, JoinCluster } from './Joining'
@@ -103,6 +104,7 @@ export function Nodes() {
               <NodeTable cluster={data} actions={menu} />
             </Card>
             <Encryption />
+            <ClusterTime />
             <Rebalancing cluster={data} />
           </>
         )}
