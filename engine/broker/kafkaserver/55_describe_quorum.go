@@ -1,6 +1,7 @@
 package kafkaserver
 
 import (
+	"encoding/binary"
 	"errors"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -8,12 +9,16 @@ import (
 
 	"cairn/engine/access/acl"
 	"cairn/engine/broker/catalog"
+	"cairn/engine/broker/wire"
 )
 
 // DescribeQuorum (55), versions 0 to 2: describes the metadata quorum, for
 // kafka-metadata-quorum.sh. In cairn that quorum is the ensemble, with its voters and observers.
 // There is no __cluster_metadata topic to fetch; the offsets are indexes in the ensemble's raft
 // log.
+//
+// A request with wire.TimeTag gets only the cluster's time, with which an uplink compares its own.
+// That needs no permission, since the refusal of a timestamp tells a producer as much.
 
 // Quorum is the state of the ensemble that DescribeQuorum reports.
 type Quorum struct {
@@ -39,6 +44,12 @@ var errNoQuorum = errors.New("this broker has no metadata quorum to describe")
 
 func (s *Server) handle55DescribeQuorum(r *request) {
 	req := r.body.(*kmsg.DescribeQuorumRequest)
+	if asksForTime(req) {
+		resp := kmsg.NewPtrDescribeQuorumResponse()
+		resp.UnknownTags.Set(wire.TimeTag, binary.BigEndian.AppendUint64(nil, uint64(s.deps.Clock.Now().UnixMilli())))
+		r.respond(resp)
+		return
+	}
 	if !r.mayCluster(acl.Describe) {
 		resp := kmsg.NewPtrDescribeQuorumResponse()
 		resp.ErrorCode = kerr.ClusterAuthorizationFailed.Code
@@ -50,6 +61,11 @@ func (s *Server) handle55DescribeQuorum(r *request) {
 		return
 	}
 	s.deps.Quorum(func(q Quorum, err error) { s.answerQuorum(r, req, q, err) })
+}
+
+func asksForTime(req *kmsg.DescribeQuorumRequest) (found bool) {
+	req.UnknownTags.Each(func(tag uint32, _ []byte) { found = found || tag == wire.TimeTag })
+	return found
 }
 
 func (s *Server) answerQuorum(r *request, req *kmsg.DescribeQuorumRequest, q Quorum, err error) {

@@ -176,7 +176,7 @@ func TestHostileResponsesAreRefused(t *testing.T) {
 func FuzzResponse(f *testing.F) {
 	keys := []kmsg.Key{
 		kmsg.Produce, kmsg.Fetch, kmsg.ListOffsets, kmsg.Metadata, kmsg.SASLHandshake, kmsg.ApiVersions, kmsg.CreateTopics, kmsg.InitProducerID,
-		kmsg.OffsetForLeaderEpoch, kmsg.DescribeConfigs, kmsg.SASLAuthenticate, kmsg.DescribeProducers,
+		kmsg.OffsetForLeaderEpoch, kmsg.DescribeConfigs, kmsg.SASLAuthenticate, kmsg.DescribeProducers, kmsg.DescribeQuorum,
 	}
 	response := func(key, version uint8) kmsg.Response {
 		resp := keys[int(key)%len(keys)].Response()

@@ -66,7 +66,7 @@ func versionsOf(key int16) (low, high int16) {
 		return 2, 5
 	case kmsg.Metadata:
 		return 4, 12
-	case kmsg.SASLHandshake:
+	case kmsg.SASLHandshake, kmsg.DescribeQuorum:
 		return 1, 1
 	case kmsg.OffsetForLeaderEpoch:
 		return 2, 3
