@@ -61,6 +61,9 @@ func test(ctx context.Context, env *task.Env, d direction) []task.Check {
 		checks = append(checks, checkSource(ctx, source, name), write)
 	}
 	checks = append(checks, checkRegistry(ctx, env, d, slices.Sorted(maps.Keys(topics)))...)
+	if d == up {
+		checks = append(checks, checkTime(ctx, env, remote))
+	}
 	producer := task.Check{Name: "get a producer ID", Note: "delivery is exactly once"}
 	if _, producer.Err = target.NewProducer(ctx); producer.Err != nil {
 		producer.Note = ""
@@ -77,6 +80,21 @@ func checkBrokers(ctx context.Context, remote *kafkaclient.Client) task.Check {
 		if _, err := kafkaclient.Request[*kmsg.ApiVersionsResponse](ctx, remote, id, kmsg.NewPtrApiVersionsRequest()); err != nil {
 			return task.Check{Name: check.Name, Err: fmt.Errorf("broker %d: %w; check its advertised.listeners", id, err)}
 		}
+	}
+	return check
+}
+
+// checkTime never fails, because the link works without the target's time.
+func checkTime(ctx context.Context, env *task.Env, target *kafkaclient.Client) task.Check {
+	check := task.Check{Name: "compare the clocks", Note: "the target does not tell its time, so the link cannot notice that this site's time is behind"}
+	milli, err := targetTime(ctx, target)
+	switch k := newSkew(env.Clock.Now(), milli); {
+	case k.large():
+		check.Note = k.advice("correct the target's clock")
+	case k.known:
+		check.Note = k.String()
+	case errors.Is(err, kerr.ClusterAuthorizationFailed):
+		check.Note += "; grant Describe on the cluster"
 	}
 	return check
 }

@@ -71,8 +71,11 @@ const (
 	codeTargetGap task.Code = "link-target-gap"
 	// A link has sent records that are older than the target topic's retention, so the target may
 	// delete them at once. Without `DescribeConfigs` on that topic, the link assumes seven days.
-	// Grade: bad.
+	// An uplink measures their age by the target's time, if the target tells it. Grade: bad.
 	codeOldRecords task.Code = "link-old-records"
+	// An uplink has replaced timestamps that are too old or too new for the target topic to accept.
+	// Correct the site's time or the producer's clock, or raise the topic's limit. Grade: bad.
+	codeTimestampsRefused task.Code = "link-timestamps-refused"
 	// A copy of this cluster's disk has run the same link. Records from before the copy can arrive
 	// twice. Grade: bad.
 	codeCloned task.Code = "link-cloned"

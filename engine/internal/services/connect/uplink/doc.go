@@ -14,7 +14,8 @@
 // the order of merged partitions (order.go), the resumption from a backup (restore.go, overlap.go),
 // and the refill of a downlink's truncated topic (refill.go).
 //
-// The link reports records that the target loses after acknowledging them (gaps.go, verify.go).
+// The link reports records that the target loses after acknowledging them (gaps.go, verify.go), and
+// timestamps that are too old or too new by the target's time (retention.go, skew.go).
 //
 // Schema IDs keep their meaning if a downlink mirrors the registry (mirror.go), or if the link
 // translates them while it builds a batch (schemas.go).

@@ -42,7 +42,13 @@ type piece struct {
 	skipped   int64 // to prevent a loop
 	// payload is the size of the keys and values, and stored the size of the range in the source.
 	payload, stored int64
+	// refused is the part of restamped that is due to the target's limits.
+	refused     int
+	lastRefused replacedTimestamp
 }
+
+// replacedTimestamp is a record's timestamp in the source and in the target.
+type replacedTimestamp struct{ original, replacement int64 }
 
 // quota limits a piece.
 type quota struct {
@@ -213,12 +219,19 @@ func (b *builder) addRecord(h *batch.Header, r *batch.Record, headers []batch.He
 			b.first = offset
 		}
 		if restamped {
-			b.restamped++
+			b.countRestamped(replacedTimestamp{r.Timestamp(h), out.Timestamp})
 		}
 		b.count, b.payload = b.count+1, b.payload+int64(len(r.Key)+len(r.Value))
 	}
 	b.to, b.opened = after, b.opened+int64(size)
 	return nil
+}
+
+func (p *piece) countRestamped(t replacedTimestamp) {
+	p.restamped++
+	if t.original >= year1971 { // earlier ones are replaced for every target
+		p.refused, p.lastRefused = p.refused+1, t
+	}
 }
 
 // translate reports whether a record has the target's schema IDs now. Otherwise the piece ends before

@@ -11,6 +11,7 @@ import (
 	"cairn/engine/internal/servicekit/kafkaclient"
 	"cairn/engine/internal/services/connect/delivery"
 	"cairn/engine/internal/services/connect/task"
+	"cairn/platform/clock"
 )
 
 const (
@@ -21,6 +22,8 @@ const (
 	backlogAge = time.Minute
 	// retentionRecheck replaces lessonTime while batches are too old, so that a correction soon applies.
 	retentionRecheck = time.Minute
+	// timeTimeout is how long a request for the target's time may delay the transfer.
+	timeTimeout = 15 * time.Second
 )
 
 // retention is how long a target topic keeps a record after its timestamp.
@@ -46,21 +49,66 @@ func (k *retention) expired(ageMilli int64) bool {
 	return ageMilli > assumedRetentionMilli
 }
 
-// retentionChecker reports delivered records that are older than their target topic's retention.
+// expiryText explains why a topic may delete records of the given age at once.
+func (k *retention) expiryText(topic string, ageMilli int64, site skew) string {
+	limit, remedy := "its retention.ms is "+roughly(k.milli/1000), "raise retention.ms, or set message.timestamp.type=LogAppendTime"
+	if !k.known {
+		limit, remedy = "the default retention.ms is 7 days", "check the topic's retention, and grant DescribeConfigs on it"
+	}
+	return fmt.Sprintf("target topic %s may delete them at once, because their timestamps are %s old and %s; %s", topic, roughly(ageMilli/1000), limit, site.advice(remedy))
+}
+
+// retentionChecker reports delivered records whose timestamps are too old for their target topic to
+// keep, or which it has refused. Only a delivery causes requests.
 type retentionChecker struct {
 	direction direction
 	target    *kafkaclient.Client
 	// link is marked as down if a remote target does not respond.
 	link     *link
-	nowMilli func() int64
+	clock    clock.Clock
+	skew     skew
 	incident func(task.Incident)
+}
+
+// check examines the timestamps of a delivered batch.
+func (c *retentionChecker) check(ctx context.Context, t *topic, f *delivery.Flight, p *piece) {
+	if c.direction == up {
+		c.updateSkew(ctx)
+		if p.refused > 0 {
+			c.incident(task.Incident{Code: codeTimestampsRefused, Effect: task.Altered, Records: int64(p.refused),
+				Text: c.skew.refusalText(t.target, p.lastRefused, c.clock.Now())})
+		}
+	}
+	if p.restamped == 0 || c.skew.known { // the local clock cannot tell the age of a replacement
+		c.checkAge(ctx, t, f)
+	}
+}
+
+// updateSkew does not mark the link as down after a failure, because a target may serve records while
+// its controller is unreachable.
+func (c *retentionChecker) updateSkew(ctx context.Context) {
+	if !c.skew.stale(c.clock.Now()) {
+		return
+	}
+	if !c.link.up {
+		c.skew = skew{}
+		return
+	}
+	milli, _ := targetTime(ctx, c.target) // without it, the local time applies
+	c.skew = newSkew(c.clock.Now(), milli)
+}
+
+func targetTime(ctx context.Context, target *kafkaclient.Client) (milli int64, err error) {
+	ctx, cancel := context.WithTimeout(ctx, timeTimeout)
+	defer cancel()
+	return target.Time(ctx)
 }
 
 // checkAge counts a delivered batch that the target may delete at once. Retention never splits a
 // batch, so the newest timestamp decides.
-func (c *retentionChecker) checkAge(ctx context.Context, t *topic, f *delivery.Flight, p *piece) {
-	ageMilli := c.nowMilli() - f.MaxTimestamp
-	if f.MaxTimestamp <= 0 || p.restamped > 0 || ageMilli < backlogAge.Milliseconds() {
+func (c *retentionChecker) checkAge(ctx context.Context, t *topic, f *delivery.Flight) {
+	ageMilli := c.skew.targetMilli(c.clock.Now()) - f.MaxTimestamp
+	if f.MaxTimestamp <= 0 || ageMilli < backlogAge.Milliseconds() {
 		return
 	}
 	if since := time.Since(t.retention.askedAt); since > lessonTime || (since > retentionRecheck && t.retention.expired(ageMilli)) {
@@ -69,10 +117,7 @@ func (c *retentionChecker) checkAge(ctx context.Context, t *topic, f *delivery.F
 	if !t.retention.expired(ageMilli) {
 		return
 	}
-	text := fmt.Sprintf("target topic %s received them after its retention.ms, and may delete them at once; raise it, or set message.timestamp.type=LogAppendTime", t.target)
-	if !t.retention.known {
-		text = fmt.Sprintf("target topic %s received them after more than 7 days, and may delete them at once; check its retention, and grant DescribeConfigs on it", t.target)
-	}
+	text := t.retention.expiryText(t.target, ageMilli, c.skew)
 	c.incident(task.Incident{Code: codeOldRecords, Effect: task.Gap, Records: int64(f.Count), Text: text})
 }
 

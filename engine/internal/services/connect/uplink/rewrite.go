@@ -114,8 +114,8 @@ func guessedWindow(step int, now int64) (w window, ok bool) {
 	return w, false
 }
 
-// statedWindow reads the window from the error message of Kafka or cairn. The protocol has no other
-// way to learn the target's time, which is needed if this node's clock is wrong too.
+// statedWindow reads the window from the error message of Kafka or cairn. That works even if
+// this node's clock is wrong, and the target tells neither its time nor its settings.
 func statedWindow(message string, now int64) (w window, ok bool) {
 	const date = `(\d{4}-\d\d-\d\d \d\d:\d\d:\d\d)`
 	bound := func(pattern string, none int64) int64 {

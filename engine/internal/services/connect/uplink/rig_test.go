@@ -312,6 +312,11 @@ func (l *link) shutDown() *tasktest.State {
 // runScenes runs each test with its own topic and link, between two shared nodes.
 func runScenes(t *testing.T, tests map[string]func(*testing.T, *scene)) {
 	skipIfShort(t)
+	runQuickScenes(t, tests)
+}
+
+// runQuickScenes is like runScenes, and also runs with -short.
+func runQuickScenes(t *testing.T, tests map[string]func(*testing.T, *scene)) {
 	edge, center := connecttest.Start(t, connecttest.Options{}), connecttest.Start(t, connecttest.Options{})
 	for name, test := range tests {
 		t.Run(name, func(t *testing.T) {

@@ -167,7 +167,7 @@ func newRunner(env *task.Env, d direction) (r *runner, local *kafkaclient.Client
 	}
 	r.retention = retentionChecker{
 		direction: d, target: r.target.Client, link: &r.link,
-		nowMilli: func() int64 { return env.Clock.Now().UnixMilli() }, incident: env.Incident,
+		clock: env.Clock, incident: env.Incident,
 	}
 	r.tally.repeated = r.PossiblyTwice - r.Unreported
 	for _, t := range r.sortedTopics() {

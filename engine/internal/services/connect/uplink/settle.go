@@ -32,7 +32,7 @@ func (r *runner) settle(ctx context.Context, s *stream) error {
 		r.trackDelivery(s)
 		r.gaps.checkOffset(s, f)
 		r.gaps.keepReceipt(s, f)
-		r.retention.checkAge(ctx, s.topic, f, p)
+		r.retention.check(ctx, s.topic, f, p)
 		s.flight, s.piece, s.written = nil, nil, f.After
 		r.delivered(s, p)
 		return nil
