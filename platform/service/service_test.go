@@ -5,6 +5,7 @@ import (
 	"net"
 	"os"
 	"os/exec"
+	"os/signal"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -36,9 +37,13 @@ func TestNotifyReachesTheManagersSocket(t *testing.T) {
 }
 
 func TestTheFirstSignalAsksToStop(t *testing.T) {
+	stop := syscall.SIGHUP
+	if signal.Ignored(stop) { // the tests run under nohup
+		stop = syscall.SIGTERM
+	}
 	ended := make(chan int, 1)
 	ctx := stopContext(context.Background(), func(code int) { ended <- code })
-	if err := syscall.Kill(syscall.Getpid(), syscall.SIGHUP); err != nil {
+	if err := syscall.Kill(syscall.Getpid(), stop); err != nil {
 		t.Fatal(err)
 	}
 	select {
@@ -46,7 +51,7 @@ func TestTheFirstSignalAsksToStop(t *testing.T) {
 	case <-time.After(10 * time.Second):
 		t.Fatal("the signal was not seen")
 	}
-	if err := syscall.Kill(syscall.Getpid(), syscall.SIGHUP); err != nil {
+	if err := syscall.Kill(syscall.Getpid(), stop); err != nil {
 		t.Fatal(err)
 	}
 	select {
