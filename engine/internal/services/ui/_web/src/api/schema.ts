@@ -35,7 +35,7 @@ export type ClusterJoining = { address: string; listen?: string; port?: number; 
 export type ClusterLeader = { node: number }
 export type ClusterNode = { address?: string; alive: boolean; behind?: string; id: number; role: string; state: string; summary?: NodeSummary; version?: string; witness?: boolean }
 export type ClusterStatus = { events: Array<ClusterEvent>; id: string; kafka: boolean; leader?: number; node: number; nodes: Array<ClusterNode>; quorum: boolean; ready: boolean; trouble?: string; version: string; zookeeper: boolean }
-export type ClusterTime = { clocks: Array<NodeClock>; source: "majority" | "ntp" | "admin" | "running-time" | "unknown"; time_ms: string; unconfirmed_ms: string }
+export type ClusterTime = { clocks: Array<NodeClock>; guessed: boolean; guessed_periods: Array<GuessedPeriod>; source: "majority" | "ntp" | "admin" | "running-time" | "unknown"; time_ms: string; unconfirmed_ms: string }
 export type ClusterUpdate = { state: "none" | "running" | "done" | "failed" | "rolled-back" | "cancelled"; text?: string; unavailable?: string; version?: string }
 export type ClusterUpdateRequest = { files: Array<UpdateFile>; window?: string }
 export type Connector = { direction: string; files: Array<number>; findings: Array<ConnectorFinding>; name: string; placement: string; state: "RUNNING" | "PAUSED" | "STOPPED" | "FAILED" | "UNASSIGNED"; target: "RUNNING" | "PAUSED" | "STOPPED"; tasks: Array<ConnectorTask>; type: string }
@@ -74,6 +74,7 @@ export type Group = { deleted_unread?: string; lag?: string; member_count: numbe
 export type GroupDetail = { assignor?: string; deleted_unread?: string; lag?: string; member_count: number; members: Array<GroupMember>; name: string; partitions: Array<GroupPartition>; protocol_type: string; state: string; topics: Array<string>; type: string }
 export type GroupMember = { assignment: Array<TopicPartitions>; client_id: string; host: string; id: string; instance_id?: string }
 export type GroupPartition = { committed_offset?: string; deleted_unread?: string; end_offset?: string; lag?: string; member?: string; members?: Array<string>; partition: number; start_offset?: string; topic: string }
+export type GuessedPeriod = { correction_ms: string; from_ms: string; until_ms: string }
 export type HangingTransaction = { partition: number; start_offset: string | number }
 export type KafkaACL = { host?: string; operation: "all" | "read" | "write" | "create" | "delete" | "alter" | "describe" | "cluster_action" | "describe_configs" | "alter_configs" | "idempotent_write" | "create_tokens" | "describe_tokens" | "two_phase_commit"; pattern?: "literal" | "prefixed"; permission?: "allow" | "deny"; principal: string; resource_name?: string; resource_type: "topic" | "group" | "cluster" | "transactional_id" | "delegation_token" | "user" }
 export type KafkaACLs = { acls: Array<KafkaACL> }
@@ -114,7 +115,7 @@ export type NewMachine = { address: string; board: string; fingerprint: string; 
 export type NewMachines = { machines: Array<NewMachine>; settings: string }
 export type NewRecord = { headers?: Array<RecordHeader>; key?: Bytes; partition?: number; timestamp_ms?: string | number; tombstone?: boolean; value?: Bytes }
 export type NewSchema = { id?: number; normalize?: boolean; references?: Array<SchemaReference>; schema: string; type?: string; version?: number }
-export type NodeClock = { ahead_ms: string; node: number; synchronised: boolean }
+export type NodeClock = { ahead_ms: string; no_vote?: "implausible" | "stopped" | "overruled"; node: number; synchronised: boolean }
 export type NodeDisk = { flush_seconds: number; free_bytes: string; path: string; total_bytes: string }
 export type NodeDrain = { left: boolean; node: number; waiting?: string }
 export type NodeEncryption = { cipher?: string; fingerprint?: string; locked: boolean; node: number; recovery_key_id?: string; tpm: boolean; unlocked_by: Array<number> }
@@ -297,6 +298,7 @@ export interface Routes {
   "DELETE /cluster/nodes/{id}": { args: { path: { id: number | string } }; result: undefined }
   "POST /cluster/nodes/{id}/eviction": { args: { path: { id: number | string } }; result: NodeEviction }
   "GET /cluster/time": { args: {  }; result: ClusterTime }
+  "PUT /cluster/time": { args: { body: TimeConfirmation }; result: ClusterTime }
   "POST /cluster/time/confirm": { args: { body: TimeConfirmation }; result: ClusterTime }
   "DELETE /cluster/update": { args: {  }; result: undefined }
   "GET /cluster/update": { args: {  }; result: ClusterUpdate }
