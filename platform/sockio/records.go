@@ -51,27 +51,17 @@ func (r *Records) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// Read implements net.Conn. It first flushes the buffered TLS records, because the peer may need
-// them before it responds. That happens in the handshake, which crypto/tls runs inside the first
-// Write. If a Write is in progress, Read skips the flush instead of waiting: the peer may be
-// blocked until this side reads, and waiting would deadlock.
-func (r *Records) Read(b []byte) (int, error) {
-	if r.mu.TryLock() {
-		err := r.flush()
-		r.mu.Unlock()
-		if err != nil {
-			return 0, err
-		}
-	}
-	return r.Conn.Read(b)
-}
-
 // WriteBatched writes b to secure, the TLS connection on top of r, with one system call for many TLS
 // records. Calls must not overlap.
 func (r *Records) WriteBatched(secure net.Conn, b []byte) (int, error) {
 	const record = 16 << 10 // maximum payload of a TLS record
 	if len(b) <= record {
 		return secure.Write(b)
+	}
+	// An empty write completes the handshake, whose records the peer needs at once. A Read must never
+	// flush them instead: it would block while the peer waits for this side to read.
+	if _, err := secure.Write(nil); err != nil {
+		return 0, err
 	}
 	r.hold()
 	n, err := secure.Write(b)
