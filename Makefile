@@ -23,7 +23,7 @@ UNOPTIMIZED := -gcflags='github.com/leodido/go-syslog/v4/rfc3164=-N -dwarf=false
 # GOFLAGS also reaches the tests that run the go command.
 GOTEST    = CGO_ENABLED=0 GOFLAGS="$$($(GO) env GOFLAGS) $(COMPILE)" $(GO) test $(UNOPTIMIZED) $(TESTFLAGS)
 # The compiler and the linker are faster with a larger heap, which the tests do not inherit. Lint runs vet.
-QUICKTEST = GOGC=400 GOMEMLIMIT=1GiB $(GOTEST) -short -timeout 30m -vet=off -exec 'env -u GOGC -u GOMEMLIMIT'
+QUICKTEST = GOGC=off GOMEMLIMIT=1GiB $(GOTEST) -short -timeout 30m -vet=off -exec 'env -u GOGC -u GOMEMLIMIT'
 # The simulation runs apart from the other tests, with a runtime that replays a seed exactly.
 SIMULATION := -overlay bin/replay/overlay.json ./engine/sim
 OTHERS    = $$($(GO) list -e $(PACKAGES) | grep -vx cairn/engine/sim)
