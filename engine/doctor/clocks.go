@@ -71,7 +71,7 @@ type NodeClock struct {
 	Stopped, Overruled bool
 }
 
-const timeAdvice = "run an NTP client, or set the time in the console or with `cairn cluster set-time`"
+const timeAdvice = "run an NTP client on every node, or set the time in the console or with `cairn cluster set-time`"
 
 // clocks reports the clocks that differ from the cluster's time, unconfirmed steps and guesses.
 func (d *diagnosis) clocks(t *ClusterTime) {
@@ -90,7 +90,7 @@ func (d *diagnosis) clocks(t *ClusterTime) {
 	}
 	if t.Unconfirmed > unconfirmedNote {
 		d.addf(Note, codeClockStepUnconfirmed, "cluster",
-			"%s passed by the clock while cairn was not running, or in steps; records are kept longer, because nothing proves that time: %s", describeSpan(t.Unconfirmed), timeAdvice)
+			"records are kept longer, because %s of downtime and clock steps are unconfirmed: %s", describeSpan(t.Unconfirmed), timeAdvice)
 	}
 	for _, g := range slices.Backward(t.Guesses) {
 		if g.Until.Sub(g.From) > guessShort && t.Time.Sub(g.Until.Add(g.Correction)) < guessShown {
@@ -107,8 +107,12 @@ func (d *diagnosis) differingClock(t *ClusterTime, c NodeClock) {
 		grade = Bad
 	}
 	differs := fmt.Sprintf("the clock of node %d is %s the cluster's time (%s)", c.Node, describeSkew(c.Ahead), formatTime(t.Time))
-	if !c.Plausible || c.Stopped || c.Overruled {
+	if !c.Plausible || c.Stopped {
 		d.addf(grade, codeClockDiffers, about(c.Node), "%s; cairn ignores that clock, but clients on that machine use it: correct it, for example with NTP", differs)
+		return
+	}
+	if c.Overruled {
+		d.addf(grade, codeClockDiffers, about(c.Node), "%s, and an admin has overruled it: correct that clock, or, if it is right, run `cairn cluster set-time` again", differs)
 		return
 	}
 	d.addf(grade, codeClockDiffers, about(c.Node), "%s, and is ignored: correct that clock, or, if it is right, overrule the others with `cairn cluster set-time`", differs)

@@ -502,7 +502,7 @@ func (d *diagnosis) machine(m *strain.Machine) {
 
 func (d *diagnosis) time(f *Facts) {
 	switch {
-	case f.GoodClock:
+	case f.GoodClock && (f.Credible || f.ClusterTime.GuessedSince.IsZero()):
 		d.addf(Fine, codeClockSynchronised, about(d.node), "the clock is synchronised or trusted")
 	case !f.Credible && f.ClusterTime.Source != "" && !f.ClusterTime.Undated:
 		d.addf(Note, codeClockWrong, about(d.node), "the clock shows %s, and is ignored in favour of the cluster's time; run an NTP client", f.Clock.UTC().Format(time.DateOnly))

@@ -335,10 +335,7 @@ func (w *writes) holds(write *Write) error {
 // stamp sets the entry's fields that the leader is responsible for.
 func (w *writes) stamp(p *proposal) {
 	e := &p.write.Entry
-	e.TimeMs = w.stampNow()
-	if alone := len(w.raft.Conf.Voters)+len(w.raft.Conf.Learners) == 1; alone && w.time.setBack(w.now, e.TimeMs) {
-		e.TimeMs = -w.now.UnixMilli()
-	}
+	e.TimeMs = w.timeOf(e)
 	if e.Kind != znode.KindSetRules {
 		e.Rules = w.e.tree.Rules()
 	}

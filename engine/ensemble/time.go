@@ -30,6 +30,19 @@ func (l *leaderTime) now(now clock.Now, treeMs int64) int64 {
 	return is
 }
 
+// timeOf returns the time for an entry. The reaper may need a later one to delete znodes from before a
+// step back, and the next entry then sets the time back again.
+func (w *writes) timeOf(e *znode.Entry) int64 {
+	ms, alone := w.stampNow(), len(w.raft.Conf.Voters)+len(w.raft.Conf.Learners) == 1
+	switch {
+	case alone && e.Kind == znode.KindReap:
+		return max(ms, e.TimeMs)
+	case alone && w.time.setBack(w.now, ms):
+		return -w.now.UnixMilli()
+	}
+	return ms
+}
+
 // setBack returns to the cluster's time if the timestamp ms is far ahead of it, and reports whether it
 // did. A single node follows its own clock, so one wrong date would otherwise stay for years. A larger
 // ensemble must not do this, because members with an older release would keep the later time.

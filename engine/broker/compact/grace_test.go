@@ -2,6 +2,7 @@ package compact
 
 import (
 	"testing"
+	"time"
 
 	"cairn/engine/broker/batch"
 )
@@ -25,6 +26,17 @@ func TestAnUnconfirmedStepPurgesNoTombstone(t *testing.T) {
 		after := rules{now: Time{r.clk.Now().UnixMilli() + step, true}, graceMs: graceMs}
 		if got := after.purge(h, 0); got != want {
 			t.Errorf("with a grace of %d ms, purged is %v", graceMs, got)
+		}
+	}
+}
+
+func TestAHorizonFromTheFutureCountsFromTheStepBack(t *testing.T) {
+	const corrected, keep, by = 5000, 1000, 1_000_000
+	for passed, want := range map[int64]bool{keep: false, keep + 1: true} {
+		r := rules{now: Time{corrected + passed, true}, horizon: corrected + passed + keep}
+		r.age = func(int64) time.Duration { return time.Duration(passed) * time.Millisecond }
+		if got := r.passed(corrected + by + keep); got != want || r.passed(r.horizon) {
+			t.Errorf("after %d ms, the horizon has passed: %v", passed, got)
 		}
 	}
 }

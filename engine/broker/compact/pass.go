@@ -3,6 +3,7 @@ package compact
 import (
 	"errors"
 	"fmt"
+	"time"
 
 	"cairn/engine/broker/batch"
 	"cairn/engine/broker/seglog"
@@ -42,6 +43,8 @@ type Work struct {
 	// GraceMs delays every delete horizon by the steps of the clock that do not count as age
 	// (clock.Now.Grace).
 	GraceMs int64
+	// Age, if set, ages the delete horizons that a step back has left in the future (clock.Now.Age).
+	Age func(timestamp int64) time.Duration
 }
 
 // Done counts the work that a pass has done.
@@ -75,7 +78,7 @@ type Pass struct {
 // NewPass begins a pass over a log that is due. It reads nothing yet.
 func NewPass(w Work) *Pass {
 	p := &Pass{w: w}
-	p.rules = rules{producers: w.Producers, now: w.Now, graceMs: w.GraceMs, horizon: w.Now.Ms + w.Settings.DeleteRetention.Milliseconds(), end: w.Look.Dirty}
+	p.rules = rules{producers: w.Producers, now: w.Now, graceMs: w.GraceMs, age: w.Age, horizon: w.Now.Ms + w.Settings.DeleteRetention.Milliseconds(), end: w.Look.Dirty}
 	p.rules.keep, p.rules.spare = w.KeepPurgeable, w.Spare
 	p.rules.latest = NewOffsetMap(w.Look.Limit-w.Look.Dirty, w.Bounds.MapBytesMax, w.Bounds.MapLoad)
 	return p

@@ -1,6 +1,8 @@
 package compact
 
 import (
+	"time"
+
 	"cairn/engine/broker/batch"
 )
 
@@ -20,6 +22,8 @@ type rules struct {
 	now       Time
 	graceMs   int64 // see Work.GraceMs
 	horizon   int64 // delete horizon for tombstones first retained in this pass, in Unix milliseconds
+	// age is Work.Age.
+	age func(int64) time.Duration
 	// unseen is set once a batch was kept unchanged because it is too large to decompress. All
 	// later tombstones are then kept too: that batch may hold a record of a deleted key, which
 	// would reappear if its tombstone were removed.
@@ -55,7 +59,7 @@ func (r *rules) batch(h *batch.Header, whole []byte) fate {
 // purge reports whether the tombstone or marker at offset should be removed because the batch's
 // delete horizon has passed. If so, it updates r.purged.
 func (r *rules) purge(h *batch.Header, offset int64) bool {
-	if r.keep || !h.Attributes.DeleteHorizon() || !r.now.Good || r.now.Ms-r.graceMs < h.BaseTimestamp {
+	if r.keep || !h.Attributes.DeleteHorizon() || !r.now.Good || !r.passed(h.BaseTimestamp) {
 		return false
 	}
 	r.purged = offset + 1
@@ -99,6 +103,15 @@ func (r *rules) spared(offset int64) bool {
 		}
 	}
 	return false
+}
+
+// passed reports whether a delete horizon has passed.
+func (r *rules) passed(horizon int64) bool {
+	if r.now.Ms-r.graceMs >= horizon {
+		return true
+	}
+	keepMs := r.horizon - r.now.Ms
+	return r.age != nil && horizon > r.horizon && r.age(horizon-keepMs).Milliseconds() > keepMs
 }
 
 // needsHorizon reports whether a batch should get its delete horizon now. It is called for batches

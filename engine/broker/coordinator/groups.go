@@ -208,7 +208,7 @@ func (g *groups) tick(now clock.Now) time.Duration {
 	}
 	if g.sweep.due(now.Mono, g.kind.cfg.ExpireInterval, g.Len()) && g.kind.deps.GoodClock(now) {
 		at := groupTime(now)
-		at.GraceMs, at.Basis = now.Grace(g.kind.settings.Retention).Milliseconds(), now.Basis
+		at.Basis = now.Basis
 		g.Expire(at)
 		g.shares.Expire(g.kind.shareEnv())
 	}

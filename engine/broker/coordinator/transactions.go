@@ -310,7 +310,7 @@ func (t *transactions) tick(now clock.Now) time.Duration {
 	interval := min(cmp.Or(t.kind.t.deps.ExpireInterval, expirePause), max(t.kind.settings.Expiration, time.Second))
 	if t.sweep.due(now.Mono, interval, count) && t.kind.t.deps.GoodClock(now) {
 		at := txnTime(now)
-		at.GraceMs = now.Grace(t.kind.settings.Expiration).Milliseconds()
+		at.GraceMs, at.Basis = now.Grace(t.kind.settings.Expiration).Milliseconds(), now.Basis
 		t.Expire(at)
 	}
 	t.retries = slices.DeleteFunc(t.retries, func(a markerRetry) bool {

@@ -202,9 +202,9 @@ func (s *Groups) expireOffsets(g *group) (expired int) {
 			if base < WallMin {
 				base = max(base, s.unknownSince)
 			}
-			old := s.now.Wall-s.now.GraceMs-base >= s.settings.Retention.Milliseconds()
+			old := s.now.expired(base, s.settings.Retention.Milliseconds())
 			if o.expire >= 0 {
-				old = s.now.Wall-s.now.graceFor(o.expire-o.committed) >= o.expire
+				old = s.now.expired(o.committed, o.expire-o.committed)
 			}
 			if old && !s.hasPendingTxn(g, topic, p) {
 				s.tombstone(g, topic, p)

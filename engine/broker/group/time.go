@@ -15,15 +15,20 @@ type Time struct {
 	Wall int64
 	// GraceMs extends the offsets' retention by the steps of the wall clock that do not count as age.
 	GraceMs int64
-	// Basis, if set, gives the grace for offsets that have their own retention time.
+	// Basis, if set, replaces GraceMs, and also ages the timestamps from before a step back.
 	Basis *clock.Basis
 }
 
-func (t Time) graceFor(keepMs int64) int64 {
+// expired reports whether a timestamp is at least keepMs old.
+func (t Time) expired(timestamp, keepMs int64) bool {
 	if t.Basis == nil {
-		return t.GraceMs
+		return t.Wall-t.GraceMs-timestamp >= keepMs
 	}
-	return clock.Now{Wall: time.UnixMilli(t.Wall), Basis: t.Basis}.Grace(clock.Millis(keepMs)).Milliseconds()
+	now, keep := clock.Now{Wall: time.UnixMilli(t.Wall), Basis: t.Basis}, clock.Millis(keepMs)
+	if timestamp > t.Wall {
+		return now.Age(timestamp) > keep
+	}
+	return t.Wall-now.Grace(keep).Milliseconds()-timestamp >= keepMs
 }
 
 // Settings holds a broker's group settings. They may change between calls of Groups.Step.

@@ -31,3 +31,13 @@ func TestAnOffsetsOwnRetentionSkipsSteps(t *testing.T) {
 		}
 	}
 }
+
+func TestAnOffsetFromTheFutureAgesFromTheStepBack(t *testing.T) {
+	const keep, by = 1000, 1_000_000
+	basis := &clock.Basis{Known: true, Steps: []clock.Step{{From: clock.Always, End: WallMin, By: -by}}}
+	for passed, want := range map[int64]bool{keep: false, keep + 1: true} {
+		if got := (Time{Wall: WallMin + passed, Basis: basis}).expired(WallMin+by, keep); got != want {
+			t.Errorf("after %d ms, expired is %v", passed, got)
+		}
+	}
+}

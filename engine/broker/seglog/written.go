@@ -22,7 +22,7 @@ const (
 func (s *segment) written(now clock.Now) (int64, error) {
 	fs, name := s.files.dir.fs, s.files.logName
 	at, err := vfs.Modified(fs, name)
-	if err != nil || at.IsZero() {
+	if err != nil || at.UnixMilli() <= 0 {
 		if isGone(err) {
 			err = nil
 		}

@@ -172,7 +172,7 @@ func (o *owner) compactionOf(p *part, v *replica.View) *compaction {
 	}
 	good := o.deps.GoodClock != nil && o.deps.GoodClock(o.now)
 	return &compaction{part: p, replica: p.replica, begun: o.now, cleaned: v.Log.Cleaned(), work: compact.Work{
-		View: v.Log, Settings: s, Now: compact.Time{Ms: o.now.UnixMilli(), Good: good}, GraceMs: o.now.Grace(s.DeleteRetention).Milliseconds(),
+		View: v.Log, Settings: s, Now: compact.Time{Ms: o.now.UnixMilli(), Good: good}, GraceMs: o.now.Grace(s.DeleteRetention).Milliseconds(), Age: o.now.Age,
 		KeepPurgeable: p.copiers.hold(o.now.Mono, settings.Milliseconds("log.cleaner.backoff.ms"), p.replica.BeingCopied()),
 		Look:          compact.Look{Limit: v.LastStable}, // scanResult.run fills in the other fields
 		Bounds: compact.Bounds{

@@ -94,7 +94,7 @@ func (s *Transactions) Expire(now Time) {
 	s.expireEvicted()
 	for _, t := range s.ids {
 		idle := t.state == Empty || t.state == CompleteCommit || t.state == CompleteAbort
-		if idle && t.pending == nil && t.updated+s.settings.Expiration.Milliseconds() <= now.Wall-now.GraceMs {
+		if idle && t.pending == nil && now.expired(t.updated, s.settings.Expiration) {
 			gone := t.metadata
 			gone.state = Dead
 			s.decide(t, 0, gone, nil)

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"cairn/engine/internal/storage/budget"
+	"cairn/platform/clock"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )
@@ -16,6 +17,15 @@ type Time struct {
 	Wall int64
 	// GraceMs extends Settings.Expiration by the steps of the wall clock that do not count as age.
 	GraceMs int64
+	// Basis, if set, ages the timestamps that a step back has left in the future.
+	Basis *clock.Basis
+}
+
+func (t Time) expired(timestamp int64, keep time.Duration) bool {
+	if timestamp > t.Wall {
+		return clock.Now{Wall: time.UnixMilli(t.Wall), Basis: t.Basis}.Age(timestamp) > keep
+	}
+	return timestamp+keep.Milliseconds() <= t.Wall-t.GraceMs
 }
 
 // Settings holds a broker's transaction settings. They may change between calls of

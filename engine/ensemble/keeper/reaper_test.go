@@ -26,7 +26,7 @@ func TestTreeTimeThatIsAheadAgesOnlyLaterZnodes(t *testing.T) {
 		modified, want int64
 	}{{false, 50, now}, {false, now, now}, {false, now + 1, treeTime}, {true, 50, 50}} {
 		tree := &agingZnode{fakeTree: fakeTree{timeMs: treeTime}, modified: c.modified}
-		new(reaper).scan(clock.Now{Wall: time.UnixMilli(now), Basis: &clock.Basis{Provisional: c.provisional}}, tree, 1, 0)
+		new(reaper).scan(clock.Now{Wall: time.UnixMilli(now), Basis: &clock.Basis{Provisional: c.provisional, Known: !c.provisional}}, tree, 1, 0)
 		if tree.measuredAt != c.want {
 			t.Errorf("%+v: measured at %d", c, tree.measuredAt)
 		}

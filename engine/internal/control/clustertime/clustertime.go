@@ -64,6 +64,7 @@ type Cluster struct {
 type Keeper struct {
 	cfg   Config
 	deps  Deps
+	dated bool // the saved time was a real date
 	file  *file
 	owner *owner
 	inbox *mailbox.Mailbox[func(clock.Now)]
@@ -94,7 +95,9 @@ func Open(cfg Config, deps Deps) *Keeper {
 	}
 	k := &Keeper{cfg: cfg, deps: deps, file: newFile(cfg, deps), settled: make(chan struct{}), closed: make(chan struct{})}
 	now := deps.Clock.Now()
-	k.owner = newOwner(k, agreement.New(k.file.load(now), agreement.Start{
+	saved := k.file.load(now)
+	k.dated = deps.Plausible(time.UnixMilli(saved.Time))
+	k.owner = newOwner(k, agreement.New(saved, agreement.Start{
 		Mono: now.Mono.Milliseconds(), Wall: now.UnixMilli(), Suspended: deps.Suspended().Milliseconds(),
 		BootID: cfg.BootID, Booted: deps.Booted().UnixMilli(), LostTime: cfg.LostTime,
 	}))

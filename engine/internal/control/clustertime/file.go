@@ -109,8 +109,8 @@ func (f *file) usable(ms int64) int64 {
 	return min(ms, f.built.UnixMilli())
 }
 
-// migrate converts the fields of an older release. Nothing says that its time was right, so only an
-// admin can confirm the downtime of the upgrade.
+// migrate converts the fields of an older release. They do not tell whether the clock has been
+// corrected since, so the downtime of the upgrade never counts.
 func (s stored) migrate() agreement.Saved {
 	h := agreement.History{Trust: agreement.Unconfirmed, Since: cmp.Or(s.DoubtSince, s.Time)}
 	if !s.Dated || s.DoubtSince != 0 {
@@ -122,7 +122,7 @@ func (s stored) migrate() agreement.Saved {
 			h.Steps[i].Before = agreement.Unconfirmed
 		}
 	}
-	s.History, s.Clock.Measures = h, true
+	s.History = h
 	return s.Saved
 }
 

@@ -62,7 +62,7 @@ func TestUpgradeOfATimeThatLags(t *testing.T) {
 	for _, c := range []struct {
 		nodes        uint64
 		doubted, ntp bool
-	}{{1, true, false}, {1, true, true}, {1, false, true}, {3, true, false}, {3, false, true}} {
+	}{{1, true, false}, {1, true, true}, {1, false, true}, {1, false, false}, {3, false, false}, {3, true, false}, {3, false, true}} {
 		r := newRig(t, c.nodes)
 		saved, doubt := r.Clock().Now().Wall.Add(-30*day).UnixMilli(), int64(0)
 		if c.doubted {
@@ -89,6 +89,17 @@ func TestADamagedFileAgesNothing(t *testing.T) {
 	r.wantAge(1, r.stamp(1)-(30*day).Milliseconds(), 0)
 }
 
+func TestATrustedClockWithADeadBatteryIsIgnored(t *testing.T) {
+	r := newRig(t, 1)
+	m := r.machines[1]
+	m.synchronised = true
+	r.start(1)
+	r.stop(1)
+	m.ahead = -57 * 365 * day
+	r.start(1)
+	r.want(1, 0, "note time-guessed cluster")
+}
+
 func TestANewNodeDoesNotStartIn2090(t *testing.T) {
 	r := newRig(t, 1)
 	r.machines[1].ahead = 63 * 365 * day
@@ -106,7 +117,7 @@ func FuzzDecode(f *testing.F) {
 		writeLine(t, file.fs, "/"+FileName, line)
 		state := agreement.New(file.load(clock.Now{Wall: built}), agreement.Start{Mono: 1})
 		round := agreement.Round{Mono: 2, Members: []uint64{1, 2}, Own: agreement.Reading{Node: 1}, Complete: true}
-		if reading, _, ok := decodeResponse(2, []byte(line), time.Second, plausible); ok {
+		if reading, _, ok := (&Keeper{deps: Deps{Plausible: plausible}}).decodeResponse(2, []byte(line), time.Second); ok {
 			round.Peers = append(round.Peers, reading)
 		}
 		state.Observe(round)

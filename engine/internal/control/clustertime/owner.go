@@ -124,7 +124,7 @@ func (o *owner) poll(node uint64, sent time.Duration) {
 		received := o.k.deps.Clock.Now().Mono
 		o.k.inbox.Post(func(now clock.Now) {
 			delete(o.inFlight, node)
-			reading, older, ok := decodeResponse(node, response, (sent+received)/2, o.k.deps.Plausible)
+			reading, older, ok := o.k.decodeResponse(node, response, (sent+received)/2)
 			if err == nil && ok && received-sent <= roundTripMax {
 				o.peers[node], o.announced[node] = reading, changes
 				if !older {
@@ -244,8 +244,14 @@ func (k *Keeper) alignClock(origin time.Time) {
 
 // reading returns this machine's clock.
 func (k *Keeper) reading(now clock.Now) agreement.Reading {
-	synchronised := k.deps.Synchronised()
+	return k.readingOf(k.cfg.NodeID, now, k.deps.Synchronised())
+}
+
+// readingOf describes a node's clock. Once the cluster has had a real date, not even a trusted clock
+// can return it to before the build: its battery is dead.
+func (k *Keeper) readingOf(node uint64, now clock.Now, synchronised bool) agreement.Reading {
+	synchronised = synchronised && (!k.dated || now.Wall.After(k.cfg.Built))
 	return agreement.Reading{
-		Node: k.cfg.NodeID, Clock: originOf(now.Wall, now.Mono), Synchronised: synchronised, Plausible: synchronised || k.deps.Plausible(now.Wall),
+		Node: node, Clock: originOf(now.Wall, now.Mono), Synchronised: synchronised, Plausible: synchronised || k.deps.Plausible(now.Wall),
 	}
 }

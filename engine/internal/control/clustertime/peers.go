@@ -76,12 +76,12 @@ func (o *owner) confirmForwarded(origin int64) {
 }
 
 // decodeResponse converts a node's response, which was made at the monotonic time mono.
-func decodeResponse(node uint64, b []byte, mono time.Duration, plausible func(time.Time) bool) (r agreement.Reading, older, ok bool) {
+func (k *Keeper) decodeResponse(node uint64, b []byte, mono time.Duration) (r agreement.Reading, older, ok bool) {
 	var p peerResponse
 	if json.Unmarshal(b, &p) != nil || p.Server != node || p.Clock.IsZero() || (p.History != nil && !p.History.Valid()) {
 		return r, false, false
 	}
-	r = agreement.Reading{Node: node, Clock: originOf(p.Clock, mono), Synchronised: p.Synchronised, Plausible: p.Synchronised || plausible(p.Clock)}
+	r = k.readingOf(node, clock.Now{Mono: mono, Wall: p.Clock}, p.Synchronised)
 	r.Time = r.Clock
 	if p.Time.IsZero() {
 		return r, true, true

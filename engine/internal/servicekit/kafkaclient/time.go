@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"cairn/engine/broker/catalog"
 	"cairn/engine/broker/wire"
 )
 
@@ -14,7 +15,7 @@ import (
 // Describe on the cluster. cairn tells its time to every authenticated client.
 func (c *Client) Time(ctx context.Context) (int64, error) {
 	req := kmsg.NewPtrDescribeQuorumRequest()
-	req.Topics = []kmsg.DescribeQuorumRequestTopic{{Topic: "__cluster_metadata", Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{}}}}
+	req.Topics = []kmsg.DescribeQuorumRequestTopic{{Topic: catalog.MetadataTopic, Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{}}}}
 	req.UnknownTags.Set(wire.TimeTag, nil)
 	resp, err := Request[*kmsg.DescribeQuorumResponse](ctx, c, AnyBroker, req)
 	if err == nil {

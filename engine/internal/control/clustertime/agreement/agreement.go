@@ -107,12 +107,13 @@ type Saved struct {
 func (s Saved) After(running int64) Saved {
 	s.Lags = s.extended(s.Time, s.Time+running)
 	s.Time += running
+	s.Clock.Last += running
 	return s
 }
 
 // New continues from a saved state. The time between saving and start does not count yet.
 func New(saved Saved, start Start) *State {
-	s := &State{origin: saved.Time - start.Mono, history: saved.History, own: newOwnClock(saved, start), lags: saved.Lags, last: map[uint64]Reading{}}
+	s := &State{origin: saved.Time - start.Mono, history: saved.History, own: newOwnClock(saved.Clock, start), lags: saved.Lags, last: map[uint64]Reading{}}
 	s.history.Paused = true
 	return s
 }
@@ -120,7 +121,7 @@ func New(saved Saved, start Start) *State {
 // Saved returns the state to store. booted is the current value of Start.Booted.
 func (s *State) Saved(mono, booted int64) Saved {
 	saved := Saved{Time: s.origin + mono, History: s.history, Clock: s.own.Clock, Lags: s.lags}
-	saved.Clock.Booted = booted
+	saved.Clock.Booted, saved.Clock.Last = booted, s.own.origin+mono
 	return saved
 }
 
@@ -180,11 +181,8 @@ func (s *State) prepare(r *Round) (current bool) {
 	} else if s.servingSince == 0 {
 		s.servingSince = max(r.Mono, 1)
 	}
-	return len(r.Members) > 0 && (1+len(r.Peers) > len(r.Members)/2 || s.hasServed(r, silentWait))
-}
-
-func (s *State) hasServed(r *Round, duration int64) bool {
-	return s.servingSince != 0 && r.Mono-s.servingSince >= duration
+	waited := s.servingSince != 0 && r.Mono-s.servingSince >= silentWait
+	return len(r.Members) > 0 && (1+len(r.Peers) > len(r.Members)/2 || waited)
 }
 
 func (s *State) apply(r *Round, v verdict) {

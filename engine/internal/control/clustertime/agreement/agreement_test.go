@@ -215,11 +215,9 @@ func TestAClaimOfNTPDoesNotOutvoteTheMajority(t *testing.T) {
 	s.all(s.stop) // after a power cut, the third node is late
 	s.start(0)
 	s.start(1)
-	s.run(minute)
+	s.run(day)
 	s.wantAhead(t, 0)
-	s.run(absentWait)
-	s.wantAhead(t, 30*day)
-	s.wantAge(t, written, 3*day)
+	s.wantAge(t, written, 4*day)
 }
 
 func TestNTPProvesTheDowntimeBeforeAGuess(t *testing.T) {
@@ -283,4 +281,25 @@ func TestOneFastClockDoesNotBeginTheHistory(t *testing.T) {
 	}
 	s.run(0)
 	s.wantAhead(t, 0)
+}
+
+func TestASlowClockKeepsItsVoteAfterARestart(t *testing.T) {
+	s := runningSite(3)
+	s.setClock(0, -30*second)
+	s.machines[2].ahead, s.machines[2].synchronised = year, true
+	s.run(minute)
+	s.powerCycle(second)
+	if s.view(0).Own.Stopped || s.view(0).Source != Majority {
+		t.Fatalf("%+v", s.view(0))
+	}
+}
+
+func TestAStepThatIsUndoneWasTheGuess(t *testing.T) {
+	s := runningSite(1)
+	s.run(day)
+	s.setClock(0, year)
+	s.setClock(0, 0)
+	if got := s.view(0).Own.History.Guesses; len(got) != 1 || got[0].From != epoch+day+year {
+		t.Fatalf("%+v", got)
+	}
 }

@@ -176,6 +176,9 @@ func (h *History) noteGuess(from, to int64, trust Trust) {
 		h.Since = to
 	case !downtime && trust > Guessed && !near(from, to, Tolerance):
 		kept := slices.Clone(h.Guesses)
+		if last := len(kept) - 1; last >= 0 && near(kept[last].By, from-to, Tolerance) {
+			kept = kept[:last] // this step undoes that one, which was no correction
+		}
 		if len(kept) == GuessesMax {
 			shortest := slices.Index(kept, slices.MinFunc(kept, func(a, b Guess) int { return cmp.Compare(a.Until-a.From, b.Until-b.From) }))
 			kept = slices.Delete(kept, shortest, shortest+1)

@@ -17,8 +17,9 @@ type Clock struct {
 	Synchronised bool   `json:"synchronised,omitempty"`
 	BootID       string `json:"boot_id,omitempty"`
 	Booted       int64  `json:"booted,omitempty"`
-	// Started is what the clock showed when the node started.
+	// Started is what the clock showed when the node started, and Last when it saved this.
 	Started int64 `json:"started"`
+	Last    int64 `json:"last"`
 }
 
 // Start describes the machine when a node starts.
@@ -42,15 +43,15 @@ type ownClock struct {
 	since int64
 }
 
-func newOwnClock(saved Saved, start Start) ownClock {
-	last, c := saved.Clock, Clock{Synchronised: saved.Clock.Synchronised, BootID: start.BootID, Started: start.Wall}
+func newOwnClock(last Clock, start Start) ownClock {
+	c := Clock{Synchronised: last.Synchronised, BootID: start.BootID, Started: start.Wall}
 	c.Stopped, c.Measures = start.LostTime, last.Measures
 	if start.BootID != "" && start.BootID == last.BootID {
 		c.Set = !near(start.Booted, last.Booted, Noise)
 		c.Stopped = last.Stopped && !c.Set
 	}
 	// A clock that starts at the same time again has stopped too, whatever the hardware is.
-	repeats := near(start.Wall, last.Started, Tolerance) && start.Wall < saved.Time-Noise
+	repeats := near(start.Wall, last.Started, Tolerance) && start.Wall < last.Last-Noise
 	c.Stopped = c.Stopped || (repeats && !c.Set)
 	return ownClock{Clock: c, origin: start.Wall - start.Mono, suspended: start.Suspended, since: start.Mono}
 }

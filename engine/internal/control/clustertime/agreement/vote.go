@@ -2,9 +2,6 @@ package agreement
 
 import "slices"
 
-// absentWait is how long a synchronised clock waits for absent members, which might outvote it.
-const absentWait = 5 * minute
-
 // verdict is the result of a vote.
 type verdict struct {
 	origin int64
@@ -16,7 +13,7 @@ type verdict struct {
 //
 //  1. A majority of the voting clocks agree.
 //  2. No clock has a vote, so the time is a guess.
-//  3. The synchronised clocks agree.
+//  3. The synchronised clocks agree, and no absent member could outvote them.
 //  4. The median of the voting clocks, which on a single node is its own.
 //
 // Absent members count as voters. Without them, only a majority moves a time that a clock shows.
@@ -26,7 +23,6 @@ func (s *State) vote(r *Round) (v verdict, decided bool) {
 	synchronised := origins(readings, func(c Reading) bool { return c.Synchronised && h.hasVote(c) })
 	absent := h.absentVoters(r)
 	majority := (len(clocks)+absent)/2 + 1
-	waited := h.Trust < Agreed && s.source != NTP && s.hasServed(r, absentWait)
 	switch {
 	case majority > 1 && agree(clocks, majority):
 		v = verdict{s.median(clocks, majority), Agreed, Majority}
@@ -37,15 +33,13 @@ func (s *State) vote(r *Round) (v verdict, decided bool) {
 		return v, false
 	case len(clocks) == 0:
 		v = verdict{s.guess(r), Guessed, RunningTime}
-	case agree(synchronised, len(synchronised)) && (absent == 0 || waited):
+	case absent == 0 && agree(synchronised, len(synchronised)):
 		v = verdict{s.median(synchronised, len(synchronised)), Unconfirmed, NTP}
 		if s.alone {
 			v.trust = Verified
 		}
 	case absent == 0 || h.Paused || !shown(clocks, s.origin):
 		v = verdict{s.median(clocks, majority), Unconfirmed, RunningTime}
-	case s.source == NTP && shown(synchronised, s.origin):
-		v = verdict{s.origin, Unconfirmed, NTP}
 	default:
 		v = verdict{s.origin, Unconfirmed, RunningTime}
 	}
