@@ -3,6 +3,7 @@ package agreement
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 
@@ -180,7 +181,11 @@ func (l *life) sleep() {
 
 // wrongTime returns an error that no other clock has.
 func (l *life) wrongTime() int64 {
-	return pick(l.rand, -30*day, -3*day, 3*hour, 30*day, 10*year) + l.rand.Int64N(2*day)
+	ahead := pick(l.rand, -30*day, -3*day, 3*hour, 30*day, 10*year) + l.rand.Int64N(2*day)
+	for slices.ContainsFunc(l.machines, func(m *machine) bool { return near(m.ahead, ahead, Tolerance) }) {
+		ahead += hour
+	}
+	return ahead
 }
 
 // setByHand mistypes one clock, or corrects all: while the nodes run, or while they are stopped.
