@@ -584,3 +584,17 @@ func TestManyWritesAreHandedOverAtOnce(t *testing.T) {
 		t.Errorf("%d messages, the longest of %d bytes", messages, most)
 	}
 }
+
+func TestResumingAnUnknownSessionEndsWithTheQuorum(t *testing.T) {
+	net := three(t, 1, limits.ZooKeeper{})
+	_, follower, _ := net.followers(t)
+	var results []error
+	net.cut[follower.cfg.Box] = true
+	follower.Reattach(12345, nil, 4000, &outbox{}, func(_ Grant, err error) { results = append(results, err) })
+	net.s.RunFor(time.Minute)
+	net.cut[follower.cfg.Box] = false
+	net.s.RunFor(time.Minute)
+	if len(results) != 1 || !errors.Is(results[0], ErrNoQuorum) {
+		t.Fatalf("the results are %v", results)
+	}
+}

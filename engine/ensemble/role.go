@@ -127,6 +127,7 @@ func (o *owner) serve() {
 func (o *owner) stopServing(reason error) {
 	o.reads.fresh = false
 	o.writes.giveUp()
+	o.sessions.rejectCatchingUp(reason)
 	readOnly := o.endReadOnly()
 	if o.e.serving.Swap(false) || readOnly {
 		o.sessions.killAll(reason)

@@ -28,6 +28,8 @@ type sessions struct {
 
 	moves   []*message // reconnect requests to retry at movesAt
 	movesAt time.Duration
+	// catchingUp are the reconnect requests that wait for a read index.
+	catchingUp []*message
 
 	waiting         []*registering
 	nodeIncarnation uint64 // this process's number in Ensemble.Register; 0 before that
@@ -100,7 +102,13 @@ func (s *sessions) reattach(m *message) {
 		// because the followers can commit an entry before the leader has flushed it.
 		ask := *m
 		ask.ok = true
+		s.catchingUp = append(s.catchingUp, &ask)
 		s.reads.add(func(_ uint64, err error) {
+			i := slices.Index(s.catchingUp, &ask)
+			if i < 0 {
+				return // rejectCatchingUp has responded
+			}
+			s.catchingUp = slices.Delete(s.catchingUp, i, i+1)
 			if err != nil {
 				ask.grant(Grant{}, err)
 				return
@@ -262,4 +270,13 @@ func (s *sessions) opened(id int64) {
 	if session, ok := s.e.tree.Session(id); ok {
 		s.keepSession(session)
 	}
+}
+
+// rejectCatchingUp fails the reconnect requests whose read index would wait until a quorum returns.
+// Their connections would otherwise keep the node from stopping.
+func (s *sessions) rejectCatchingUp(reason error) {
+	for _, m := range s.catchingUp {
+		m.grant(Grant{}, reason)
+	}
+	s.catchingUp = nil
 }
