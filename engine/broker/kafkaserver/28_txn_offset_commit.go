@@ -135,7 +135,7 @@ func (s *Server) joinOffsets(r *request, req *kmsg.TxnOffsetCommitRequest, done 
 			done(0, kerr.InvalidProducerEpoch.Code)
 		// A node that is cut off from the majority has probably lost the group too, and clients
 		// would retry the other codes here forever.
-		case kerr.IsRetriable(kerr.ErrorForCode(code)) && s.deps.Serving != nil && !s.deps.Serving():
+		case kerr.IsRetriable(kerr.ErrorForCode(code)) && s.cutOff():
 			done(0, kerr.NotCoordinator.Code)
 		// NOT_COORDINATOR came from the transaction coordinator. Passing it on would wrongly tell
 		// the client that this node is not the group's coordinator.

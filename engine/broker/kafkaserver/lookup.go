@@ -164,3 +164,6 @@ func currentLeader(snap *catalog.Snapshot, t *catalog.Topic, p int32, code int16
 	}
 	return leader, part.LeaderEpoch, true
 }
+
+// cutOff reports whether this node lacks a quorum, so that other nodes may have taken its roles.
+func (s *Server) cutOff() bool { return s.deps.Serving != nil && !s.deps.Serving() }

@@ -167,7 +167,7 @@ func (s *Server) goodClock(now clock.Now) bool {
 // produceCode extends codeOf with the errors that are specific to Produce.
 func (s *Server) produceCode(err error) int16 {
 	switch {
-	case errors.Is(err, partition.ErrOutOfOrderSequence) && s.deps.Serving != nil && !s.deps.Serving():
+	case errors.Is(err, partition.ErrOutOfOrderSequence) && s.cutOff():
 		// The sequence number has a gap, and this node is cut off from the ensemble's majority. The
 		// missing batches may have gone to a new leader that this node does not know of. Make the
 		// producer look for that leader rather than conclude that the batches are lost.

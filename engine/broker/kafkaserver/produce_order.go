@@ -15,7 +15,8 @@ import (
 // would be appended, and every retry of the first would then be out of order. (Kafka's brokers have
 // this problem.) To prevent that, a connection remembers the batches that were rejected before they
 // reached a replica. It passes their headers along with later appends, so that the replica can
-// reject those too.
+// reject those too. A replica that was emptied in between cannot tell whether the retry is among the
+// records that it skipped, and accepts the later batch, as Kafka does.
 
 const (
 	// refusedMax is the maximum number of rejected batches that a connection remembers.
@@ -41,7 +42,14 @@ type refusedFirst map[sequenceOf]refusedHeader
 
 type refusedHeader struct {
 	*batch.Header
-	at time.Duration
+	at      time.Duration
+	topicID [16]byte // zero if the topic was unknown
+}
+
+// blocks reports whether an append with the header h must wait for the retry of the rejected batch.
+func (r refusedHeader) blocks(a *produceAppend, h *batch.Header) bool {
+	recreated := r.topicID != [16]byte{} && a.topic != nil && r.topicID != a.topic.ID
+	return !recreated && r.ProducerEpoch == h.ProducerEpoch && r.BaseSequence != h.BaseSequence && a.now()-r.at < refusedFor
 }
 
 // note remembers a batch that got a retriable error, unless an earlier batch of the same producer
@@ -54,15 +62,19 @@ func (f *refusedFirst) note(a *produceAppend) {
 	if err != nil || !h.HasProducerID() {
 		return
 	}
-	at, now := a.sequence(&h), a.now()
-	if was, ok := (*f)[at]; ok && was.ProducerEpoch == h.ProducerEpoch && was.BaseSequence != h.BaseSequence && now-was.at < refusedFor {
+	at := a.sequence(&h)
+	if was, ok := (*f)[at]; ok && was.blocks(a, &h) {
 		return
 	}
 	if *f == nil || len(*f) >= refusedMax {
 		*f = refusedFirst{}
 	}
 	at.topic = strings.Clone(at.topic) // the string points into the request's buffer, which will be reused
-	(*f)[at] = refusedHeader{&h, now}
+	refused := refusedHeader{Header: &h, at: a.now()}
+	if a.topic != nil {
+		refused.topicID = a.topic.ID
+	}
+	(*f)[at] = refused
 }
 
 // before returns the header of an earlier, rejected batch that the producer must retry before this
@@ -80,10 +92,10 @@ func (f refusedFirst) before(a *produceAppend) (*batch.Header, time.Duration) {
 	switch {
 	case !ok:
 		return nil, 0
-	case was.ProducerEpoch == h.ProducerEpoch && was.BaseSequence != h.BaseSequence && a.now()-was.at < refusedFor:
+	case was.blocks(a, &h):
 		return was.Header, was.at
 	}
-	delete(f, at) // this is the retry, the producer has a new epoch, or the entry has expired
+	delete(f, at) // this is the retry, the epoch or the topic is new, or the entry has expired
 	return nil, 0
 }
 

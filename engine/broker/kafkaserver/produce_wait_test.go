@@ -7,8 +7,10 @@ import (
 	"time"
 
 	"cairn/engine/broker/batch"
+	"cairn/engine/broker/catalog"
 	"cairn/platform/clock"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -117,5 +119,32 @@ func TestARefusedBatchIsWaitedForAnew(t *testing.T) {
 	now.Advance(time.Second)
 	if h, _ := refused.before(numbered(1)); h != nil {
 		t.Errorf("it is waited for too long: %+v", h)
+	}
+}
+
+func TestARejectionEndsWithItsTopic(t *testing.T) {
+	p := &produce{s: &Server{deps: Deps{Clock: clock.NewVirtual(time.Unix(1_700_000_000, 0))}}}
+	numbered := func(topic *catalog.Topic, sequence int32) *produceAppend {
+		a := &produceAppend{p: p, topic: topic, in: &kmsg.ProduceRequestTopic{Topic: "t"}, out: &kmsg.ProduceResponseTopicPartition{ErrorCode: 6}}
+		a.Batch = batchOf(func(o *batch.Options) { o.ProducerID, o.ProducerEpoch, o.BaseSequence = 5, 0, sequence }, "v")
+		return a
+	}
+	deleted, current := new(catalog.Topic), new(catalog.Topic)
+	deleted.ID[0], current.ID[0] = 1, 2
+	for rejectedIn, want := range map[*catalog.Topic]bool{nil: true, current: true, deleted: false} {
+		var refused refusedFirst
+		refused.note(numbered(rejectedIn, 0))
+		if h, _ := refused.before(numbered(current, 1)); (h != nil) != want {
+			t.Errorf("after a rejection in %+v, the next batch waits for %+v", rejectedIn, h)
+		}
+	}
+}
+
+func TestACutOffNodeRedirectsATransactionalProducer(t *testing.T) {
+	for serving, want := range map[bool]*kerr.Error{true: kerr.NotEnoughReplicas, false: kerr.NotLeaderForPartition} {
+		p := &produce{s: &Server{deps: Deps{Serving: func() bool { return serving }}}}
+		if got := p.joinCode(kerr.RequestTimedOut); got != want.Code {
+			t.Errorf("serving %v: code %d, want %v", serving, got, want)
+		}
 	}
 }

@@ -103,7 +103,7 @@ func (p *produce) joinTransaction() {
 	inTime := p.wait(func(ctx context.Context, done func()) { p.s.join(ctx, q, all, done) })
 	for i, a := range appends {
 		if !inTime { // Server.join timed out and may still be writing its results: do not read them
-			a.fail(kerr.NotEnoughReplicas.Code, nil)
+			a.fail(p.joinCode(kerr.RequestTimedOut), nil)
 			continue
 		}
 		if a.Verified = all[i].verified; all[i].err != nil {
@@ -114,12 +114,15 @@ func (p *produce) joinTransaction() {
 
 // joinCode returns the error code for a partition that could not be added to the producer's
 // transaction. Transient errors become NOT_ENOUGH_REPLICAS, which producers of every version retry
-// on the same leader (AddPartitionsToTxnManager).
+// on the same leader (AddPartitionsToTxnManager). A node that is cut off must not keep them.
 func (p *produce) joinCode(err error) int16 {
 	switch code := p.s.codeOf(err); code {
 	case kerr.ProducerFenced.Code:
 		return kerr.InvalidProducerEpoch.Code
 	case kerr.CoordinatorLoadInProgress.Code, kerr.CoordinatorNotAvailable.Code, kerr.NotCoordinator.Code, kerr.RequestTimedOut.Code:
+		if p.s.cutOff() {
+			return kerr.NotLeaderForPartition.Code
+		}
 		return kerr.NotEnoughReplicas.Code
 	case kerr.ConcurrentTransactions.Code:
 		if p.r.version < 12 {
