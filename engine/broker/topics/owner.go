@@ -317,7 +317,8 @@ func (o *owner) start() {
 			}
 			if o.belongs(snapshot, f, dir) {
 				if t := snapshot.Topic(f.Topic); t.Deleting {
-					o.add(f.TopicPartition, t, o.configOf(t)).remove = true
+					p := o.add(f.TopicPartition, t, o.configOf(t))
+					p.remove, p.deleted = true, true
 				}
 				o.find(snapshot, f, dir)
 				continue
