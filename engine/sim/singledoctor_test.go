@@ -94,7 +94,8 @@ func (s *singleFault) electionMayWait() bool {
 	for _, b := range s.healthy() {
 		for _, f := range s.w.diagnose(b) {
 			s.w.trace("doctor on node %d: %s %s: %s", b.id, f.Code, f.Subject, f.Text)
-			if f.Code == "election-waiting" && f.Grade == doctor.Bad && f.Subject == fmt.Sprint("node/", s.faulty.id) {
+			names := func(b *box) bool { return b != nil && f.Subject == fmt.Sprint("node/", b.id) }
+			if f.Code == "election-waiting" && f.Grade == doctor.Bad && (names(s.faulty) || names(s.otherEnd)) {
 				s.w.faults.count("election waits for the faulty node", f.Text)
 				return true
 			}

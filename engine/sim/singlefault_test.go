@@ -73,6 +73,8 @@ type singleFault struct {
 	w      *world
 	kind   faultKind
 	faulty *box // nil until the cluster is healthy
+	// otherEnd is the peer of the only impaired link, or nil. Either end may give up its roles.
+	otherEnd *box
 	// active is true from the start of the fault until it is repaired.
 	active bool
 	// noticeable means that the fault has an effect that doctor must report.
@@ -291,6 +293,7 @@ func (s *singleFault) impairLinks() {
 	w, r, peers := s.w, s.w.rand(), s.healthy()
 	if r.IntN(3) == 0 {
 		peers = peers[r.IntN(2):][:1]
+		s.otherEnd = peers[0]
 	}
 	outgoing := r.IntN(2) == 0
 	incoming, d, name := !outgoing, noPackets, "no packets"
