@@ -101,6 +101,15 @@ testAlsoDegraded('nodes: pause rebalancing, and back up', async (t) => {
   assert.ok((await t.download(() => t.submit('Download backup'))).length > 1000)
 })
 
+test('nodes: set the time', async (t) => {
+  await t.open('/nodes')
+  await t.see('Most nodes')
+  await t.check('time')
+  await t.button('Set time').click()
+  await t.submit('Set time')
+  await t.see('The time is set')
+})
+
 test('nodes: make another node the leader', async (t) => {
   const node = ((await t.api('GET', '/cluster')).leader % 3) + 1
   await t.open('/nodes')
