@@ -27,7 +27,7 @@ type record struct {
 	// proven is the age that must count, less the steps back that make timestamps ambiguous.
 	proven int64
 	// mismeasured is how much too long the clocks have taken its downtimes to be. That is excused
-	// once a source of proof has vouched for them.
+	// once a source of proof has confirmed them.
 	mismeasured, excused int64
 }
 
