@@ -226,13 +226,15 @@ func (s *site) inSync() error {
 // awaitFinding waits until the site shows a finding.
 func (s *site) awaitFinding(subject, code string) {
 	s.t.Helper()
-	harness.Eventually(s.t, fmt.Sprintf("the finding %s of %s", code, subject), func() error {
-		all, err := s.findings()
-		if err == nil && !slices.ContainsFunc(all, func(f ledger.Finding) bool { return f.Code == code && strings.HasPrefix(f.Subject, subject) }) {
-			err = fmt.Errorf("the findings are %v", all)
-		}
-		return err
-	})
+	harness.Eventually(s.t, fmt.Sprintf("the finding %s of %s", code, subject), func() error { return s.shows(subject, code) })
+}
+
+func (s *site) shows(subject, code string) error {
+	all, err := s.findings()
+	if err == nil && !slices.ContainsFunc(all, func(f ledger.Finding) bool { return f.Code == code && strings.HasPrefix(f.Subject, subject) }) {
+		err = fmt.Errorf("the findings are %v", all)
+	}
+	return err
 }
 
 // awaitRecords waits until the topics of the site hold the given records, and returns all that they hold.

@@ -248,20 +248,20 @@ func (s *site) fillDisks(st step) {
 				n.Disk.Free()
 			}
 			s.mayHarm("cloud", ledger.Dropped, "input-deleted", bulk.recent())
+			// Backups cannot save their state on full disks, so the next one may be late.
+			s.mayReport("usb", ledger.Gap, "backup-missed-records", len(bulk.inputs()))
 			s.risks = append(s.risks, ledger.Risk{Subject: "cluster", Code: "mqtt-limit"}) // the meters retry refused messages
 		})
 		s.advance()
 		// If a replica had not trimmed its log when the space returned, the records are back.
-		harness.Eventually(s.t, "the remaining records", func() error {
+		harness.Eventually(s.t, "a finding that matches the remaining records", func() error {
 			left, err := s.read(s.local, "", "bulk")
 			kept = len(without(stored["bulk"], left["bulk"])) == 0
-			return err
+			if kept {
+				return errors.Join(err, s.shows("node/", "replica-trimmed"))
+			}
+			return errors.Join(err, s.shows("node/", "records-deleted-early"))
 		})
-		if kept {
-			s.awaitFinding("node/", "replica-trimmed")
-		} else {
-			s.awaitFinding("node/", "records-deleted-early")
-		}
 		for node := range s.Nodes {
 			s.mayBlame(node, "replica-trimmed")
 			s.risks = append(s.risks, ledger.Risk{Subject: step{node: node}.subject(), Effect: ledger.Dropped, Code: "records-deleted-early", Records: len(bulk.inputs())})
