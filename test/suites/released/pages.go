@@ -77,6 +77,10 @@ var (
 // dataLabels have values that are data.
 var dataLabels = map[string]bool{"dir": true, "directory": true, "path": true, "device": true, "vmrange": true, "le": true, "quantile": true, "topic": true, "group": true, "partition": true, "version": true}
 
+// certainRequests are sent in every run. Whether a client sends others, such as Heartbeat, depends on
+// timing, and their histograms appear only with the first request.
+var certainRequests = map[string]bool{"ApiVersions": true, "Metadata": true, "Produce": true, "Fetch": true}
+
 // metrics notes each metric with its labels.
 func (f Facts) metrics(text string) {
 	for line := range strings.Lines(text) {
@@ -91,7 +95,7 @@ func (f Facts) metrics(text string) {
 		}
 		var labels []string
 		for _, l := range sampleLabel.FindAllStringSubmatch(m[2], -1) {
-			if dataLabels[l[1]] {
+			if dataLabels[l[1]] || (strings.HasPrefix(m[1], "cairn_kafka_request_") && l[1] == "api" && !certainRequests[l[2]]) {
 				l[2] = "*"
 			}
 			labels = append(labels, l[1]+"="+l[2])
