@@ -7,16 +7,13 @@ import (
 	"strings"
 )
 
-const (
-	excerptsMax = 5
-	tailLines   = 20
-)
+// checksMax limits the flaky and skipped checks that a report names for one suite.
+const checksMax = 10
 
 // Suites report their checks in the format of go test.
 var (
 	skippedCheck = regexp.MustCompile(`--- SKIP: .*`)
 	flakyCheck   = regexp.MustCompile(`--- FLAKY: .*`)
-	failedCheck  = regexp.MustCompile(`(?m)^(.*FAIL|panic).*(\n.*){0,12}`)
 )
 
 // Report returns one line for each suite, and whether all have passed. Excerpts of the failures come
@@ -28,7 +25,7 @@ func (r *Run) Report() (text string, ok bool) {
 		last := r.Last(s.Name)
 		result, checks := r.Result(s.Name)
 		fmt.Fprintf(&rows, "%s  %-13s %5.0f s %5.0f CPU s  %s\n", r.Label, s.Name, last.Wall.Seconds(), last.CPU.Seconds(), result)
-		for _, check := range checks {
+		for _, check := range checks[:min(len(checks), checksMax)] {
 			fmt.Fprintf(&rows, "    %s\n", strings.TrimPrefix(check, "---"))
 		}
 		for i, attempt := range r.Attempts[s.Name] {
@@ -73,12 +70,4 @@ func (r *Run) output(suite string, attempt int) string {
 		return err.Error()
 	}
 	return strings.TrimRight(string(text), "\n")
-}
-
-func excerpt(output string) string {
-	if found := failedCheck.FindAllString(output, excerptsMax); found != nil {
-		return strings.Join(found, "\n--\n")
-	}
-	lines := strings.Split(output, "\n")
-	return strings.Join(lines[max(len(lines)-tailLines, 0):], "\n")
 }
