@@ -30,14 +30,11 @@ func (l *leaderTime) now(now clock.Now, treeMs int64) int64 {
 	return is
 }
 
-// timeOf returns the time for an entry. The reaper may need a later one to delete znodes from before a
-// step back, and the next entry then sets the time back again.
+// timeOf returns the time for an entry. The reaper's entry never sets the time back, because a znode
+// that was modified since the scan would then be in its future.
 func (w *writes) timeOf(e *znode.Entry) int64 {
 	ms, alone := w.stampNow(), len(w.raft.Conf.Voters)+len(w.raft.Conf.Learners) == 1
-	switch {
-	case alone && e.Kind == znode.KindReap:
-		return max(ms, e.TimeMs)
-	case alone && w.time.setBack(w.now, ms):
+	if alone && e.Kind != znode.KindReap && w.time.setBack(w.now, ms) {
 		return -w.now.UnixMilli()
 	}
 	return ms

@@ -15,8 +15,6 @@ type reaper struct {
 	next   time.Duration // time of the next step
 	round  time.Duration // start time of the current full scan, or 0 between scans
 	cursor uint32
-	// dueMs is a time by which the znodes of the last scan have expired, if the tree's time is too early.
-	dueMs int64
 }
 
 const (
@@ -47,7 +45,7 @@ func (r *reaper) step(cfg Config, now clock.Now, tree Tree) *znode.Entry {
 	if len(ops) == 0 {
 		return nil
 	}
-	return &znode.Entry{Kind: znode.KindReap, Flags: znode.FlagInternal, Ops: ops, NeverUsedMs: neverUsedMs, TimeMs: r.dueMs}
+	return &znode.Entry{Kind: znode.KindReap, Flags: znode.FlagInternal, Ops: ops, NeverUsedMs: neverUsedMs}
 }
 
 // agingTree is a Tree that can measure each znode's age separately, as znode.Tree does.
@@ -59,7 +57,6 @@ type agingTree interface {
 // timestamp moves the tree's time ahead for good. Only a znode that was modified after such a
 // timestamp ages by the tree's time.
 func (r *reaper) scan(now clock.Now, tree Tree, most int, neverUsedMs int64) ([]jute.Op, uint32) {
-	r.dueMs = 0
 	latest := max(now.UnixMilli(), tree.TimeMs())
 	aging, ok := tree.(agingTree)
 	if !ok || now.Basis == nil {
@@ -70,8 +67,7 @@ func (r *reaper) scan(now clock.Now, tree Tree, most int, neverUsedMs int64) ([]
 		case !now.Known():
 			return mtime
 		case mtime > latest && now.Age(mtime) > clock.Millis(keepMs): // the tree's time was set back
-			r.dueMs = max(r.dueMs, mtime+keepMs+1)
-			return r.dueMs
+			return mtime + keepMs + 1
 		case mtime > now.UnixMilli():
 			return latest
 		}

@@ -1,6 +1,10 @@
 package znode
 
-import "cairn/engine/ensemble/jute"
+import (
+	"math"
+
+	"cairn/engine/ensemble/jute"
+)
 
 // reap deletes expired container and TTL znodes (KindReap). Each znode is handled independently, so
 // a znode that is in use again does not prevent deleting the others.
@@ -14,12 +18,21 @@ func (x *txn) reap() jute.Code {
 		r := Result{Type: jute.OpDeleteContainer, Path: path, Err: jute.OK}
 		if id := x.t.find(path); id == 0 {
 			r.Err = jute.NoNode
-		} else if r.Err = x.t.reapable(id, x.time, x.e.NeverUsedMs); r.Err == jute.OK {
+		} else if r.Err = x.t.reapable(id, x.reapTime(id), x.e.NeverUsedMs); r.Err == jute.OK {
 			x.deleteNode(path)
 		}
 		x.out.Results[i] = r
 	}
 	return jute.OK
+}
+
+// reapTime returns the time by which a znode must have expired. A znode in the future has not been
+// modified since the time was set back, so the leader's measurement of its age still holds.
+func (x *txn) reapTime(id nodeID) int64 {
+	if x.t.node(id).mtime > x.time {
+		return math.MaxInt64
+	}
+	return x.time
 }
 
 // reapable returns OK if a znode has expired (ContainerManager.getCandidates). It must have no
