@@ -46,6 +46,8 @@ type stored struct {
 type progress struct {
 	Saved   int64 `json:"saved"`
 	Running int64 `json:"running"`
+	// Version is that of the saved history. It shows if FileName is missing or outdated.
+	Version uint64 `json:"version"`
 }
 
 type file struct {
@@ -65,14 +67,18 @@ func newFile(cfg Config, deps Deps) *file {
 
 // load returns the saved state. Without one, the time since the raft log was last written is downtime.
 func (f *file) load(now clock.Now) agreement.Saved {
-	saved, err := f.read()
+	var p progress
+	if f.decode(ProgressName, &p) != nil {
+		p = progress{}
+	}
+	saved, err := f.read(p)
 	if err == nil {
 		return saved
 	}
 	written := f.lastWrite(f.logDir, 1)
 	s := stored{Dated: true}
 	s.Time = f.usable(cmp.Or(written, now.Wall).UnixMilli())
-	if !errors.Is(err, vfs.ErrNotExist) {
+	if !errors.Is(err, vfs.ErrNotExist) || p.Version > 0 {
 		f.log.Warn("cannot read the saved cluster time; unless another node has it, all data gets its full retention time again", "file", path.Join(f.dir, FileName), "error", err)
 		s.Steps = []clock.Step{{From: 0, End: s.Time, By: s.Time}}
 	} else if written.IsZero() {
@@ -81,7 +87,7 @@ func (f *file) load(now clock.Now) agreement.Saved {
 	return s.migrate()
 }
 
-func (f *file) read() (agreement.Saved, error) {
+func (f *file) read(p progress) (agreement.Saved, error) {
 	var s stored
 	if err := f.decode(FileName, &s); err != nil {
 		return s.Saved, err
@@ -90,12 +96,13 @@ func (f *file) read() (agreement.Saved, error) {
 		s.Time = f.usable(s.Time)
 		s.Saved = s.migrate()
 		s.History.Version = 2 // outranks the history that a new node begins
+	} else if s.History.Version < p.Version {
+		return s.Saved, errors.New("the file is an older copy")
 	}
 	if !s.History.Valid() {
 		return s.Saved, errors.New("invalid steps")
 	}
-	var p progress
-	if f.decode(ProgressName, &p) == nil && p.Saved == s.Time {
+	if p.Saved == s.Time {
 		return s.After(p.Running), nil
 	}
 	return s.Saved, nil
@@ -173,15 +180,18 @@ func (f *file) write(saved agreement.Saved) error {
 			s.Steps = append(s.Steps, step.Step)
 		}
 	}
-	return vfs.WriteFile(f.fs, path.Join(f.dir, FileName), encode(s))
+	if err := vfs.WriteFile(f.fs, path.Join(f.dir, FileName), encode(s)); err != nil {
+		return err
+	}
+	return f.writeProgress(saved, 0)
 }
 
-func (f *file) writeProgress(p progress) error {
+func (f *file) writeProgress(since agreement.Saved, running time.Duration) error {
 	out, err := f.fs.Open(path.Join(f.dir, ProgressName), vfs.Create)
 	if err != nil {
 		return err
 	}
-	_, err = out.WriteAt(encode(p), 0)
+	_, err = out.WriteAt(encode(progress{since.Time, running.Milliseconds(), since.History.Version}), 0)
 	return errors.Join(err, out.Close())
 }
 

@@ -1,6 +1,7 @@
 package clustertime
 
 import (
+	"errors"
 	"fmt"
 	"hash/crc32"
 	"log/slog"
@@ -52,7 +53,7 @@ func TestAClockThatKeepsSteppingWritesLittle(t *testing.T) {
 		m.ahead = day - m.ahead
 		r.RunFor(2 * time.Second)
 	}
-	if saves := vfs.Writes(m.fs) / 2; saves < 60 || saves > 62+saveBurst {
+	if saves := vfs.Writes(m.fs) / 3; saves < 60 || saves > 62+saveBurst {
 		t.Errorf("%d saves in an hour", saves)
 	}
 }
@@ -87,6 +88,29 @@ func TestADamagedFileAgesNothing(t *testing.T) {
 	r.start(1)
 	r.want(1, 0)
 	r.wantAge(1, r.stamp(1)-(30*day).Milliseconds(), 0)
+}
+
+func TestAMissingOrOutdatedFileAgesNothing(t *testing.T) {
+	const name = "/data/" + FileName
+	for _, missing := range []bool{true, false} {
+		r := newRig(t, 1)
+		m := r.machines[1]
+		m.synchronised = true
+		r.start(1)
+		written := r.stamp(1)
+		older, err := vfs.ReadFile(m.fs, name, fileBytesMax)
+		m.ahead = 30 * day
+		r.RunFor(5 * time.Second)
+		r.stop(1)
+		if err = errors.Join(err, m.fs.Remove(name)); err == nil && !missing {
+			err = vfs.WriteFile(m.fs, name, older)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		r.start(1)
+		r.wantAge(1, written, 0)
+	}
 }
 
 func TestATrustedClockWithADeadBatteryIsIgnored(t *testing.T) {

@@ -55,8 +55,8 @@ func (s *saver) saveIfDue(o *owner, now clock.Now) {
 		s.notBefore = max(s.notBefore, now.Mono-saveBurst*savePause) + savePause
 		s.start(k, now, func() error { return k.file.write(saved) }, func() { s.last, s.savedAt = saved, now.Mono })
 	case progressDue && s.savedAt != 0 && vfs.Writes(k.deps.FS) != s.writes:
-		p := progress{Saved: s.last.Time, Running: passed.Milliseconds()}
-		s.start(k, now, func() error { return k.file.writeProgress(p) }, func() {})
+		last := s.last
+		s.start(k, now, func() error { return k.file.writeProgress(last, passed) }, func() {})
 	}
 }
 
