@@ -71,7 +71,7 @@ func (d *diagnosis) orphans(n ScrubStatus) {
 		return
 	}
 	d.addf(Note, codeLogsOrphaned, about(n.Node),
-		"node %d keeps %s that the cluster no longer has, such as %s. Either the topic was deleted while the node was away or its disk was full, "+
+		"node %d keeps %s that the cluster no longer has, such as %s. Either the topic was deleted while the node was offline or its disk was full, "+
 			"or its creation was lost. Remove the directories that end in .orphan-stray once you do not need their records",
 		n.Node, plural.Count(n.Orphans, "partition log"), n.OrphanPath)
 }

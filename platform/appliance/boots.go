@@ -32,8 +32,7 @@ const (
 var boots atomic.Pointer[bootlog.Record]
 
 func openBoots() *bootlog.Record {
-	id, _ := os.ReadFile("/proc/sys/kernel/random/boot_id") // every kernel has it
-	return bootlog.Open(filepath.Join(dataDir, "boots"), strings.TrimSpace(string(id)))
+	return bootlog.Open(filepath.Join(dataDir, "boots"), host.This.BootID())
 }
 
 // recordBoot reports a previous boot that ended without a shutdown, and starts to record this one.

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"cairn/engine/api/backoff"
+	"cairn/platform/host"
 )
 
 const (
@@ -22,10 +23,7 @@ const (
 )
 
 // ownBoot returns the ID of the running boot, or "".
-func ownBoot() string {
-	id, _ := os.ReadFile("/proc/sys/kernel/random/boot_id") // without it, the boot is read like any other
-	return strings.ReplaceAll(strings.TrimSpace(string(id)), "-", "")
-}
+func ownBoot() string { return strings.ReplaceAll(host.This.BootID(), "-", "") }
 
 // watcher tells when to run journalctl for other boots than the running one, such as those of other
 // machines and of containers. It only saves work: the marks decide what is new.
