@@ -13,6 +13,8 @@ type Basis struct {
 	Provisional bool
 	// Known means that Steps are up to date, so that data may be deleted by its age.
 	Known bool
+	// Guessed means that no clock has kept the time, so it may be behind by any amount.
+	Guessed bool
 	// Disputed means that this machine's clock, even if synchronised, does not confirm the time.
 	Disputed bool
 	// PreferSystem means that this machine's clock is the better one for validating credentials.
@@ -69,6 +71,9 @@ func (n Now) Provisional() bool { return n.Basis != nil && n.Basis.Provisional }
 
 // Known reports whether data may be deleted by its age.
 func (n Now) Known() bool { return n.Basis == nil || n.Basis.Known }
+
+// Guessed reports whether Wall may be behind by any amount.
+func (n Now) Guessed() bool { return n.Basis != nil && n.Basis.Guessed }
 
 // Undisputed reports whether Wall may be treated as synchronised if this machine's clock is.
 func (n Now) Undisputed() bool { return n.Basis == nil || !n.Basis.Disputed }

@@ -31,7 +31,7 @@ func (s *State) View(own Reading) View {
 	}
 	confirmed := known && h.Trust >= Agreed
 	v.Basis = clock.Basis{
-		Provisional: s.source == "", Known: known, Disputed: !confirmed || !backed,
+		Provisional: s.source == "", Known: known, Guessed: known && h.Trust == Guessed, Disputed: !confirmed || !backed,
 		PreferSystem: h.hasVote(own) && ((!confirmed && s.source != NTP) || (own.Synchronised && !backed)),
 		ProducerLag:  s.lags.ProducerLag, SystemLag: s.lags.SystemLag, SystemSlow: s.lags.SystemSlow,
 	}

@@ -71,7 +71,8 @@ const (
 	codeTargetGap task.Code = "link-target-gap"
 	// A link has sent records that are older than the target topic's retention, so the target may
 	// delete them at once. Without `DescribeConfigs` on that topic, the link assumes seven days.
-	// An uplink measures their age by the target's time, if the target tells it. Grade: bad.
+	// An uplink measures their age by the target's time. If that is unknown and the site's time is a
+	// guess, it counts all records. Grade: bad.
 	codeOldRecords task.Code = "link-old-records"
 	// An uplink has replaced timestamps that are too old or too new for the target topic to accept.
 	// Correct the site's time or the producer's clock, or raise the topic's limit. Grade: bad.

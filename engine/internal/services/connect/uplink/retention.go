@@ -18,6 +18,8 @@ const (
 	retentionSetting, timestampTypeSetting = "retention.ms", "message.timestamp.type"
 	// assumedRetentionMilli is Kafka's default retention.
 	assumedRetentionMilli = 7 * 24 * hourMilli
+	// unknownAge exceeds every limited retention.
+	unknownAge = math.MaxInt64
 	// backlogAge is the age from which a batch is worth a request for the target's retention.
 	backlogAge = time.Minute
 	// retentionRecheck replaces lessonTime while batches are too old, so that a correction soon applies.
@@ -51,6 +53,10 @@ func (k *retention) expired(ageMilli int64) bool {
 
 // expiryText explains why a topic may delete records of the given age at once.
 func (k *retention) expiryText(topic string, ageMilli int64, site skew) string {
+	if ageMilli == unknownAge {
+		return fmt.Sprintf("target topic %s may delete them at once, because this site's time is a guess and the target does not report its own; "+
+			"run `cairn cluster set-time`, or grant Describe on the target cluster", topic)
+	}
 	limit, remedy := "its retention.ms is "+roughly(k.milli/1000), "raise retention.ms, or set message.timestamp.type=LogAppendTime"
 	if !k.known {
 		limit, remedy = "the default retention.ms is 7 days", "check the topic's retention, and grant DescribeConfigs on it"
@@ -94,7 +100,7 @@ func (c *retentionChecker) updateSkew(ctx context.Context) {
 		c.skew = skew{}
 		return
 	}
-	milli, _ := targetTime(ctx, c.target) // without it, the local time applies
+	milli, _ := targetTime(ctx, c.target) // without it, the local time applies unless it is a guess
 	c.skew = newSkew(c.clock.Now(), milli)
 }
 
@@ -107,7 +113,11 @@ func targetTime(ctx context.Context, target *kafkaclient.Client) (milli int64, e
 // checkAge counts a delivered batch that the target may delete at once. Retention never splits a
 // batch, so the newest timestamp decides.
 func (c *retentionChecker) checkAge(ctx context.Context, t *topic, f *delivery.Flight) {
-	ageMilli := c.skew.targetMilli(c.clock.Now()) - f.MaxTimestamp
+	now := c.clock.Now()
+	ageMilli := c.skew.targetMilli(now) - f.MaxTimestamp
+	if c.direction == up && !c.skew.known && now.Guessed() {
+		ageMilli = unknownAge
+	}
 	if f.MaxTimestamp <= 0 || ageMilli < backlogAge.Milliseconds() {
 		return
 	}

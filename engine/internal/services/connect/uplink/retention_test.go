@@ -46,6 +46,10 @@ func TestOldRecords(t *testing.T) {
 	})
 }
 
+type guessingClock clock.Now
+
+func (c guessingClock) Now() clock.Now { return clock.Now(c) }
+
 // The site's clock has stamped the records, so only the target's time shows their age.
 func TestWrongSiteTime(t *testing.T) {
 	const month = 30*24*time.Hour + time.Hour
@@ -71,7 +75,7 @@ func TestWrongSiteTime(t *testing.T) {
 				}
 			})
 			at := time.Now().Add(ahead)
-			s.clock = clock.NewVirtual(at)
+			s.clock = guessingClock{Wall: at, Mono: 1, Basis: &clock.Basis{Known: true, Guessed: ahead < 0}}
 			l := s.start(nil, nil)
 			for i := range 2 {
 				s.edge.write(s.topic, &kgo.Record{Timestamp: at})
@@ -98,6 +102,8 @@ func TestWrongSiteTime(t *testing.T) {
 		"night-off":    test(-12*time.Hour, likeCairn, "", ""),
 		"ahead":        test(month, likeCairn, "link-timestamps-refused", "after.max.ms"),
 		"ahead-denied": test(month, denied, "link-timestamps-refused", "30 days ahead"),
+		"guess-denied": test(-month, denied, "link-old-records", "is a guess"),
+		"guess-kept":   test(-month, denied, "", "", "retention.ms", "-1"),
 		"right-denied": test(0, denied, "", ""),
 	})
 }
