@@ -54,5 +54,5 @@ func (o *owner) willLead(tp seglog.TopicPartition) bool {
 		return false
 	}
 	p := o.parts[tp] // if p is being removed, a new partition of the same name will replace it
-	return p == nil || p.remove || p.phase != phaseOffline && !p.broken && !p.led
+	return p == nil || p.fate.removes() || p.phase != phaseOffline && !p.broken && !p.led
 }

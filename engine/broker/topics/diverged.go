@@ -46,7 +46,7 @@ func (t *Topics) Diverged(r *replica.Replica, d replica.Divergence) {
 
 // post runs f on the Topics goroutine.
 func (t *Topics) post(f func(*owner)) {
-	t.inbox.Post(message{kind: msgHolds, settled: func() { f(t.holding.owner) }})
+	t.inbox.Post(message{kind: msgCall, settled: func() { f(t.holding.owner) }})
 }
 
 func (o *owner) onDiverged(r *replica.Replica, d replica.Divergence) {
@@ -69,7 +69,7 @@ func (o *owner) onDiverged(r *replica.Replica, d replica.Divergence) {
 	// Work passed to Runtime.Spawn must not wait for other nodes. Shutdown waits for this goroutine.
 	o.resolutions.start(func() {
 		result := work.run()
-		o.inbox.Post(message{kind: msgHolds, settled: func() { o.onResolved(p, r, d, result) }})
+		o.inbox.Post(message{kind: msgCall, settled: func() { o.onResolved(p, r, d, result) }})
 	})
 }
 

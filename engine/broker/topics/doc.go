@@ -9,6 +9,9 @@
 // A node never acts on stale metadata. It opens, deletes and leads nothing until Start, which the
 // broker calls once its metadata has caught up with a raft read index.
 //
+// One pure function decides whether a replica's files are kept, copied again, set aside or deleted
+// (fate.go).
+//
 // These rules decide where a replica's log is stored:
 //
 //   - The metadata names the log directory. If it names none, the replica stays where it was found,

@@ -171,9 +171,9 @@ func (h *holding) trim(p *part, before int64, done func(seglog.Removed, error)) 
 
 // close closes a replica, and deletes it if the part is marked for removal.
 func (h *holding) close(p *part, done func(error)) {
-	r, v, remove := p.replica, p.replica.View(), p.remove && !p.orphan
+	r, v, remove := p.replica, p.replica.View(), p.fate.action == deleteFiles
 	h.owner.table.holds.expired.Delete(p.key())
-	if !p.deleted || v.Err != nil || h.table().Unsent(p.tp.Topic, p.key()) == hold.Free {
+	if p.fate.reason != topicDeleted || v.Err != nil || h.table().Unsent(p.tp.Topic, p.key()) == hold.Free {
 		r.Close(remove, done)
 		return
 	}
@@ -232,7 +232,7 @@ func (h *holding) startDue() {
 	}, func() { h.post(h.onCounted) })
 }
 
-func (h *holding) post(f func()) { h.owner.inbox.Post(message{kind: msgHolds, settled: f}) }
+func (h *holding) post(f func()) { h.owner.inbox.Post(message{kind: msgCall, settled: f}) }
 
 func (h *holding) onCounted() {
 	o := h.owner

@@ -40,7 +40,7 @@ func (o *owner) reportOffline() {
 	var lacks vfs.Resource
 	for _, p := range o.sorted() {
 		switch {
-		case !p.unserved || p.remove || o.withoutDirectory(p):
+		case !p.unserved || p.fate.removes() || o.withoutDirectory(p):
 		case n < catalog.OfflineMax:
 			offline[p.topicID] = append(offline[p.topicID], p.tp.Partition)
 			n++
@@ -71,11 +71,8 @@ var errLost = errors.New("log is lost")
 // does nothing until another node leads and the replica is in neither the ISR nor the ELR. The
 // replica rejoins the ISR only after copying the leader's records.
 func (o *owner) recreateIfLost(p *part) {
-	if p.phase != phaseOffline || p.remove || p.repairing() || !(errors.Is(p.err, seglog.ErrCorrupt) || errors.Is(p.err, errLost)) || !o.registered() {
-		return
-	}
-	cp := p.topic.Partition(p.tp.Partition)
-	if leader := o.applied.LeaderOf(cp); leader == catalog.NoLeader || leader == o.cfg.BrokerID || o.applied.ReplicaOnline(cp, o.cfg.BrokerID) || cp.CountsOn(o.cfg.BrokerID) {
+	lost := p.phase == phaseOffline && !p.repairing() && (errors.Is(p.err, seglog.ErrCorrupt) || errors.Is(p.err, errLost))
+	if !lost || !o.review(p, logLost) {
 		return
 	}
 	o.deps.Observer.Log.Warn("replica is corrupt or lost; copying it again from the leader", "topic", p.tp.Topic, "partition", p.tp.Partition, "error", p.err)
@@ -83,6 +80,5 @@ func (o *owner) recreateIfLost(p *part) {
 		o.reports.ended(p.tp, x.cause, logrepair.Outcome{State: damage.Repaired, Detail: "replaced with a full copy from the leader; the old log is kept in a -stray directory, which you may delete"})
 	}
 	o.repairs.forget(p)
-	p.phase, p.err, p.recreate = phaseQueued, nil, true
-	o.queue = append(o.queue, p)
+	p.err = nil
 }

@@ -25,7 +25,7 @@ func (o *owner) openNext() {
 		if p.phase != phaseQueued || o.parts[p.tp] != p {
 			continue // removed while it was queued
 		}
-		if o.cfg.PartitionsMax > 0 && o.held >= o.cfg.PartitionsMax && !p.remove {
+		if o.cfg.PartitionsMax > 0 && o.held >= o.cfg.PartitionsMax && !p.fate.removes() {
 			o.offline(p, fmt.Errorf("this node has reached its partition limit of %d", o.cfg.PartitionsMax))
 			continue
 		}
@@ -37,10 +37,9 @@ func (o *owner) openNext() {
 		p.phase, p.held = phaseOpening, true
 		o.opening++
 		o.held++
-		work := opening{dir: dir, shards: o.deps.Shards, tp: p.tp, topicID: seglog.ID(p.topicID), config: p.config, remove: p.remove, recreate: p.recreate}
-		work.outdated = o.takeOutdated(p)
+		p.fate = p.fate.atOpen(o.standingOf(p))
+		work := opening{dir: dir, shards: o.deps.Shards, tp: p.tp, topicID: seglog.ID(p.topicID), config: p.config, fate: p.fate}
 		o.trimming.prepareOpen(p, &work)
-		work.orphan = p.orphan
 		work.reports, work.stop = o.reports, o.repairs.stop
 		work.log = p.logConfig()
 		if p.topic.Partition(p.tp.Partition).CountsOn(o.cfg.BrokerID) {
@@ -80,7 +79,7 @@ func (o *owner) retryOpens() {
 // for the shortage to end: it sets the old directory aside.
 func (o *owner) retryDeletion(p *part, err error) bool {
 	lacks := seglog.Lacked(err)
-	if !p.deleted || p.orphan || lacks == "" || o.stopping != nil || o.assignedTopic(p.tp) != nil {
+	if p.fate != (fate{deleteFiles, topicDeleted}) || lacks == "" || o.stopping != nil || o.assignedTopic(p.tp) != nil {
 		return false
 	}
 	o.repairs.forget(p)
@@ -92,15 +91,12 @@ func (o *owner) retryDeletion(p *part, err error) bool {
 // opening holds the inputs and results of opening one partition, which happens outside the Topics
 // goroutine.
 type opening struct {
-	dir      *seglog.Dir
-	shards   *replica.Shards
-	tp       seglog.TopicPartition
-	topicID  seglog.ID
-	config   *replica.Config
-	remove   bool // delete the partition instead of opening it
-	orphan   bool // set with remove to keep the directory; see orphans.go
-	recreate bool // start with an empty log: the old log is corrupt or lost, and other replicas are complete
-	outdated bool // set the existing log aside and copy it again; see outdated.go
+	dir     *seglog.Dir
+	shards  *replica.Shards
+	tp      seglog.TopicPartition
+	topicID seglog.ID
+	config  *replica.Config
+	fate    fate
 	// others lists the node's other log directories, which are searched if the log is missing. It
 	// is set only if the replica is in the ISR or ELR.
 	others []*seglog.Dir
@@ -158,14 +154,11 @@ func (w *opening) rebuildAborted(log *seglog.Log) (*seglog.Log, error) {
 // openLog opens or creates the log. If the directory's checkpoint lists the partition but its log
 // is missing, the log was lost, and openLog fails rather than create an empty log.
 func (w *opening) openLog() (*seglog.Log, error) {
-	if w.remove {
+	if w.fate.removes() {
 		return nil, w.delete()
 	}
-	if w.outdated {
-		return w.replaceOutdated()
-	}
-	if w.recreate {
-		return w.recreateLog("the corrupt log")
+	if w.fate.action != keep {
+		return w.replaceLog(w.fate, "the old log")
 	}
 	if _, err := restoreTopicID(w.dir, w.tp, w.topicID, w.countedOn, w.reports); err != nil {
 		return nil, err // do not open the log: its corrupt topic id would make it look like another topic's
@@ -184,7 +177,7 @@ func (w *opening) openLog() (*seglog.Log, error) {
 		if err := log.Close(); err != nil {
 			return nil, err
 		}
-		return w.recreateLog("the directory of another topic with the same name")
+		return w.replaceLog(foreign, "the directory of another topic with the same name")
 	case errors.Is(err, seglog.ErrNotExist):
 		if known {
 			return nil, fmt.Errorf("the partition's directory is missing from %s although the checkpoint lists it: %w", w.dir.Path(), errLost)
@@ -194,9 +187,9 @@ func (w *opening) openLog() (*seglog.Log, error) {
 		}
 		return w.dir.Create(w.tp, w.topicID, w.log)
 	case errors.Is(err, seglog.ErrCorrupt) && w.hasOtherTopicID():
-		return w.recreateLog("the corrupt directory of another topic with the same name")
+		return w.replaceLog(foreign, "the corrupt directory of another topic with the same name")
 	case !known && topicIDFileCorrupt(err):
-		return w.recreateLog("a directory left incomplete by a crash")
+		return w.replaceLog(foreign, "a directory left incomplete by a crash")
 	}
 	return nil, err
 }
@@ -206,23 +199,17 @@ func (w *opening) openLog() (*seglog.Log, error) {
 // is renamed and kept instead. On success, delete returns ErrNotExist, because there is no log to
 // open.
 func (w *opening) delete() error {
-	retire := w.dir.Delete
-	switch {
-	case w.orphan:
-		retire = func(tp seglog.TopicPartition) error { return w.reports.keepOrphan(w.dir, tp) }
-	case w.hasOtherTopicID():
-		retire = w.dir.SetAside
+	f := w.fate
+	if f.action == deleteFiles && w.hasOtherTopicID() {
+		f = foreign
 	}
-	if err := retire(w.tp); err != nil {
-		return err
-	}
-	return seglog.ErrNotExist
+	return cmp.Or(w.reports.retire(w.dir, w.tp, f), seglog.ErrNotExist)
 }
 
-// recreateLog renames the existing directory to a stray directory and creates an empty log. The
-// string argument describes the old directory in error messages.
-func (w *opening) recreateLog(what string) (*seglog.Log, error) {
-	if err := w.dir.SetAside(w.tp); err != nil && !(w.recreate && errors.Is(err, seglog.ErrNotExist)) {
+// replaceLog renames the existing directory and creates an empty log. The string argument describes
+// the old directory in error messages.
+func (w *opening) replaceLog(f fate, what string) (*seglog.Log, error) {
+	if err := w.reports.retire(w.dir, w.tp, f); err != nil {
 		return nil, fmt.Errorf("set aside %s: %w", what, err)
 	}
 	return w.dir.Create(w.tp, w.topicID, w.log)
@@ -270,15 +257,16 @@ func (o *owner) onOpened(p *part, r *replica.Replica, err error) {
 		}
 		return
 	}
-	p.phase, p.replica, p.recreate, p.lacks = phaseOpen, r, false, ""
+	p.phase, p.replica, p.lacks = phaseOpen, r, ""
 	p.keepsOutdated = r.View().Log.Dir().HasOutdated(p.tp)
 	p.epoch, p.damage.repaired = -1, nil // a reopened replica has not received Lead or Resign yet
 	o.setServed(p, true)
 	o.markUncleanable(p, false)
-	if p.remove || o.stopping != nil {
+	if p.fate.removes() || o.stopping != nil {
 		o.closePart(p)
 		return
 	}
+	p.fate = fate{}
 	if o.misplaced(p) {
 		o.moveTo(p)
 		return
@@ -298,7 +286,7 @@ func (o *owner) offline(p *part, err error) {
 	if o.retryDeletion(p, err) {
 		return
 	}
-	if p.remove {
+	if p.fate.removes() {
 		if !errors.Is(err, seglog.ErrNotExist) {
 			o.deps.Observer.Log.Warn("cannot remove the files of a deleted partition; they are set aside at the next start",
 				"topic", p.tp.Topic, "partition", p.tp.Partition, "error", err)
@@ -307,8 +295,8 @@ func (o *owner) offline(p *part, err error) {
 		return
 	}
 	o.setServed(p, false)
-	again := p.recreate // recreating the log has just failed: do not retry at once
-	p.recreate = false
+	again := p.fate.reason == logLost // recreating the log has just failed: do not retry at once
+	p.fate = fate{}
 	p.phase, p.err = phaseOffline, fmt.Errorf("%w: %s: %w", ErrOffline, p.describe(), err)
 	o.table.set(p.tp.Topic, p.tp.Partition, entry{err: p.err})
 	level, lacks := slog.LevelError, seglog.Lacked(err)
@@ -326,7 +314,7 @@ func (o *owner) offline(p *part, err error) {
 	}
 }
 
-// closePart closes a replica, and deletes its files if p.remove is set.
+// closePart closes a replica, and deletes its files if that is their fate.
 func (o *owner) closePart(p *part) {
 	p.phase = phaseClosing
 	o.closing++
@@ -336,11 +324,11 @@ func (o *owner) closePart(p *part) {
 		o.notifyLed(p, false)
 	}
 	o.unfollow(p)
-	if p.remove {
+	if p.fate.removes() {
 		o.dropOutdated(p)
 	}
 	closed := func(err error) { o.inbox.Post(message{kind: msgClosed, part: p, err: err}) }
-	if o.stopping != nil && !p.remove {
+	if o.stopping != nil && !p.fate.removes() {
 		p.replica.Stop(o.now.Mono+closeTime, closed)
 		return
 	}
@@ -369,10 +357,10 @@ func (o *owner) onClosed(p *part, err error) {
 		o.repairs.closed(p)
 		return
 	}
-	if p.orphan {
-		_ = o.reports.keepOrphan(p.replica.View().Log.Dir(), p.tp) // logged; the next start retries
+	if p.fate.orphans() {
+		_ = o.reports.retire(p.replica.View().Log.Dir(), p.tp, p.fate) // logged; the next start retries
 	}
-	if p.remove && o.stopping == nil {
+	if p.fate.removes() && o.stopping == nil {
 		o.sweep()
 	}
 	o.forget(p)
@@ -397,7 +385,7 @@ func (o *owner) forget(p *part) {
 	}
 	delete(o.parts, p.tp)
 	o.setServed(p, true)
-	if p.remove {
+	if p.fate.removes() {
 		delete(o.found, p.tp)
 	}
 	o.markUncleanable(p, false)
@@ -408,7 +396,10 @@ func (o *owner) forget(p *part) {
 		return
 	}
 	if t := o.assignedTopic(p.tp); t != nil {
-		o.add(p.tp, t, o.configOf(t)).outdated = p.outdated && !p.remove
+		next := o.add(p.tp, t, o.configOf(t))
+		if !p.fate.removes() {
+			next.fate = p.fate
+		}
 	}
 }
 

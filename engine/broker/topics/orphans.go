@@ -45,7 +45,7 @@ func (o *owner) markOrphans(was, is *catalog.Topic) {
 	}
 	for i, before := range was.Partitions {
 		p := o.parts[seglog.TopicPartition{Topic: was.Name, Partition: int32(i)}]
-		if p == nil || p.remove || p.topicID != was.ID {
+		if p == nil || p.fate.removes() || p.topicID != was.ID {
 			continue
 		}
 		var after *catalog.Partition
@@ -53,8 +53,7 @@ func (o *owner) markOrphans(was, is *catalog.Topic) {
 			after = is.Partition(int32(i))
 		}
 		if after == nil || (!after.Holds(o.cfg.BrokerID) && after.LeaderEpoch <= before.LeaderEpoch) {
-			p.orphan = true
-			o.removePart(p)
+			o.review(p, vanished)
 		}
 	}
 }

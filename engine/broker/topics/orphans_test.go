@@ -91,7 +91,10 @@ func TestDeletionSparesOrphansAndLogsOfAnotherTopicID(t *testing.T) {
 		suffix string
 	}{{seglog.ID{1}, false, "-delete"}, {seglog.ID{}, false, "-delete"}, {seglog.ID{2}, false, "-stray"}, {seglog.ID{1}, true, "-stray"}} {
 		g := openBox(t, vfs.NewMem(), 1)
-		w := opening{dir: g.dir, tp: seglog.TopicPartition{Topic: "t"}, topicID: seglog.ID{1}, orphan: c.orphan, reports: g.topics.reports}
+		w := opening{dir: g.dir, tp: seglog.TopicPartition{Topic: "t"}, topicID: seglog.ID{1}, fate: fate{deleteFiles, topicDeleted}, reports: g.topics.reports}
+		if c.orphan {
+			w.fate.action = setAside
+		}
 		log, err := g.dir.Create(w.tp, c.stored, g.cfg.Log)
 		if err != nil || log.Close() != nil {
 			t.Fatal(err)
@@ -115,8 +118,8 @@ func TestReplacedTreeOrphansOnlyLogsWithoutATraceOfAMove(t *testing.T) {
 	} {
 		o, p := writtenLeader(t).part()
 		o.markOrphans(p.topic, &catalog.Topic{ID: c.id, Partitions: []*catalog.Partition{{Replicas: []int32{c.holder}, LeaderEpoch: c.epoch}}})
-		if p.orphan != c.orphan || p.remove != c.orphan {
-			t.Errorf("%s: orphan %t, removed %t", name, p.orphan, p.remove)
+		if p.fate.orphans() != c.orphan || p.fate.removes() != c.orphan {
+			t.Errorf("%s: orphan %t, removed %t", name, p.fate.orphans(), p.fate.removes())
 		}
 	}
 }

@@ -23,7 +23,6 @@ import (
 // it missed tombstones or transaction markers that the leader has since compacted away. The state
 // covers both the local replica and, on a leader, the followers that are copying the compacted log.
 type recopy struct {
-	outdated      bool // at the next open, rename the log and start an empty one
 	keepsOutdated bool // the renamed, outdated log still exists next to the open log
 	copiers       copiers
 }
@@ -72,32 +71,12 @@ func (o *owner) onOutdated(r *replica.Replica) {
 	}
 	// The replica should be emptied and copied again, but not while it is in the ISR, where it may
 	// be elected at any moment. It has stopped replicating and will soon drop out of the ISR.
-	if !p.follows.active || p.follows.inSync {
+	if !o.review(p, logOutdated) {
 		return
 	}
 	o.deps.Observer.Log.Warn("replica missed deletions that compaction has since removed; copying it again from the leader",
-		"topic", p.tp.Topic, "partition", p.tp.Partition, "leader", p.follows.leader, "end_offset", r.View().End)
+		"topic", p.tp.Topic, "partition", p.tp.Partition, "end_offset", r.View().End)
 	o.compacted.recopied.Inc()
-	p.outdated = true
-	o.closePart(p)
-}
-
-// takeOutdated reports whether the log should now be replaced with an empty log because it missed
-// tombstones, and clears the flag p.outdated that requested this. The log is kept if an election
-// has put the replica in the ISR since the replica was closed.
-func (o *owner) takeOutdated(p *part) bool {
-	outdated, cp := p.outdated, p.topic.Partition(p.tp.Partition)
-	p.outdated = false
-	return outdated && cp != nil && !slices.Contains(cp.ISR, o.cfg.BrokerID)
-}
-
-// replaceOutdated creates an empty log in place of a log that missed tombstones. The old log is
-// renamed, and kept until the replica is back in the ISR.
-func (w *opening) replaceOutdated() (*seglog.Log, error) {
-	if err := w.dir.SetAsideOutdated(w.tp); err != nil && !errors.Is(err, seglog.ErrNotExist) {
-		return nil, err
-	}
-	return w.dir.Create(w.tp, w.topicID, w.config.Log)
 }
 
 // settleOutdated deletes the old log that was kept while the replica was copied again from its

@@ -169,13 +169,3 @@ func TestAGapBeyondTheHighWatermarkIsRefused(t *testing.T) {
 	g.wantLog(200, 1)
 	g.close()
 }
-
-func TestOnlyAReplicaOutsideTheISRIsEmptied(t *testing.T) {
-	o, p := writtenLeader(t).part()
-	for member, want := range map[int32]bool{box: false, 2: true} {
-		p.outdated, p.topic.Partition(0).ISR = true, []int32{member}
-		if first, again := o.takeOutdated(p), o.takeOutdated(p); first != want || again {
-			t.Errorf("with broker %d in sync: emptied %t, and again %t", member, first, again)
-		}
-	}
-}

@@ -39,7 +39,7 @@ const (
 	msgRepaired
 	msgAwaitRepairs
 	msgRetryRepairs
-	msgHolds // calls the settled function
+	msgCall // calls the settled function
 	msgCompactScanned
 	msgCompactProducers
 	msgCompacted
@@ -88,16 +88,13 @@ type part struct {
 	tp       seglog.TopicPartition
 	topicID  catalog.UUID
 	phase    phase
-	remove   bool // no longer assigned here: close it and delete its files as soon as possible
-	orphan   bool // set with remove if the files must be kept; see orphans.go
-	deleted  bool // set with remove if the whole topic is deleted
+	fate     fate
 	replica  *replica.Replica
 	err      error
 	leading  bool                 // Replica.Lead was called for the current epoch and has not failed
 	led      bool                 // the Replica.Lead call has succeeded
 	lacks    vfs.Resource         // what the last attempt to open it lacked, if anything
 	broken   bool                 // the replica has failed and cannot lead
-	recreate bool                 // restart with an empty log: the old log is corrupt or lost
 	unserved bool                 // failed to open or failed later, and has not been reopened
 	held     bool                 // counted against Config.PartitionsMax
 	epoch    int32                // leader epoch last passed to Replica.Lead or Replica.Resign
@@ -241,7 +238,7 @@ func (o *owner) Step(now clock.Now, batch []message) time.Duration {
 			o.dropping = append(o.dropping, *m)
 		case msgCorrupt, msgRepaired, msgAwaitRepairs, msgRetryRepairs:
 			o.repairs.onMessage(m)
-		case msgHolds:
+		case msgCall:
 			m.settled()
 		default:
 			o.onCompaction(m)
@@ -317,19 +314,18 @@ func (o *owner) start() {
 			}
 			if o.belongs(snapshot, f, dir) {
 				if t := snapshot.Topic(f.Topic); t.Deleting {
-					p := o.add(f.TopicPartition, t, o.configOf(t))
-					p.remove, p.deleted = true, true
+					o.review(o.add(f.TopicPartition, t, o.configOf(t)), topicDeleted)
 				}
 				o.find(snapshot, f, dir)
 				continue
 			}
-			if orphaned(snapshot, f) {
-				_ = o.reports.keepOrphan(dir, f.TopicPartition) // logged; the next start retries
-				continue
+			why := vanished
+			if !orphaned(snapshot, f) {
+				why = foundStray
+				o.deps.Observer.Log.Warn("stray partition set aside: it is not assigned to this node or to this log directory",
+					"topic", f.Topic, "partition", f.Partition, "topic_id", f.TopicID.String(), "directory", dir.Path())
 			}
-			o.deps.Observer.Log.Warn("stray partition set aside: it is not assigned to this node or to this log directory",
-				"topic", f.Topic, "partition", f.Partition, "topic_id", f.TopicID.String(), "directory", dir.Path())
-			if err := dir.SetAside(f.TopicPartition); err != nil {
+			if err := o.reports.retire(dir, f.TopicPartition, fate{}.decide(why, standing{})); err != nil {
 				o.deps.Observer.Log.Error("cannot set aside stray partition", "topic", f.Topic, "partition", f.Partition, "error", err)
 			}
 		}
@@ -388,20 +384,8 @@ func (o *owner) sorted() []*part {
 func (o *owner) dropTopic(t *catalog.Topic) {
 	for i := range t.Partitions {
 		if p := o.parts[seglog.TopicPartition{Topic: t.Name, Partition: int32(i)}]; p != nil && p.topicID == t.ID {
-			p.deleted = true
-			o.removePart(p)
+			o.review(p, topicDeleted)
 		}
-	}
-}
-
-func (o *owner) removePart(p *part) {
-	p.remove = true
-	switch p.phase {
-	case phaseOpen:
-		o.closePart(p)
-	case phaseOffline:
-		p.phase = phaseQueued
-		o.queue = append(o.queue, p)
 	}
 }
 
@@ -413,7 +397,7 @@ func (o *owner) applyTopic(t *catalog.Topic) {
 		p := o.parts[tp]
 		if !cp.Holds(o.cfg.BrokerID) || !cp.HasState {
 			if p != nil && !cp.Holds(o.cfg.BrokerID) {
-				o.removePart(p)
+				o.review(p, reassigned)
 			}
 			continue
 		}
@@ -423,7 +407,7 @@ func (o *owner) applyTopic(t *catalog.Topic) {
 		switch {
 		case p == nil:
 			o.add(tp, t, config)
-		case p.remove:
+		case p.fate.removes():
 			// The old replica is still being removed. Once it is gone, owner.forget adds the
 			// partition again.
 		default:

@@ -108,10 +108,11 @@ func (o *owner) moveTo(p *part) {
 	case phaseOpen:
 		was, cp := p.replica.View().Log.Dir(), p.topic.Partition(p.tp.Partition)
 		id := cp.Directory(o.cfg.BrokerID)
-		p.remove = was.Failed() == nil && !cp.CountsOn(o.cfg.BrokerID) && o.works(id)
 		o.deps.Observer.Log.Warn("partition was assigned to another log directory and restarts there with an empty log",
 			"topic", p.tp.Topic, "partition", p.tp.Partition, "directory", was.Path(), "named", id.String())
-		o.closePart(p)
+		if !o.review(p, movedDirectory) {
+			o.closePart(p)
+		}
 	}
 }
 

@@ -114,21 +114,20 @@ func (t *trimming) advanceRefill(p *part, f *refill) {
 	switch {
 	case !t.canSpare(p) || o.now.Mono-f.askedAt > refillAskTimeout || o.now.Mono < t.refills.notBefore:
 		*f = refill{}
-	case t.excluded(p):
+	case o.review(p, logTrimmed):
 		o.deps.Observer.Log.Info("there is space again for the records that this replica has deleted early; copying it from the leader",
-			"topic", p.tp.Topic, "partition", p.tp.Partition, "leader", p.follows.leader)
-		f.phase, f.old, p.outdated = refillCopying, p.replica, true
+			"topic", p.tp.Topic, "partition", p.tp.Partition)
+		f.phase, f.old = refillCopying, p.replica
 		t.refills.startedAt = o.now.Mono
-		o.closePart(p)
 	}
 }
 
-// excluded reports whether step 2 is complete. One snapshot must show both the flag and the ISR, and
-// no write may be under way that clears the flag.
-func (t *trimming) excluded(p *part) bool {
-	o, cp := t.owner, p.topic.Partition(p.tp.Partition)
+// barred reports whether the controller has the request of step 2. One snapshot must show both the flag
+// and the ISR, and no write may be under way that clears the flag.
+func (t *trimming) barred(cp *catalog.Partition) bool {
+	o := t.owner
 	entry, _ := o.applied.Trimmed(cp, o.cfg.BrokerID)
-	return entry.Refill && !t.unsure && o.applied.TrimsOf(o.cfg.BrokerID).Version == t.stored().Version && !cp.CountsOn(o.cfg.BrokerID)
+	return entry.Refill && !t.unsure && o.applied.TrimsOf(o.cfg.BrokerID).Version == t.stored().Version
 }
 
 // startRefills begins step 1 or 2 for replicas that lack records.

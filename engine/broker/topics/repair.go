@@ -167,7 +167,7 @@ func (r *repairs) startDue() (wake time.Duration) {
 			r.damaged = slices.DeleteFunc(r.damaged, func(other *part) bool { return other == p })
 			continue
 		}
-		if p.remove || o.stopping != nil || p == r.running {
+		if p.fate.removes() || o.stopping != nil || p == r.running {
 			continue
 		}
 		for _, x := range d.incidents {
@@ -239,8 +239,8 @@ func (r *repairs) closed(p *part) {
 	o := r.owner
 	p.damage.closing, p.replica = false, nil
 	p.phase, p.err = phaseOffline, fmt.Errorf("%w: %s: %w", ErrOffline, p.describe(), p.damage.incidents[0].cause)
-	if p.remove {
-		o.removePart(p)
+	if p.fate.removes() {
+		o.pursueFate(p)
 	}
 }
 
@@ -313,8 +313,8 @@ func (r *repairs) onRepaired(p *part, res *repaired) {
 		o.forget(p)
 		o.finishStop()
 		return
-	case p.remove:
-		o.removePart(p)
+	case p.fate.removes():
+		o.pursueFate(p)
 		return
 	}
 	d, x, before := &p.damage, res.incident, res.incident.outcome

@@ -73,7 +73,6 @@ type trimmedReplica struct {
 	deleting   int           // deletions in progress
 	wantedAt   time.Duration // the latest request for a deletion
 	handOverBy time.Duration // the end of the wait for step 2; 0 outside of that step
-	setAside   bool          // keep the log as a stray directory when the replica is next opened
 	suspect    bool          // the replica has opened with a catalog.FormerTrim, and has not been checked since
 	refill     refill
 }
@@ -90,7 +89,7 @@ func (t *trimming) stored() *catalog.Trims {
 	return &catalog.Trims{Version: catalog.AnyVersion}
 }
 
-// prepareOpen tells the opening of a replica what the replica lacks, and what to do with its old log.
+// prepareOpen tells the opening of a replica what the replica lacks.
 func (t *trimming) prepareOpen(p *part, w *opening) {
 	w.gap = replica.Gap{From: math.MaxInt64}
 	if entry, ok := t.stored().Replicas[p.id()]; ok {
@@ -100,12 +99,8 @@ func (t *trimming) prepareOpen(p *part, w *opening) {
 		w.former = former
 		t.track(p, former.From).suspect = true
 	}
-	if r := t.replicas[p.id()]; r != nil && r.setAside {
-		r.setAside = false
-		if w.outdated {
-			w.outdated, w.recreate = false, true
-			t.kept = append(t.kept, w.dir.Path()+"/"+p.describe()+".*-stray")
-		}
+	if w.fate.reason == logCutOff {
+		t.kept = append(t.kept, w.dir.Path()+"/"+p.describe()+".*-stray")
 	}
 }
 
@@ -150,7 +145,7 @@ func (t *trimming) begin(r *trimmedReplica) (finished func()) {
 	return func() { t.post(func() { r.deleting-- }) }
 }
 
-func (t *trimming) post(f func()) { t.owner.inbox.Post(message{kind: msgHolds, settled: f}) }
+func (t *trimming) post(f func()) { t.owner.inbox.Post(message{kind: msgCall, settled: f}) }
 
 // handsOver reports whether a listed replica is waiting for a fuller one to take its leadership.
 func (t *trimming) handsOver(p *part, cp *catalog.Partition, r *trimmedReplica) bool {
@@ -211,8 +206,10 @@ func (t *trimming) onCutOff(follower *replica.Replica, at replica.Position, gap 
 	_, trimmed := s.Trimmed(cp, o.cfg.BrokerID)
 	hasRecords := v.End > max(v.Start, gap.From)
 	if hasRecords && (!trimmed || s.Fuller(cp, o.cfg.BrokerID, p.follows.leader)) {
-		if !p.follows.inSync {
-			t.setAside(p, v)
+		if o.review(p, logCutOff) {
+			logFor(o.deps.Observer.Log, p.tp).Warn("the leader has deleted the records that follow this replica's log, for lack of space; keeping the log in a -stray directory",
+				"leader", cp.Leader, "start_offset", v.Start, "end_offset", v.End)
+			t.listed(p)
 		}
 		return
 	}
@@ -225,14 +222,6 @@ func (t *trimming) onCutOff(follower *replica.Replica, at replica.Position, gap 
 	}
 	finished := t.begin(r)
 	follower.SkipGap(at, gap, func(error) { finished() })
-}
-
-func (t *trimming) setAside(p *part, v *replica.View) {
-	t.owner.deps.Observer.Log.Warn("the leader has deleted the records that follow this replica's log, for lack of space; keeping the log in a -stray directory",
-		"topic", p.tp.Topic, "partition", p.tp.Partition, "leader", p.follows.leader, "start_offset", v.Start, "end_offset", v.End)
-	r, _ := t.listed(p)
-	r.setAside, p.outdated = true, true
-	t.owner.closePart(p)
 }
 
 // step runs the work that is due, and returns the time of the next step, or 0.
