@@ -129,6 +129,8 @@ type Deps struct {
 	// Serving reports whether the ensemble has a quorum. Quorum describes the ensemble's members.
 	Serving func() bool
 	Quorum  func(done func(kafkaserver.Quorum, error))
+	// ReachedAt is as in controller.Deps.
+	ReachedAt func() time.Duration
 	// TimeoutFactor, if set, multiplies the timeout of replication while nodes are slow.
 	TimeoutFactor func() int
 	// GoodClock reports whether the wall clock is trustworthy enough for time-based retention.
@@ -258,7 +260,7 @@ func (b *Broker) openCatalog() error {
 		},
 		controller.Deps{
 			Runtime: b.deps.Runtime, Tree: b.deps.Tree, Catalog: b.catalog, Brokers: brokers{b}, Random: b.deps.Random, Observer: b.deps.Observer,
-			Ensure: b.router.EnsureTopic, Removed: b.deps.Removed, Features: b.Features,
+			Ensure: b.router.EnsureTopic, Removed: b.deps.Removed, Features: b.Features, ReachedAt: b.deps.ReachedAt,
 		})
 	b.router.Local = b.controller
 	b.onClose("controller", func() error { b.controller.Close(); return nil })

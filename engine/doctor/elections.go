@@ -15,6 +15,9 @@ const (
 	// the last in-sync replicas, or after `cairn.election.wait.ms`. That other node is offline.
 	// Grade: bad.
 	codeElectionWaiting Code = "election-waiting"
+	// Partitions have elected a leader without comparing its log with that of a node that is still
+	// offline. If that node returns with more records, they are restored or set aside. Grade: bad.
+	codeElectionUncompared Code = "election-uncompared"
 	// A node's disk has lost writes that it had confirmed as flushed. The records are copied from
 	// the other replicas. The finding lasts for a day, or until the node restarts. Grade: bad.
 	codeDiskLostWrites Code = "disk-lost-writes"
@@ -37,15 +40,25 @@ func awaited(s *catalog.Snapshot, t *catalog.Topic, p *catalog.Partition) []int3
 	return slices.DeleteFunc(slices.Clone(t.Candidates(p)), func(r int32) bool { return s.Broker(r) != nil })
 }
 
-// elections reports the nodes for which elections wait.
+// elections reports the nodes for which elections wait, or have not waited.
 func (d *diagnosis) elections(s *catalog.Snapshot) {
-	waiting := map[int32][]string{}
+	waiting, skipped := map[int32][]string{}, map[int32][]string{}
 	for t := range s.Topics() {
 		for _, p := range t.Partitions {
 			for _, node := range awaited(s, t, p) {
 				waiting[node] = append(waiting[node], fmt.Sprintf("%s-%d", t.Name, p.Index))
 			}
+			for _, node := range p.Replicas {
+				if p.Unproven.Epoch > 0 && !p.Unproven.Compared && s.Broker(node) == nil {
+					skipped[node] = append(skipped[node], fmt.Sprintf("%s-%d", t.Name, p.Index))
+				}
+			}
 		}
+	}
+	for _, node := range slices.Sorted(maps.Keys(skipped)) {
+		d.addf(Bad, codeElectionUncompared, about(node),
+			"%s elected a leader whose log could not be compared with another, so a loss of records would go unnoticed until node %d returns: %s. Start or replace that node",
+			plural.Count(len(skipped[node]), "partition"), node, abbreviate(skipped[node]))
 	}
 	for _, node := range slices.Sorted(maps.Keys(waiting)) {
 		names := waiting[node]

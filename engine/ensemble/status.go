@@ -56,6 +56,8 @@ type Status struct {
 	ProposalLast, ProposalMin, ProposalMax   int
 	Snapshot                                 SnapshotStatus
 	LogBytesSinceSnapshot, EntriesSinceStart int64
+	// ReachedAt is membership.Comparison.ReachedAt.
+	ReachedAt time.Duration
 }
 
 // SnapshotStatus is the last snapshot that this process wrote or started from.
@@ -102,7 +104,7 @@ func (o *owner) publish() {
 		Nodes: t.NodeCount(), Ephemerals: t.EphemeralsCount(), Containers: t.ContainersCount(), TTLs: t.TTLCount(),
 		Sessions: t.SessionCount(), DataSize: t.DataSize(), TreeBytes: t.Bytes(), TreeBytesMax: o.e.cfg.Limits.TreeBytesMax,
 		InFlight: len(o.writes.pending), Snapshot: o.snap.last, LogBytesSinceSnapshot: o.snap.logBytes,
-		EntriesSinceStart: int64(o.e.metrics.commits.Get()), Uncommitted: uncommitted,
+		EntriesSinceStart: int64(o.e.metrics.commits.Get()), Uncommitted: uncommitted, ReachedAt: o.members.Comparison.ReachedAt,
 	}
 	s.ProposalLast, s.ProposalMin, s.ProposalMax = o.e.metrics.last, o.e.metrics.min, o.e.metrics.max
 	o.e.status.Store(s)

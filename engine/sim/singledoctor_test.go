@@ -83,23 +83,3 @@ func (s *singleFault) severeEnough(f doctor.Finding) bool {
 	}
 	return f.Grade == doctor.Bad
 }
-
-// electionMayWait reports whether an outage is the one that cairn.election.wait.ms allows. A healthy
-// node had left the ISR before the site went down, so the other one can compare its logs only with
-// the faulty node, which is unreachable or cannot start. Doctor must say so.
-func (s *singleFault) electionMayWait() bool {
-	if !s.healthyLeftFirst || (s.kind != oneWayLinks && s.kind != smallMTU && s.faulty.proc != nil) {
-		return false
-	}
-	for _, b := range s.healthy() {
-		for _, f := range s.w.diagnose(b) {
-			s.w.trace("doctor on node %d: %s %s: %s", b.id, f.Code, f.Subject, f.Text)
-			names := func(b *box) bool { return b != nil && f.Subject == fmt.Sprint("node/", b.id) }
-			if f.Code == "election-waiting" && f.Grade == doctor.Bad && (names(s.faulty) || names(s.otherEnd)) {
-				s.w.faults.count("election waits for the faulty node", f.Text)
-				return true
-			}
-		}
-	}
-	return false
-}

@@ -73,8 +73,6 @@ type singleFault struct {
 	w      *world
 	kind   faultKind
 	faulty *box // nil until the cluster is healthy
-	// otherEnd is the peer of the only impaired link, or nil. Either end may give up its roles.
-	otherEnd *box
 	// active is true from the start of the fault until it is repaired.
 	active bool
 	// noticeable means that the fault has an effect that doctor must report.
@@ -87,8 +85,6 @@ type singleFault struct {
 	// purges means that tombstones expire within the run. Otherwise none may disappear.
 	purges bool
 	mqtt   bool
-	// healthyLeftFirst means that a healthy node went down so early that it may have left the ISR.
-	healthyLeftFirst bool
 
 	disks    diskFault
 	deletion deletionRules
@@ -293,7 +289,6 @@ func (s *singleFault) impairLinks() {
 	w, r, peers := s.w, s.w.rand(), s.healthy()
 	if r.IntN(3) == 0 {
 		peers = peers[r.IntN(2):][:1]
-		s.otherEnd = peers[0]
 	}
 	outgoing := r.IntN(2) == 0
 	incoming, d, name := !outgoing, noPackets, "no packets"
@@ -323,12 +318,8 @@ func (s *singleFault) cutSite(whileOff func()) {
 	clean := r.IntN(5) == 0
 	s.deletion.beginOutage(w.now())
 	for i, n := range r.Perm(len(w.ids)) {
-		early := i == 1 && r.IntN(3) == 0
-		if early {
+		if i == 1 && r.IntN(3) == 0 {
 			s.wait(w.faults.duration(earlyCutMax))
-		}
-		if i == 1 {
-			s.healthyLeftFirst = (early || clean) && !s.faulty.off
 		}
 		if acks := w.kafka.acks; i == 0 {
 			w.runUntil(2*time.Second, func() bool { return w.kafka.acks > acks })
@@ -392,10 +383,6 @@ func (s *singleFault) watch() {
 		services = append(services, &service{name: "MQTT", count: func() int { return w.mqtt.Acknowledged }, seen: w.mqtt.Acknowledged, since: began})
 	}
 	resumed := func() bool {
-		overdue := slices.ContainsFunc(services, func(s *service) bool { return w.now()-s.since > resumeMax })
-		if overdue && s.electionMayWait() {
-			return true
-		}
 		w.checkOutages(services, resumeMax)
 		return !slices.ContainsFunc(services, func(s *service) bool { return s.since < until })
 	}

@@ -142,6 +142,8 @@ type PartitionState struct {
 	// logs may be incomplete.
 	Unverified []int32
 	Unproven   Unproven
+	// Held is as in Partition. An older controller drops it, which only ends the ELR's eligibility.
+	Held bool
 }
 
 type stateJSON struct {
@@ -157,6 +159,7 @@ type stateJSON struct {
 	Unflushed         bool              `json:"unflushed,omitempty"`
 	Unverified        []int32           `json:"unverified,omitempty"`
 	Unproven          Unproven          `json:"unproven,omitzero"`
+	Held              bool              `json:"held,omitempty"`
 }
 
 // EncodeState encodes a partition's state znode.
@@ -164,7 +167,7 @@ func EncodeState(s PartitionState) []byte {
 	j := stateJSON{
 		ControllerEpoch: s.ControllerEpoch, Leader: &s.Leader, Version: 1, LeaderEpoch: &s.LeaderEpoch,
 		ISR: orEmpty(s.ISR), ELR: s.ELR, LeaderBrokerEpoch: s.LeaderBrokerEpoch, CheckedZxid: s.CheckedZxid, Unflushed: s.Unflushed,
-		Unverified: s.Unverified, Unproven: s.Unproven,
+		Unverified: s.Unverified, Unproven: s.Unproven, Held: s.Held && len(s.ELR) > 0,
 	}
 	if len(s.Directories) > 0 {
 		j.Directories = make(map[string]string, len(s.Directories))
@@ -189,7 +192,7 @@ func decodeState(data []byte) (PartitionState, error) {
 	}
 	s := PartitionState{
 		Leader: *j.Leader, LeaderEpoch: *j.LeaderEpoch, LeaderBrokerEpoch: j.LeaderBrokerEpoch, CheckedZxid: j.CheckedZxid, Unflushed: j.Unflushed,
-		Unverified: j.Unverified, Unproven: j.Unproven,
+		Unverified: j.Unverified, Unproven: j.Unproven, Held: j.Held,
 		ISR: j.ISR, ELR: j.ELR, ControllerEpoch: j.ControllerEpoch, Directories: make(map[int32]UUID, len(j.Directories)),
 	}
 	for name, text := range j.Directories {

@@ -40,6 +40,9 @@ type Partition struct {
 	ISR []int32
 	// ELR lists the eligible leader replicas outside the ISR (KIP-966).
 	ELR []int32
+	// Held means that the ELR counts although the ISR meets min.insync.replicas. The leader has the
+	// controller clear it before committing anything.
+	Held bool
 	// PartitionEpoch is the version of the state znode, which increases with every change.
 	PartitionEpoch int32
 	// StateZxid is the zxid at which the state was last written.
@@ -120,7 +123,7 @@ func (p *Partition) State() PartitionState {
 	s := PartitionState{
 		Leader: p.Leader, LeaderEpoch: p.LeaderEpoch, LeaderBrokerEpoch: p.LeaderBrokerEpoch, CheckedZxid: p.checked(), Unflushed: p.Unflushed,
 		ISR: p.ISR, ELR: p.ELR, ControllerEpoch: p.ControllerEpoch, Directories: map[int32]UUID{},
-		Unverified: p.Unverified, Unproven: p.Unproven,
+		Unverified: p.Unverified, Unproven: p.Unproven, Held: p.Held,
 	}
 	for i, broker := range p.Replicas {
 		if i < len(p.Directories) && !p.Directories[i].IsZero() {

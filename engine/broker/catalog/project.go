@@ -244,7 +244,7 @@ func partitionState(part *Partition, c Change) error {
 	part.HasState, part.StateNode = true, true
 	part.Leader, part.LeaderEpoch, part.LeaderBrokerEpoch = s.Leader, s.LeaderEpoch, s.LeaderBrokerEpoch
 	part.ISR, part.ELR, part.checkedZxid, part.Unflushed = s.ISR, s.ELR, s.CheckedZxid, s.Unflushed
-	part.Unverified, part.Unproven = s.Unverified, s.Unproven
+	part.Unverified, part.Unproven, part.Held = s.Unverified, s.Unproven, s.Held
 	part.ControllerEpoch, part.PartitionEpoch, part.StateZxid = s.ControllerEpoch, c.Version, c.Mzxid
 	part.Directories = directoriesOf(part.Replicas, s.Directories)
 	return nil

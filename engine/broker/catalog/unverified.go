@@ -29,10 +29,10 @@ func (u Unproven) With(later Unproven) Unproven {
 	return later
 }
 
-// Candidates returns the last in-sync replicas of a partition: the ISR and, while that is below
-// min.insync.replicas, the ELR. Each of them has acknowledged every committed record.
+// Candidates returns the last in-sync replicas of a partition: the ISR and, while the leader cannot
+// commit without it, the ELR. Each of them has acknowledged every committed record.
 func (t *Topic) Candidates(p *Partition) []int32 {
-	if len(p.ELR) == 0 || len(p.ISR) >= t.Settings.EffectiveMinISR(p.Factor()) {
+	if len(p.ELR) == 0 || (!p.Held && len(p.ISR) >= t.Settings.EffectiveMinISR(p.Factor())) {
 		return p.ISR
 	}
 	return slices.Concat(p.ISR, p.ELR)

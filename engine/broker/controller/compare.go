@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"cairn/engine/broker/catalog"
+	"cairn/engine/broker/settings"
 )
 
 // A replica that has restarted may have lost records that it had acknowledged, because a disk can
@@ -96,7 +97,7 @@ func compare(s *catalog.Snapshot, f *facts, t *catalog.Topic, p *catalog.Partiti
 	v := responsesOf(s, f, t, p, c.unverified)
 	c.proven, c.partial = v.running.count > 0 || v.restarted.count > 1, v.running.count == 0 && v.absent
 	began := f.comparing.began(p, f.now)
-	deadline := began + electionWait(s)
+	deadline := waitEnd(s.Settings, began, f.reachedAt)
 	if c.proven || t.Settings.UncleanElection {
 		deadline = min(deadline, max(began, v.last)+electionGrace)
 	}
@@ -192,9 +193,15 @@ func comparisonDue(s *catalog.Snapshot, t *catalog.Topic, p *catalog.Partition) 
 	return slices.ContainsFunc(s.Unverified(t, p), func(r int32) bool { return s.ReplicaOnline(p, r) })
 }
 
-// electionWait returns cairn.election.wait.ms, capped so that adding a time cannot overflow.
-func electionWait(s *catalog.Snapshot) time.Duration {
-	return min(s.Settings.Milliseconds("cairn.election.wait.ms"), 100*365*24*time.Hour)
+// waitEnd returns when a comparison that began at the given time stops waiting for absent replicas.
+// After a start, raft has waited for the same nodes since reachedAt. By default, that time counts.
+func waitEnd(s *settings.Broker, began, reachedAt time.Duration) time.Duration {
+	const name = "cairn.election.wait.ms"
+	wait := min(s.Milliseconds(name), 100*365*24*time.Hour) // so that a sum cannot overflow
+	if s.IsSet(name) || reachedAt == 0 || began-reachedAt >= 2*wait {
+		return began + wait
+	}
+	return max(reachedAt+wait, began+electionGrace)
 }
 
 // record stores the result of a comparison in the state that an election has produced.

@@ -78,7 +78,7 @@ func TestAShortLogDoesNotWin(t *testing.T) {
 			r.cutPower(1, 2, 3)
 			r.holds(1, 0, 40)
 			r.start(1, how)
-			r.do("unregister 2", "unregister 3", "advance 4m")
+			r.do("unregister 2", "unregister 3", "advance 10s")
 			r.want(t, "leader -1, ISR [1 2 3]")
 			r.start(3, how)
 			r.want(t, "leader -1, ISR [1 2 3]")
@@ -133,8 +133,8 @@ func TestTheWaitEnds(t *testing.T) {
 		options, command string
 		wait             time.Duration
 	}{
-		{"", "advance 0s", 5 * time.Minute},
-		{"cairn.durability=replicated", "advance 0s", 5 * time.Minute},
+		{"", "advance 0s", 18 * time.Second},
+		{"cairn.durability=replicated", "advance 0s", 18 * time.Second},
 		{"", "alter broker default cairn.election.wait.ms=20000", 20 * time.Second},
 	} {
 		r := newComparingSite("assign=1,2,3 " + c.options)
@@ -176,7 +176,7 @@ func TestTheWaitBeginsWhenTheLeaderIsLost(t *testing.T) {
 	r.holds(1, 0, 40)
 	r.start(1, "")
 	r.want(t, "leader 2, ISR [2]")
-	r.do("advance 6m", "unregister 2", "advance 4m")
+	r.do("advance 6m", "unregister 2", "advance 10s")
 	r.want(t, "leader -1, ISR [2]")
 }
 

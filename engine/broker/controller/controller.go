@@ -69,6 +69,9 @@ type Deps struct {
 	// only the registered brokers count, and the offline nodes that NotUpgraded, if set, returns.
 	Features    func() feature.Nodes
 	NotUpgraded func() []int32
+	// ReachedAt, if set, returns the monotonic time at which raft began to wait for absent voters after
+	// this node's start, or 0.
+	ReachedAt func() time.Duration
 	// Ensure, if set, replaces EnsureTopic in AutoCreate. It forwards the request to the active
 	// controller, which may be on another node.
 	Ensure func(name string, done func(error))
@@ -107,7 +110,13 @@ func New(cfg Config, deps Deps) *Controller {
 			c.box.Post(message{kind: catalogChanged})
 		}
 	})
-	deps.Tree.Leadership(func(l catalog.Leadership) { c.box.Post(message{kind: leadershipChanged, leadership: l}) })
+	deps.Tree.Leadership(func(l catalog.Leadership) {
+		m := message{kind: leadershipChanged, leadership: l}
+		if deps.ReachedAt != nil {
+			m.reachedAt = deps.ReachedAt()
+		}
+		c.box.Post(m)
+	})
 	return c
 }
 

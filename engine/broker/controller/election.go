@@ -132,7 +132,7 @@ func firstState(s *catalog.Snapshot, f *facts, t *catalog.Topic, index int32) (s
 //
 //   - A replica leaves the ISR if its broker or log directory is offline, if its broker is shutting
 //     down, or if its directory is full (see staying).
-//   - While the ISR is smaller than min.insync.replicas, the replicas that leave it join the ELR.
+//   - The replicas that leave the ISR are in the ELR until the leader commits without them (held.go).
 //   - A replica that may have lost acknowledged records leaves both sets, unless no other replica
 //     would remain.
 //   - A replica that has restarted is not elected until its log has been compared with another, and
@@ -172,6 +172,7 @@ func elect(s *catalog.Snapshot, f *facts, t *catalog.Topic, index int32, p *cata
 		next.Directories = was.State().Directories
 		return next, false
 	}
+	hold(s, f, t, p, &next, compared.short)
 	if next.Unflushed && f.flushing.done(t, f.now) && len(next.ELR) == 0 { // all members of the ISR have been checked
 		next.Unflushed, changed = false, true
 	}
@@ -185,7 +186,7 @@ func elect(s *catalog.Snapshot, f *facts, t *catalog.Topic, index int32, p *cata
 		changed = true
 	}
 	compared.record(p, &next)
-	changed = changed || len(compared.verified) > 0 || p != was || !slices.Equal(next.ISR, p.ISR) || !slices.Equal(next.ELR, p.ELR)
+	changed = changed || len(compared.verified) > 0 || p != was || next.Held != p.Held || !slices.Equal(next.ISR, p.ISR) || !slices.Equal(next.ELR, p.ELR)
 	next.ControllerEpoch = s.ControllerEpoch
 	return next, changed
 }

@@ -49,6 +49,7 @@ type message struct {
 	kind       messageKind
 	request    *pending
 	leadership catalog.Leadership
+	reachedAt  time.Duration
 	err        error
 	results    []catalog.OpResult
 	generation int // owner.generation when the operation began; a mismatch means leadership changed
@@ -171,6 +172,7 @@ func (o *owner) take(m *message) {
 	case requested:
 		o.request(m.request)
 	case leadershipChanged:
+		o.facts.reachedAt = m.reachedAt
 		o.lead(m.leadership)
 	case catalogChanged:
 		o.seen()

@@ -308,7 +308,7 @@ func tried(w *work, op catalog.Op) *catalog.Snapshot {
 // false if the metadata transaction reaches its size limit before all partitions are done.
 func endEligible(w *work, t *catalog.Topic) bool {
 	for i, p := range t.Partitions {
-		if len(p.ELR) == 0 || len(p.ISR) < t.Settings.EffectiveMinISR(p.Factor()) {
+		if len(p.ELR) == 0 || p.Held || len(p.ISR) < t.Settings.EffectiveMinISR(p.Factor()) {
 			continue
 		}
 		if w.full() {

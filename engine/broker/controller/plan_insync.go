@@ -135,8 +135,11 @@ func (a *inSyncAlteration) alter(w *work, f *facts, at int, change *InSyncChange
 			next.Directories[r] = id
 		}
 	}
-	next.ISR, next.ELR = inOrderOf(p.Replicas, isr), eligibleLeaders(t, p, isr)
-	if slices.Equal(next.ISR, p.ISR) && slices.Equal(next.ELR, p.ELR) {
+	next.ISR, next.ELR, next.Held = inOrderOf(p.Replicas, isr), eligibleLeaders(t, p, isr), false
+	if !within(isr, p.ISR) {
+		hold(w.now, f, t, p, &next, nil)
+	}
+	if next.Held == p.Held && slices.Equal(next.ISR, p.ISR) && slices.Equal(next.ELR, p.ELR) {
 		return nil
 	}
 	// A member that may have lost records stays suspect until an election has removed it. Its new
@@ -171,14 +174,14 @@ func inOrderOf(replicas, brokers []int32) []int32 {
 // that are leaving the ISR. These have every acknowledged record, because the high watermark cannot
 // advance while the ISR is below the minimum.
 //
-// The previous ELR is dropped if the old ISR meets the minimum, which can happen after the minimum
+// Unless it is held, the previous ELR is dropped if the old ISR meets the minimum, as after the minimum
 // was lowered. The leader may then have acknowledged records that the previous ELR's members lack.
 func eligibleLeaders(t *catalog.Topic, p *catalog.Partition, isr []int32) (elr []int32) {
 	before, minimum := p.ELR, t.Settings.EffectiveMinISR(p.Factor())
 	if len(isr) >= minimum {
 		return nil
 	}
-	if len(p.ISR) >= minimum {
+	if len(p.ISR) >= minimum && !p.Held {
 		before = nil
 	}
 	for _, r := range slices.Concat(before, p.ISR) {

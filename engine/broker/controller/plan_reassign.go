@@ -175,7 +175,7 @@ func completed(s *catalog.Snapshot, f *facts, t *catalog.Topic, index int32, p *
 	p = withoutForgetful(s, t, p)
 	to = p.With(p.Target(), nil, nil)
 	needed := to.Replicas
-	if len(to.ISR) == len(p.ISR) && len(to.ELR) == len(p.ELR) {
+	if len(to.ISR) == len(p.ISR) && (p.Held || len(to.ELR) == len(p.ELR)) {
 		needed = without(needed, func(id int32) bool { return !slices.Contains(p.Adding, id) })
 	}
 	if len(to.ISR) == 0 || !within(needed, to.ISR) || dropsFullest(s, p) {

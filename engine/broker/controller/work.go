@@ -95,6 +95,8 @@ type facts struct {
 	// broker, log directory or replica was first seen offline.
 	now    time.Duration
 	absent absences
+	// reachedAt is the result of Deps.ReachedAt when this node became the controller.
+	reachedAt time.Duration
 	// presence says since when this controller has seen each registered broker. The removed
 	// function reports whether a broker's node has been permanently removed from the cluster.
 	presence map[int32]presence

@@ -127,6 +127,9 @@ func describePartition(snap *catalog.Snapshot, t *catalog.Topic, i int) kmsg.Des
 	p.Replicas, p.ISR, p.OfflineReplicas = part.Replicas, part.ISR, snap.Offline(part)
 	// Send empty lists, because the Java client does not accept null in these two fields.
 	p.EligibleLeaderReplicas, p.LastKnownELR = append([]int32{}, part.ELR...), []int32{}
+	if part.Held { // Kafka has an ELR only below min.insync.replicas
+		p.EligibleLeaderReplicas = []int32{}
+	}
 	if p.LeaderID < 0 {
 		p.LeaderID, p.ErrorCode = -1, kerr.LeaderNotAvailable.Code
 	}

@@ -29,11 +29,15 @@ type Membership struct {
 	InSyncMin int
 	// Full is how many followers in the ISR have a full log directory.
 	Full int
+	// Held means that replicas outside the ISR may still be elected. The high watermark does not advance
+	// until the controller has accepted a proposal that adds no replica.
+	Held bool
 }
 
 // Equal reports whether two memberships are identical.
 func (m Membership) Equal(n Membership) bool {
-	return m.Epoch == n.Epoch && m.InSyncMin == n.InSyncMin && m.Full == n.Full && slices.Equal(m.Replicas, n.Replicas) && slices.Equal(m.InSync, n.InSync)
+	return m.Epoch == n.Epoch && m.InSyncMin == n.InSyncMin && m.Full == n.Full && m.Held == n.Held &&
+		slices.Equal(m.Replicas, n.Replicas) && slices.Equal(m.InSync, n.InSync)
 }
 
 // noBound is the result of followers.bound when no follower is in sync.
@@ -49,6 +53,8 @@ type followers struct {
 	inSync   int // size of the ISR in the cluster metadata, including the leader
 	full     int // Membership.Full
 	min      int
+	held     bool // Membership.Held
+	deletes  bool // a deletion of records waits for the replicas outside the ISR
 	proposed bool // an ISR change based on epoch is in flight
 	// progressAt is when a follower last reported a higher durable offset, or 0.
 	progressAt time.Duration
@@ -92,6 +98,7 @@ func (f *followers) set(m Membership, now time.Duration) {
 	}
 	old := f.list
 	f.epoch, f.min, f.inSync, f.full = m.Epoch, m.InSyncMin, len(m.InSync), m.Full
+	f.held, f.deletes = m.Held, f.deletes && (m.Held || f.inSync < f.min)
 	f.list = make([]follower, 0, len(m.Replicas))
 	for _, r := range m.Replicas {
 		next := follower{Member: r, durable: -1, caughtUp: now, reportAt: now, inSync: slices.Contains(m.InSync, r.Broker)}
@@ -165,8 +172,13 @@ func (f *followers) bound() int64 {
 	return bound
 }
 
-// enough reports whether the ISR is large enough for the high watermark to advance.
-func (f *followers) enough() bool { return f.inSync >= f.min || len(f.list) == 0 }
+// enough reports whether the ISR alone may advance the high watermark.
+func (f *followers) enough() bool { return (f.inSync >= f.min && !f.held) || len(f.list) == 0 }
+
+// releases reports whether the leader has something to commit, and only Membership.Held prevents that.
+func (f *followers) releases(highWatermark, end int64) bool {
+	return f.held && f.inSync >= f.min && (highWatermark < end || f.deletes)
+}
 
 // propose computes an ISR change (Partition.maybeExpandIsr, maybeShrinkIsr). A follower leaves if
 // it has lagged for longer than lagMax. A follower joins if its durable offset has reached both the
@@ -179,13 +191,15 @@ func (f *followers) propose(highWatermark, epochStart, end int64, now, lagMax ti
 	if f.proposed {
 		return nil, false
 	}
+	releases := f.releases(highWatermark, end) // no follower joins then, because the controller may refuse it
+	ok = releases
 	for i := range f.list {
 		w := &f.list[i]
 		switch {
 		case w.inSync && w.durable < end && now-w.caughtUp > lagMax:
 			ok = true
 			continue
-		case !w.inSync && w.Epoch != 0 && w.durable >= max(highWatermark, epochStart) && w.replicates(highWatermark, end, now):
+		case !w.inSync && !releases && w.Epoch != 0 && w.durable >= max(highWatermark, epochStart) && w.replicates(highWatermark, end, now):
 			ok, w.joining = true, true
 		case !w.inSync:
 			continue

@@ -170,6 +170,15 @@ func (s *State) ProposeInSync(now, lagMax time.Duration) (isr []Member, ok bool)
 // false while an ISR change is in flight, since the result of that change triggers the next check.
 func (s *State) Waits() bool { return s.leader && s.followers.waits(s.end) }
 
+// Releases reports whether the caller must call ProposeInSync at once, to end Membership.Held.
+func (s *State) Releases() bool {
+	return s.followers.releases(s.highWatermark, s.end) && !s.followers.proposed
+}
+
+// Deleting is called when a leader gets a request to delete records, which waits for every replica that
+// may be elected.
+func (s *State) Deleting() { s.followers.deletes = !s.followers.enough() }
+
 // InSyncRefused is called when the controller has rejected the last ISR proposal. It must not be
 // called if the outcome is unknown; the cluster metadata will then show the result.
 func (s *State) InSyncRefused() {

@@ -230,6 +230,9 @@ func (s *shard) settle(r *Replica) {
 	if o.changed {
 		r.publish()
 	}
+	if o.state.Releases() {
+		s.propose(r)
+	}
 	if o.keys != nil {
 		s.awaitKeys(r)
 	}

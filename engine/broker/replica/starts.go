@@ -39,6 +39,7 @@ func (s *shard) onDeleteRecords(r *Replica, offset int64, done func(int64, error
 	// The log has already stopped serving the deleted records and dropped their leader epochs, so
 	// publish the new log start offset without waiting for its checkpoint.
 	o.state.StartMoved(offset)
+	o.state.Deleting()
 	o.shareStart(offset)
 	o.changed = true
 	s.check(r)

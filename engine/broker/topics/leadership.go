@@ -82,7 +82,7 @@ func (o *owner) unfollow(p *part) {
 // membership returns the ISR and the other replicas of a partition that this node leads, according
 // to the cluster metadata.
 func (o *owner) membership(p *part, cp *catalog.Partition) partition.Membership {
-	m := partition.Membership{Epoch: cp.PartitionEpoch, InSync: cp.ISR, InSyncMin: p.topic.Settings.EffectiveMinISR(cp.Factor())}
+	m := partition.Membership{Epoch: cp.PartitionEpoch, InSync: cp.ISR, InSyncMin: p.topic.Settings.EffectiveMinISR(cp.Factor()), Held: cp.Held}
 	for _, id := range cp.Replicas {
 		if id == o.cfg.BrokerID {
 			continue

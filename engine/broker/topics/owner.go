@@ -490,7 +490,7 @@ func (o *owner) mayLead(p *part) bool {
 }
 
 // awaitsOfflineReplica reports whether a broker's log must be compared with another before it can
-// lead, and all other candidates are offline. That can take minutes, which must not delay the node's
+// lead, and all other candidates are offline. That wait must not delay the node's
 // other partitions and services.
 func awaitsOfflineReplica(s *catalog.Snapshot, t *catalog.Topic, p *catalog.Partition, broker int32) bool {
 	candidates := t.Candidates(p)

@@ -69,6 +69,9 @@ func (e logEnd) before(other logEnd) bool {
 type Comparison struct {
 	m *Members
 
+	// ReachedAt is when a majority was first reachable and the wait of step 4 began, or 0.
+	ReachedAt time.Duration
+
 	began, over bool
 	since       time.Duration // when the first requests were sent
 	next, pause time.Duration // when to repeat the requests, and the backoff
@@ -194,7 +197,7 @@ func (c *Comparison) askForLogs() {
 	if c.until == 0 && c.majorityReachable() {
 		// Counting from the start would not do: if the network comes up late, all nodes would have
 		// stopped waiting, and the first two to connect would elect a leader.
-		c.until = now + cmp.Or(c.m.cfg.VoterWait, DefaultVoterWait)
+		c.ReachedAt, c.until = now, now+cmp.Or(c.m.cfg.VoterWait, DefaultVoterWait)
 	}
 	if c.until != 0 && c.attendedAt != 0 {
 		c.until = min(c.until, c.attendedAt+attendedWait)

@@ -48,6 +48,8 @@ var (
 	StepZonesAndSubjects = define("step-zones-subjects")
 	// Orders means that a node runs a fleet's orders, and drives rolling upgrades of the image.
 	Orders = define("orders")
+	// HeldReplicas means that a leader commits nothing while catalog.Partition.Held is set.
+	HeldReplicas = define("held-replicas")
 )
 
 // Feature is a format or a protocol that older releases do not support.
