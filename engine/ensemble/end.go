@@ -22,7 +22,7 @@ func (o *owner) fail(cause error) {
 // end stops this node's ensemble: all waiting and future requests fail with the given reason.
 func (o *owner) end(reason error) {
 	o.over = true
-	o.e.serving.Store(false)
+	o.e.endServing()
 	o.endReadOnly()
 	o.raft.Ready, o.elections.role, o.raft.Lead = false, raft.StateFollower, raft.None
 	o.sessions.keep.Follow()

@@ -55,6 +55,7 @@ type Ensemble struct {
 	verifier     verifier
 	supplier     supplier
 	withdrawal   withdrawal
+	lease        lease
 	salvaging    bool // the real log is corrupt, and a temporary empty log is open (salvage.go)
 	// keys holds the servers' authentication keys, as last passed to KeepKeys. keptKeys holds the
 	// keys that Open read from disk, if corruption has left this node without a tree.

@@ -115,7 +115,7 @@ func (o *owner) serve() {
 		return
 	}
 	o.leaveReadOnly()
-	o.e.serving.Store(true)
+	o.e.beginServing()
 	o.elections.synced()
 	o.e.deps.Observer.Log.Info("the ensemble has started serving clients", "applied", o.applied, "zxid", o.e.tree.Zxid(), "leader", o.raft.Ready)
 	o.sessions.registerWaiting()
@@ -129,7 +129,7 @@ func (o *owner) stopServing(reason error) {
 	o.writes.giveUp()
 	o.sessions.rejectCatchingUp(reason)
 	readOnly := o.endReadOnly()
-	if o.e.serving.Swap(false) || readOnly {
+	if o.e.endServing() || readOnly {
 		o.sessions.killAll(reason)
 	}
 }

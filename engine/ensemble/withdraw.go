@@ -105,7 +105,7 @@ func (e *Ensemble) Disconnect() {
 		return
 	}
 	defer e.mu.Unlock()
-	if !e.serving.Swap(false) {
+	if !e.endServing() {
 		return
 	}
 	e.killAllLocked(errStalled)

@@ -295,7 +295,8 @@ func (f *fetch) read(p *fetchPart, left int, atLeastOne bool) {
 	} else {
 		p.replica, p.view, p.code = f.s.findLeader(p.topic, p.partition)
 	}
-	if p.code == codeNone && p.led && !p.view.Leader {
+	moved := f.r.conn.redirected() && f.s.mayHaveMoved(p.topic, p.partition)
+	if p.code == codeNone && (moved || (p.led && !p.view.Leader)) {
 		p.code = kerr.NotLeaderForPartition.Code
 	}
 	if p.code != codeNone {

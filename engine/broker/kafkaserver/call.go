@@ -68,7 +68,7 @@ func (c *Call) StopWork() {
 }
 
 // Withdrawn reports whether the node must not act as a coordinator (see Server.Withdraw).
-func (c *Call) Withdrawn() bool { return c.r.conn.server.withdrawn.Load() != nil }
+func (c *Call) Withdrawn() bool { return c.r.conn.server.resigned() }
 
 // ClientHost is the client's address as Kafka shows it for members of groups.
 func (c *Call) ClientHost() string { return c.r.clientHost() }

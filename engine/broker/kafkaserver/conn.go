@@ -185,6 +185,10 @@ func (c *conn) next() error {
 		door.Abort(c.net)
 		return errWithdrawn
 	}
+	if kmsg.Key(route.Key) == kmsg.FindCoordinator && c.redirected() {
+		door.Abort(c.net)
+		return errNoLease
+	}
 	if err := c.awaitThrottle(a); err != nil {
 		return err
 	}

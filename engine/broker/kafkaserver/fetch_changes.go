@@ -48,6 +48,7 @@ type fetchBasis struct {
 	client    *principal
 	acls      policy.Mode
 	withdrawn *withdrawal
+	unleased  bool
 	rack      string
 	committed bool
 }
@@ -60,7 +61,7 @@ func (f *fetch) basis() fetchBasis {
 	}
 	return fetchBasis{
 		metadata: weak.Make(f.snap), client: f.r.conn.principal(), acls: f.s.deps.Policy.Get().ACLs,
-		withdrawn: f.s.withdrawn.Load(), rack: strings.Clone(f.rack), committed: f.committed,
+		withdrawn: f.s.withdrawn.Load(), unleased: f.s.unleased.Load(), rack: strings.Clone(f.rack), committed: f.committed,
 	}
 }
 

@@ -78,6 +78,7 @@ type Server struct {
 	recent        policy.Recent // disconnected clients, for Clients
 	backups       backupPauses
 	withdrawn     atomic.Pointer[withdrawal] // nil unless the disk has stalled
+	unleased      atomic.Bool                // see lease.go
 
 	ctx       context.Context
 	cancel    context.CancelFunc

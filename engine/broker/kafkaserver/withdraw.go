@@ -34,18 +34,26 @@ func (s *Server) Withdraw(keepSole bool) {
 	if s.withdrawn.Swap(&withdrawal{keepSole}) != nil {
 		return
 	}
+	s.abort(errWithdrawn, func(*conn) bool { return true })
+	// Writes that wait for the disk may hold the whole budget, and clients still need responses.
+	s.budget.extend(s.budget.max / 8)
+}
+
+// abort resets the connections that match. It does not block.
+func (s *Server) abort(reason error, match func(*conn) bool) {
 	s.mu.Lock()
 	conns := slices.Collect(s.conns.all())
 	s.mu.Unlock()
 	for _, c := range conns {
+		if !match(c) {
+			continue
+		}
 		c.cancel()  // ends its wait for memory
 		go func() { // closing a socket waits for a sendfile in progress
 			door.Abort(c.net)
-			c.shut(errWithdrawn)
+			c.shut(reason)
 		}()
 	}
-	// Writes that wait for the disk may hold the whole budget, and clients still need responses.
-	s.budget.extend(s.budget.max / 8)
 }
 
 // Resume undoes Withdraw.
@@ -88,7 +96,7 @@ type withdrawableGroups struct {
 
 // Ask implements Groups.
 func (g withdrawableGroups) Ask(ctx context.Context, q group.Request, done func(group.Answer)) {
-	if g.server.withdrawn.Load() != nil {
+	if g.server.resigned() {
 		done(group.Refuse(q, kerr.NotCoordinator))
 		return
 	}
@@ -112,7 +120,7 @@ type withdrawableTransactions struct {
 
 // Ask implements Transactions.
 func (t withdrawableTransactions) Ask(ctx context.Context, q txn.Request, done func(txn.Answer)) {
-	if t.server.withdrawn.Load() != nil {
+	if t.server.resigned() {
 		done(txn.Refuse(kerr.NotCoordinator))
 		return
 	}

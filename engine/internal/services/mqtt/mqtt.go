@@ -47,8 +47,8 @@ func open(srv *server.Server) service.Open {
 			NodeID: cfg.NodeID, Version: cfg.Version, Memory: cfg.Limits.Memory, Runtime: private.Runtime, Log: env.Observer.Log,
 			Topic: privatelog.Topic{Broker: env.Broker, Name: catalog.MQTTTopic, Feature: catalog.MQTT},
 			// A node with a stalled disk still knows the leader, but would not learn that the hub has moved.
-			HasQuorum: func() bool { return env.Ensemble.Status().Leader != 0 && env.Ensemble.Serving() },
-			Dial:      func(ctx context.Context, node int32) (net.Conn, error) { return env.Host.Stream(ctx, node, streamName) },
+			HasLease: env.Ensemble.HasLease,
+			Dial:     func(ctx context.Context, node int32) (net.Conn, error) { return env.Host.Stream(ctx, node, streamName) },
 		})
 		r := &reporter{server: srv, node: cfg.NodeID}
 		return service.Service{

@@ -84,8 +84,8 @@ type Deps struct {
 	Topic   privatelog.Topic
 	Runtime mailbox.Runtime
 	Log     *slog.Logger
-	// HasQuorum reports whether this node knows a leader of the ensemble.
-	HasQuorum func() bool
+	// HasLease is ensemble.Ensemble.HasLease. Without a lease, another hub may have replaced this one.
+	HasLease func() bool
 	// Dial connects to ServeLink on another node.
 	Dial func(ctx context.Context, node int32) (net.Conn, error)
 }

@@ -14,9 +14,6 @@ const (
 	superviseInterval, retryInterval = time.Second, 100 * time.Millisecond
 	// Each attempt to load the log writes a record, so a log that cannot be read has the longer limit.
 	backoffMax, loadBackoffMax = time.Second, time.Minute
-	// isolationMax is how long a node serves without a quorum. By then another hub may have replaced
-	// this one, which would not notice that until its next append.
-	isolationMax = 5 * time.Second
 )
 
 var (
@@ -38,7 +35,6 @@ type supervisor struct {
 	route    *route
 	backoff  time.Duration
 	retryAt  time.Time
-	quorumAt time.Time
 	creating atomic.Bool
 	refusal  atomic.Pointer[error] // of the latest creation
 }
@@ -88,12 +84,9 @@ func (v *supervisor) reconcile() {
 // locate returns the zero target with an error.
 func (v *supervisor) locate() (target, error) {
 	deps := &v.server.deps
-	if deps.HasQuorum() {
-		v.quorumAt = time.Now()
-	}
 	node, exists := deps.Topic.Leader()
 	switch {
-	case time.Since(v.quorumAt) > isolationMax:
+	case !deps.HasLease():
 		return target{}, errIsolated
 	case !exists:
 		return target{}, v.create()
