@@ -49,6 +49,7 @@ func (b *Broker) replicaDeps() replica.Deps {
 	deps.Diverged = func(r *replica.Replica, d replica.Divergence) { b.topics.Diverged(r, d) }
 	if b.fetcher != nil {
 		deps.Vouched, deps.Propose = b.fetcher.Vouched, b.proposeInSync
+		deps.LeaderAcks = func(r *replica.Replica, epoch int32) { b.topics.LeaderAcks(r, epoch) }
 	}
 	return deps
 }

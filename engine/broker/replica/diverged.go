@@ -17,12 +17,18 @@ type Divergence struct {
 	LeaderHighWatermark int64
 	// Unlikely is true if the records are committed only if two other replicas have lost them.
 	Unlikely bool
+	// LeaderOnly is true if the records are not committed, but some were acknowledged with acks=1.
+	LeaderOnly bool
 }
 
 // guard decides which truncations need permission. Package topics writes it, and the shard reads it.
 type guard struct {
 	distrust atomic.Pointer[Distrust]
 	allowed  atomic.Pointer[Divergence]
+	// acked is the end of the records that this replica has acknowledged with acks=1.
+	acked atomic.Int64
+	// unnoted is the lowest leader epoch for which Deps.LeaderAcks is due. Only the shard uses it.
+	unnoted int32
 }
 
 // Distrust describes leaders that may have lacked committed records. The zero value describes none.
@@ -46,22 +52,45 @@ func (r *Replica) Distrust(d Distrust) {
 	}
 }
 
+// AckedIn tells a replica that has just been opened the last epoch of Deps.LeaderAcks. All records of
+// that epoch then count as acknowledged.
+func (r *Replica) AckedIn(epoch int32) {
+	if found, end := r.View().Log.EpochEnd(epoch); found == epoch {
+		r.guard.acked.Store(end)
+	}
+}
+
+// noteLeaderAcks is called before the appends with acks=1 are acknowledged up to an offset.
+func (s *shard) noteLeaderAcks(r *Replica, offset int64) {
+	o, g := &r.own, &r.guard
+	if len(o.written) == 0 || offset <= o.state.HighWatermark() || o.written[0].end > offset {
+		return
+	}
+	g.acked.Store(max(g.acked.Load(), min(offset, o.written[len(o.written)-1].end)))
+	if _, epoch := o.state.Leader(); epoch >= g.unnoted && s.deps.LeaderAcks != nil {
+		g.unnoted = epoch + 1
+		s.deps.LeaderAcks(r, epoch)
+	}
+}
+
 // Discard allows the truncation that Deps.Diverged has reported.
 func (r *Replica) Discard(d Divergence) { r.guard.allowed.Store(&d) }
 
-// checkTruncation returns an error if the records from an offset on may be committed, and may not be
-// discarded yet. A follower knows the high watermark late, and after a restart only from a
+// checkTruncation returns an error if the records from an offset on may be acknowledged, and may not
+// be discarded yet. A follower knows the high watermark late, and after a restart only from a
 // checkpoint. So after an election without proof, records above it may be committed too.
 func (s *shard) checkTruncation(r *Replica, c *CopyRequest, from int64) error {
 	o, u := &r.own, r.guard.distrust.Load()
 	committed := from < o.state.HighWatermark()
 	distrusted := u != nil && c.Asked.LastEpoch < u.Epoch && (from >= u.Offset || c.Asked.LastEpoch > u.LastEpoch)
-	if !(committed || distrusted) || from >= o.state.End() || s.deps.Diverged == nil {
+	acked := from < r.guard.acked.Load()
+	if !(committed || distrusted || acked) || from >= o.state.End() || s.deps.Diverged == nil {
 		return nil
 	}
 	if a := r.guard.allowed.Swap(nil); a != nil && a.Position == c.Asked && a.From <= from {
+		r.guard.acked.Store(min(r.guard.acked.Load(), from))
 		return nil
 	}
-	s.deps.Diverged(r, Divergence{c.Asked, from, c.HighWatermark, !committed && u.Unlikely})
+	s.deps.Diverged(r, Divergence{c.Asked, from, c.HighWatermark, !committed && !acked && u.Unlikely, !committed && !distrusted})
 	return fmt.Errorf("replicate %v at offset %d: %w", r.tp, from, partition.ErrDiverged)
 }

@@ -38,7 +38,7 @@ func TestTruncationOfPossiblyCommittedRecordsIsReported(t *testing.T) {
 	} {
 		var want []Divergence
 		if c.reported {
-			want = []Divergence{{response.Asked, c.from, 9, c.unlikely}}
+			want = []Divergence{{response.Asked, c.from, 9, c.unlikely, false}}
 		}
 		*reports = nil
 		g.r.Distrust(c.distrust)

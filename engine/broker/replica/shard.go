@@ -304,6 +304,7 @@ func (s *shard) complete(r *Replica) {
 	own := o.state.Own()
 	o.written.markDurable(own, s.now.Mono)
 	o.parked.markDurable(own, s.now.Mono)
+	s.noteLeaderAcks(r, own)
 	o.written.complete(own, o.state.Start(), s.now.Mono)
 	o.parked.complete(o.state.HighWatermark(), o.state.Start(), s.now.Mono)
 }

@@ -94,7 +94,8 @@ type Dir struct {
 	// Journal is the commit journal of the directory.
 	Journal Journal
 	// PeerOffsets stores what absent brokers had flushed.
-	PeerOffsets PeerOffsets
+	// LeaderAcks stores the leader epochs in which records were acknowledged with acks=1.
+	PeerOffsets, LeaderAcks PeerOffsets
 	// Refusals tracks the appends that found no space.
 	Refusals Refusals
 
@@ -202,7 +203,8 @@ func OpenDir(cfg DirConfig, deps Deps) (*Dir, error) {
 		groupSyncs:  metrics.Counter("cairn_log_group_syncs_total", "dir", cfg.Path),
 		misleading:  metrics.Counter("cairn_log_misleading_indexes_total", "dir", cfg.Path),
 	}
-	d.Integrity.dir, d.Orphans.dir, d.PeerOffsets.dir = d, d, d
+	d.Integrity.dir, d.Orphans.dir = d, d
+	d.PeerOffsets, d.LeaderAcks = PeerOffsets{dir: d, name: namePeerOffsets}, PeerOffsets{dir: d, name: nameLeaderAcks}
 	d.retireJob.d = d
 	d.Journal.d, d.Journal.journalCounters = d, newJournalCounters(metrics, cfg.Path)
 	for scope := range scopesCount {
@@ -538,7 +540,7 @@ func (d *Dir) allVerified() bool {
 // Close closes the directory. Its logs must already be closed. If all of them were closed cleanly,
 // Close writes Kafka's clean shutdown marker, and the next start skips recovery.
 func (d *Dir) Close() error {
-	err := errors.Join(d.Journal.close(), d.PeerOffsets.flush())
+	err := errors.Join(d.Journal.close(), d.PeerOffsets.flush(), d.LeaderAcks.flush())
 	d.mu.Lock()
 	clean := !d.unclean && len(d.logs) == 0 && d.Failed() == nil
 	d.mu.Unlock()

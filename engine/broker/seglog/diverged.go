@@ -39,6 +39,8 @@ type Diverged struct {
 	Kept bool
 	// Unlikely is true if the records were probably never acknowledged.
 	Unlikely bool `json:",omitempty"`
+	// LeaderOnly is true if the records were acknowledged at most with acks=1.
+	LeaderOnly bool `json:",omitempty"`
 }
 
 // SetAsideTail durably copies the log from d.From to its end into a new directory, and returns d

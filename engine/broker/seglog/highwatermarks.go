@@ -27,8 +27,10 @@ func (d *Dir) CheckpointHighWatermarks(done func(error)) {
 
 // checkpointNew does the work of CheckpointNew.
 func (d *Dir) checkpointNew() error {
-	if err := d.PeerOffsets.flush(); err != nil {
-		return err
+	for _, file := range []*PeerOffsets{&d.PeerOffsets, &d.LeaderAcks} {
+		if err := file.flush(); err != nil {
+			return err
+		}
 	}
 	d.mu.Lock()
 	stored := d.stored

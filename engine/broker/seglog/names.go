@@ -28,6 +28,7 @@ const (
 	nameMetaCopy     = nameMeta + ".copy"
 	nameEpochSums    = "leader-epoch-checksums"
 	namePeerOffsets  = "peer-offsets"
+	nameLeaderAcks   = "leader-acks"
 
 	suffixDirDelete = "-delete"
 	suffixDirStray  = "-stray"

@@ -7,11 +7,12 @@ import (
 	"cairn/platform/vfs"
 )
 
-// PeerOffsets is a file that says what absent brokers had flushed. Its content is opaque to this
+// PeerOffsets is a file that says what other brokers have or lack. Its content is opaque to this
 // package. It only serves a report, so a corrupt file counts as none, and a full disk keeps none.
 // It is safe for concurrent use.
 type PeerOffsets struct {
 	dir    *Dir
+	name   string
 	wanted []byte // Dir.mu protects it
 	stored []byte // Dir.checkpointing protects it
 }
@@ -21,7 +22,7 @@ func (p *PeerOffsets) Read() []byte {
 	d := p.dir
 	d.checkpointing.Lock()
 	defer d.checkpointing.Unlock()
-	b, err := readFile(d.fs, d.cfg.Path+"/"+namePeerOffsets, checkpointSizeMax)
+	b, err := readFile(d.fs, d.cfg.Path+"/"+p.name, checkpointSizeMax)
 	if errors.Is(err, vfs.ErrNotExist) {
 		return nil
 	}
@@ -58,7 +59,7 @@ func (p *PeerOffsets) flush() (err error) {
 	d.mu.Lock()
 	content := p.wanted
 	d.mu.Unlock()
-	name := d.cfg.Path + "/" + namePeerOffsets
+	name := d.cfg.Path + "/" + p.name
 	switch {
 	case bytes.Equal(content, p.stored) || d.Failed() != nil:
 		return nil
@@ -73,7 +74,7 @@ func (p *PeerOffsets) flush() (err error) {
 	}
 	var final *syncError
 	if errors.As(err, &final) {
-		return d.check("write "+namePeerOffsets, err)
+		return d.check("write "+p.name, err)
 	}
 	return nil
 }

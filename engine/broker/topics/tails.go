@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"cairn/engine/broker/seglog"
+	"cairn/engine/internal/plural"
 	"cairn/engine/internal/storage/damage"
 	"cairn/platform/clock"
 	"cairn/platform/observe"
@@ -59,14 +60,14 @@ func (t *tails) setAside(v seglog.View, d seglog.Diverged) error {
 	d, err := v.Dir().Integrity.SetAsideTail(v, d)
 	if err == nil {
 		t.lost.Add(int(d.To - d.From))
-		logFor(t.observer.Log, tp).Error("records lost: the leader lacks records that may be committed, so they are set aside",
+		logFor(t.observer.Log, tp).Error("records lost: the leader lacks records that may be acknowledged, so they are set aside",
 			"leader", d.Leader, "from", d.From, "end_offset", d.To, "directory", d.Path)
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	switch {
 	case err != nil && d.Kept && (t.waiting[tp] == nil || !t.waiting[tp].accepted):
-		t.waiting[tp] = &waitingTail{Diverged: d, cause: err}
+		t.waiting[tp] = &waitingTail{Diverged: d, cause: err, accepted: d.LeaderOnly}
 	case err == nil:
 		delete(t.waiting, tp)
 		t.stored = append(t.stored, tail{Diverged: d, dir: v.Dir()})
@@ -129,6 +130,10 @@ func divergedReport(d seglog.Diverged) damage.Report {
 		Kind: damage.Diverged, Partition: d.TopicPartition.String(), Path: d.Path, State: damage.Lost,
 		Cause:  fmt.Sprintf("node %d became leader without offsets %d to %d, which may have been acknowledged", d.Leader, d.From, d.To-1),
 		Detail: "the records are kept in " + d.Path,
+	}
+	if d.LeaderOnly {
+		r.Cause = fmt.Sprintf("node %d became leader without up to %s that producers had written with acks=1, at offsets %d to %d; acks=all prevents that",
+			d.Leader, plural.Count(int(d.To-d.From), "record"), d.From, d.To-1)
 	}
 	if d.Leader < 0 {
 		r.Cause = "a node became leader without records that may have been acknowledged"

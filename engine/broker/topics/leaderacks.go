@@ -1,0 +1,47 @@
+package topics
+
+import (
+	"encoding/json"
+	"fmt"
+
+	"cairn/engine/broker/replica"
+)
+
+// leaderAcks holds the last leader epoch in which each partition has acknowledged uncommitted records.
+// A log does not show its producers' acks setting, so without this a leader that lost its power would
+// truncate such records unreported. It is stored in the first log directory.
+type leaderAcks struct {
+	epochs  map[string]int32 // by acksKey
+	changed bool
+}
+
+func acksKey(p *part) string { return fmt.Sprintf("%v-%d", p.topicID, p.tp.Partition) }
+
+// LeaderAcks implements replica.Deps.LeaderAcks.
+func (t *Topics) LeaderAcks(r *replica.Replica, epoch int32) {
+	t.post(func(o *owner) {
+		if p, a := o.parts[r.TopicPartition()], &o.resolutions.acks; p != nil && p.replica == r {
+			a.epochs[acksKey(p)], a.changed = epoch, true
+		}
+	})
+}
+
+func (a *leaderAcks) load(o *owner) {
+	if len(o.deps.Dirs) == 0 || json.Unmarshal(o.deps.Dirs[0].LeaderAcks.Read(), &a.epochs) != nil || a.epochs == nil {
+		a.epochs = map[string]int32{}
+	}
+}
+
+func (a *leaderAcks) opened(p *part) {
+	if epoch, ok := a.epochs[acksKey(p)]; ok {
+		p.replica.AckedIn(epoch)
+	}
+}
+
+func (a *leaderAcks) storeIfChanged(o *owner) {
+	if a.changed {
+		content, _ := json.Marshal(a.epochs) // cannot fail
+		o.deps.Dirs[0].LeaderAcks.Write(content)
+		a.changed = false
+	}
+}
