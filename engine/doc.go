@@ -225,6 +225,7 @@
 //	broker                  assembles one broker: startup, listeners, shutdown
 //	  internal/logdirs      opens the log directories, and tracks their failures and free space
 //	  internal/registration the broker's znode and epoch; controlled shutdown
+//	  internal/delays       decides whether one broker delays commits more than its peers; pure
 //	  internal/rounds       the shared timing of small appends on slow storage
 //	  internal/coordination connects the two coordinators to the metadata and to other brokers
 //	  internal/shareserver  share groups: their APIs, sessions, deliveries and dead letters

@@ -131,6 +131,8 @@ type Deps struct {
 	Quorum  func(done func(kafkaserver.Quorum, error))
 	// ReachedAt is as in controller.Deps.
 	ReachedAt func() time.Duration
+	// Resign, if set, gives up the ensemble's leadership. It must not block.
+	Resign func(done func())
 	// TimeoutFactor, if set, multiplies the timeout of replication while nodes are slow.
 	TimeoutFactor func() int
 	// GoodClock reports whether the wall clock is trustworthy enough for time-based retention.
@@ -300,7 +302,7 @@ func (b *Broker) openLogs() error {
 	}
 	b.dirs.FollowCommitInterval(b.catalog)
 	shards := replica.ShardsConfig{
-		Count: max(b.cfg.CPUs, 1), QueueMax: b.cfg.Limits.Storage.ShardQueueMax,
+		BrokerID: b.cfg.ID, Count: max(b.cfg.CPUs, 1), QueueMax: b.cfg.Limits.Storage.ShardQueueMax,
 		StageBytesMax: b.cfg.Limits.Storage.StageBytesMax, WaitersMax: b.cfg.Limits.Storage.WaitersMax, KeyIndex: limits.KeyIndexOf(b.cfg.Limits.Memory),
 	}
 	if b.cfg.Adjust.Shards != nil {

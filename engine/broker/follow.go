@@ -34,6 +34,7 @@ func (b *Broker) openFetcher() error {
 			r.Registered(other.ID, other.Incarnation)
 		}
 	})
+	b.catalog.OnChange(b.followSuspension)
 	b.fetcher = fetcher.New(
 		fetcher.Config{BrokerID: b.cfg.ID},
 		fetcher.Deps{Runtime: b.deps.Runtime, Observer: b.deps.Observer, Leaders: leaders{r, b.deps.Peers}, Throttled: b.throttled})
@@ -48,7 +49,7 @@ func (b *Broker) replicaDeps() replica.Deps {
 	deps.CutOff = func(r *replica.Replica, at replica.Position, gap replica.Gap) { b.topics.CutOff(r, at, gap) }
 	deps.Diverged = func(r *replica.Replica, d replica.Divergence) { b.topics.Diverged(r, d) }
 	if b.fetcher != nil {
-		deps.Vouched, deps.Propose = b.fetcher.Vouched, b.proposeInSync
+		deps.Vouched, deps.Propose, deps.Delays = b.fetcher.Vouched, b.proposeInSync, b.judgeDelays()
 		deps.LeaderAcks = func(r *replica.Replica, epoch int32) { b.topics.LeaderAcks(r, epoch) }
 	}
 	return deps

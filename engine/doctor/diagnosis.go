@@ -382,6 +382,7 @@ func (d *diagnosis) brokers(s *catalog.Snapshot) {
 				"node %d is draining, so its replicas move to other nodes: if the drain was interrupted, run `cairn cluster drain` on that node to finish it, or add --cancel", b.ID)
 		}
 	}
+	d.suspension(s)
 	if s.Rebalance.Paused {
 		d.addf(Note, codeRebalancingPaused, wholeCluster,
 			"automatic rebalancing of replicas and voters is paused: resume it with `cairn cluster rebalance resume`")

@@ -39,7 +39,7 @@ func (n *Node) openBroker() error {
 		GoodClock: clock.Now.Known, KeptClock: func(clock.Now) bool { return n.clockSynchronised() },
 		Peers: n.brokers, Removed: n.store.BrokerGone, Users: n.accounts.Users, Policy: &n.policy, Tokens: n.accounts.Tokens, UpdateKept: n.deps.UpdateKept,
 		Certificates: broker.Certificates{Own: ca.NodeCertificate, Authority: ca.Authority, Want: ca.Request}, Logins: n.logins, TimeoutFactor: n.ensemble.TimeoutFactor,
-		Features: n.features.Nodes, ReachedAt: func() time.Duration { return n.ensemble.Status().ReachedAt },
+		Features: n.features.Nodes, Resign: n.ensemble.Resign, ReachedAt: func() time.Duration { return n.ensemble.Status().ReachedAt },
 	})
 	if listenErr := (*broker.ListenError)(nil); errors.As(err, &listenErr) {
 		return &ListenError{"kafka-listen", listenErr.Address, listenErr.Err}

@@ -76,7 +76,8 @@ func (s *Snapshot) healthOf(h *Health, t *Topic, p *Partition, broker int32) {
 func (s *Snapshot) Needed(broker int32) string {
 	for t := range s.Topics() {
 		for _, p := range t.Partitions {
-			if !t.Deleting && p.Needs(broker, t.Settings.EffectiveMinISR(p.Factor())) {
+			spare := s.Barred(t, p, p.ISR, s.Suspension.Broker) // that replica would take the broker's place
+			if !t.Deleting && !spare && p.Needs(broker, t.Settings.EffectiveMinISR(p.Factor())) {
 				return fmt.Sprintf("%s-%d", t.Name, p.Index)
 			}
 		}

@@ -81,6 +81,8 @@ func (p *projection) apply(c Change) error {
 		return p.producerIDs(c)
 	case c.Path == RebalancePath:
 		return p.rebalance(c)
+	case c.Path == SuspensionPath:
+		return p.suspension(c)
 	case c.Path == RestorePath:
 		p.Restoring = c.Kind != Deleted
 		return nil

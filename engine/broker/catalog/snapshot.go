@@ -48,6 +48,8 @@ type Snapshot struct {
 	ProducerIDs *ProducerIDBlock
 	// Rebalance says whether automatic rebalancing is paused.
 	Rebalance Rebalance
+	// Suspension is the content of SuspensionPath. See Suspended for whether it applies.
+	Suspension Suspension
 	// Restoring is true while a full restore is in progress, or after one was interrupted. Brokers
 	// then serve no records to clients.
 	Restoring bool
@@ -316,7 +318,9 @@ func Diff(before, after *Snapshot, f func(before, after *Topic)) {
 
 // SameBrokers reports whether no broker's registration znode or Trims was created, changed or
 // deleted between two snapshots.
-func SameBrokers(a, b *Snapshot) bool { return a.brokers.Same(b.brokers) && a.trims.Same(b.trims) }
+func SameBrokers(a, b *Snapshot) bool {
+	return a.brokers.Same(b.brokers) && a.trims.Same(b.trims) && a.Suspension == b.Suspension
+}
 
 // brokerKey returns a map key that sorts by broker id.
 func brokerKey(id int32) string {

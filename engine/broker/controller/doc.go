@@ -19,6 +19,7 @@
 //
 //   - leader elections and ISR changes, as nodes go offline and return (election.go);
 //   - replica moves, as the cluster gains or loses nodes (plan_heal.go);
+//   - the end of a slow broker's suspension (plan_suspend.go);
 //   - the return of leadership to the preferred replicas (plan_balance.go).
 //
 // The controller chooses the log directory of each replica, or learns it from the replica's node

@@ -224,6 +224,7 @@ func choose(s *catalog.Snapshot, f *facts, t *catalog.Topic, p *catalog.Partitio
 	inSync := fullest(s, p, func(r int32) bool {
 		return verified(r) && slices.Contains(next.ISR, r) && (allFull || !s.ReplicaFull(p, r))
 	})
+	inSync = unsuspended(s, p, inSync)
 	if kind == preferredElection && inSync(p.Replicas[0]) {
 		return p.Replicas[0], false
 	}

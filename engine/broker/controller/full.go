@@ -7,8 +7,8 @@ import (
 )
 
 // staying returns the given ISR without the replicas whose broker is shutting down or whose log
-// directory is full, or that are about to be refilled. It returns the ISR unchanged if no replica
-// would remain.
+// directory is full, or that are suspended or about to be refilled. It returns the ISR unchanged if
+// no replica would remain.
 //
 // Replicas with a full directory are kept as far as they are needed to reach min.insync.replicas.
 // Such replicas still accept transaction markers and the coordinators' records, so open
@@ -27,7 +27,8 @@ func staying(s *catalog.Snapshot, f *facts, t *catalog.Topic, p *catalog.Partiti
 		}
 	}
 	isr = without(isr, func(r int32) bool { return !slices.Contains(stay, r) && !slices.Contains(full, r) })
-	return withoutRefilling(s, t, p, isr)
+	isr = withoutRefilling(s, t, p, isr)
+	return without(isr, func(r int32) bool { return s.Barred(t, p, isr, r) })
 }
 
 // tooFullToJoin reports whether a replica must stay out of the ISR because its log directory is

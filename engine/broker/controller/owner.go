@@ -216,7 +216,7 @@ func (o *owner) lead(l catalog.Leadership) {
 		p.inFlight, p.part = false, false
 	}
 	o.facts.epochs, o.facts.leaving, o.facts.load, o.facts.absent, o.facts.presence, o.facts.bytes = epochs{}, leaving{}, load{}, nil, nil, nil
-	o.facts.comparing = comparing{}
+	o.facts.comparing, o.facts.suspending.until = comparing{}, 0
 	o.removals, o.facts.flushing = map[catalog.UUID]*removal{}, flushing{}
 	if !l.Leader {
 		if o.phase > follower {
@@ -477,7 +477,7 @@ func (o *owner) wake() time.Duration {
 	}
 	timers := []time.Duration{o.retryAt, o.electAt}
 	if o.phase == active && !o.inFlight {
-		timers = slices.AppendSeq(append(timers, o.healAt, o.balanceAt), maps.Values(o.facts.flushing))
+		timers = slices.AppendSeq(append(timers, o.healAt, o.balanceAt, o.facts.suspending.until), maps.Values(o.facts.flushing))
 		timers = append(timers, o.comparisonTimers()...)
 	}
 	for _, t := range timers {

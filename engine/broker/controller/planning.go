@@ -22,6 +22,7 @@ func (o *owner) plan() bool {
 	w.do(catalog.Op{Kind: catalog.OpCheck, Path: catalog.ControllerEpochPath, Version: o.version})
 	checks := len(w.ops)
 	o.planRemovals(w)
+	o.planSuspension(w)
 	if o.single {
 		// The znode tree was full, so each change gets its own transaction. Try the elections
 		// first, so that a stream of requests cannot starve them.

@@ -85,10 +85,11 @@ func put(exists bool, path string, data []byte) catalog.Op {
 // facts holds the controller's in-memory state that planning needs in addition to the metadata
 // snapshot.
 type facts struct {
-	epochs    epochs
-	leaving   leaving
-	flushing  flushing
-	comparing comparing
+	epochs     epochs
+	leaving    leaving
+	flushing   flushing
+	comparing  comparing
+	suspending suspending
 	// load counts each broker's replicas, for placement.
 	load load
 	// now is the current monotonic time. The absent map holds the time at which each offline

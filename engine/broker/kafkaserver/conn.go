@@ -185,7 +185,7 @@ func (c *conn) next() error {
 		door.Abort(c.net)
 		return errWithdrawn
 	}
-	if kmsg.Key(route.Key) == kmsg.FindCoordinator && c.redirected() {
+	if c.asksElsewhere(route.Key) {
 		door.Abort(c.net)
 		return errNoLease
 	}

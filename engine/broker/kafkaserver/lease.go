@@ -31,6 +31,11 @@ func (c *conn) redirected() bool {
 	return c.server.unleased.Load() && !c.isPeer() && c.listener != localListener && c.listener != delegatedListener
 }
 
+// asksElsewhere reports whether a request must reset its connection.
+func (c *conn) asksElsewhere(key int16) bool {
+	return kmsg.Key(key) == kmsg.FindCoordinator && c.redirected()
+}
+
 // resigned reports whether the node has given up its groups and transactions.
 func (s *Server) resigned() bool { return s.unleased.Load() || s.withdrawn.Load() != nil }
 

@@ -32,12 +32,14 @@ type Membership struct {
 	// Held means that replicas outside the ISR may still be elected. The high watermark does not advance
 	// until the controller has accepted a proposal that adds no replica.
 	Held bool
+	// Barred lists the followers that a suspension keeps out of the ISR.
+	Barred []int32
 }
 
 // Equal reports whether two memberships are identical.
 func (m Membership) Equal(n Membership) bool {
 	return m.Epoch == n.Epoch && m.InSyncMin == n.InSyncMin && m.Full == n.Full && m.Held == n.Held &&
-		slices.Equal(m.Replicas, n.Replicas) && slices.Equal(m.InSync, n.InSync)
+		slices.Equal(m.Replicas, n.Replicas) && slices.Equal(m.InSync, n.InSync) && slices.Equal(m.Barred, n.Barred)
 }
 
 // noBound is the result of followers.bound when no follower is in sync.
@@ -58,6 +60,7 @@ type followers struct {
 	proposed bool // an ISR change based on epoch is in flight
 	// progressAt is when a follower last reported a higher durable offset, or 0.
 	progressAt time.Duration
+	own        stopwatch
 }
 
 // follower is the leader's state for one follower.
@@ -82,6 +85,8 @@ type follower struct {
 	reportAt  time.Duration
 	// advancedAt is when a report last raised the durable offset of an earlier one, or 0.
 	advancedAt time.Duration
+	barred     bool // see Membership.Barred
+	stopwatch  stopwatch
 }
 
 // begin resets the state for a new leader epoch.
@@ -101,11 +106,14 @@ func (f *followers) set(m Membership, now time.Duration) {
 	f.held, f.deletes = m.Held, f.deletes && (m.Held || f.inSync < f.min)
 	f.list = make([]follower, 0, len(m.Replicas))
 	for _, r := range m.Replicas {
-		next := follower{Member: r, durable: -1, caughtUp: now, reportAt: now, inSync: slices.Contains(m.InSync, r.Broker)}
+		next := follower{Member: r, durable: -1, caughtUp: now, reportAt: now, inSync: slices.Contains(m.InSync, r.Broker), barred: slices.Contains(m.Barred, r.Broker)}
 		if i := slices.IndexFunc(old, func(w follower) bool { return w.Member == r }); i >= 0 {
 			w := old[i]
 			next.durable, next.reportEnd, next.reportAt, next.advancedAt = w.durable, w.reportEnd, w.reportAt, w.advancedAt
 			next.joining = f.proposed && w.joining && !next.inSync
+			if next.inSync || next.barred {
+				next.stopwatch = w.stopwatch
+			}
 			if w.inSync || !next.inSync {
 				next.caughtUp = w.caughtUp
 			}
@@ -199,7 +207,7 @@ func (f *followers) propose(highWatermark, epochStart, end int64, now, lagMax ti
 		case w.inSync && w.durable < end && now-w.caughtUp > lagMax:
 			ok = true
 			continue
-		case !w.inSync && !releases && w.Epoch != 0 && w.durable >= max(highWatermark, epochStart) && w.replicates(highWatermark, end, now):
+		case !w.inSync && !w.barred && !releases && w.Epoch != 0 && w.durable >= max(highWatermark, epochStart) && w.replicates(highWatermark, end, now):
 			ok, w.joining = true, true
 		case !w.inSync:
 			continue

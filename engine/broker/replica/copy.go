@@ -271,6 +271,7 @@ func (s *shard) copyPortion(r *Replica, b []byte, inSync bool) error {
 	}
 	o.state.Copied(end, epoch)
 	s.bytes.Add(len(b))
+	s.appended += int64(len(b))
 	s.saveStateIfDue(r, info)
 	return nil
 }

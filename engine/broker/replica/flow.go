@@ -24,3 +24,16 @@ func (r *Replica) Replication() (starvedSince, progressAt time.Duration) {
 	}
 	return time.Duration(r.flow.starvedSince.Load()), time.Duration(r.flow.progressAt.Load())
 }
+
+// reportDelays calls Deps.Delays.
+func (s *shard) reportDelays() {
+	if s.deps.Delays == nil {
+		return
+	}
+	longest := map[int32]time.Duration{}
+	for _, r := range s.active {
+		r.own.state.Delays(s.cfg.BrokerID, longest)
+	}
+	s.deps.Delays(s.now.Mono, longest, s.appended)
+	s.appended = 0
+}

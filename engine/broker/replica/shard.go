@@ -96,6 +96,7 @@ type shard struct {
 	gathering []*Replica // replicas whose appends are delayed (gather.go)
 	scratch   []byte     // buffer for coalescing appends into one write
 	tick      time.Duration
+	appended  int64 // bytes since the last tick, as a leader or a follower
 	aging     aging
 	evictor   *evictor
 	keys      *keyindex.Pool
@@ -138,6 +139,7 @@ func (s *shard) Step(now clock.Now, batch []message) time.Duration {
 		s.tick = now.Mono + tickInterval
 	}
 	if now.Mono >= s.tick {
+		s.reportDelays()
 		s.onTick()
 		s.tick = now.Mono + tickInterval
 	}
@@ -230,6 +232,7 @@ func (s *shard) settle(r *Replica) {
 	if o.changed {
 		r.publish()
 	}
+	o.state.Time(s.now.Mono)
 	if o.state.Releases() {
 		s.propose(r)
 	}

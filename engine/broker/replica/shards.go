@@ -18,6 +18,8 @@ import (
 
 // ShardsConfig holds the limits of the shards, the event loops that own a node's partitions.
 type ShardsConfig struct {
+	// BrokerID is this node's ID in Deps.Delays.
+	BrokerID int32
 	// Count is the number of shards: one for each CPU.
 	Count int
 	// QueueMax is the maximum number of messages in one shard's queue.
@@ -61,6 +63,9 @@ type Deps struct {
 	// called with false if the controller rejected the change. If the outcome is unknown, the
 	// callback is not called, and the cluster metadata will show the result.
 	Propose func(r *Replica, epoch, partitionEpoch int32, isr []partition.Member, done func(written bool))
+	// Delays, which may be nil, is called every five seconds by each shard with active partitions. It
+	// gets the results of partition.State.Delays, and the bytes that the shard has appended.
+	Delays func(now time.Duration, longest map[int32]time.Duration, bytes int64)
 	// LagMax is replica.lag.time.max.ms: how long a follower may lag behind and still be in sync.
 	// Default 30 s.
 	LagMax time.Duration

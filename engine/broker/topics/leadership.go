@@ -92,6 +92,9 @@ func (o *owner) membership(p *part, cp *catalog.Partition) partition.Membership 
 			member.Epoch = b.Epoch
 		}
 		m.Replicas = append(m.Replicas, member)
+		if o.applied.Barred(p.topic, cp, cp.ISR, id) {
+			m.Barred = append(m.Barred, id)
+		}
 		// Count the in-sync followers whose disks are full; produce requests fail if too few others
 		// remain. If the leader's disk is full too, do not count them, so that producers get the
 		// more informative disk-full error instead of "not enough replicas".

@@ -50,6 +50,8 @@ var (
 	Orders = define("orders")
 	// HeldReplicas means that a leader commits nothing while catalog.Partition.Held is set.
 	HeldReplicas = define("held-replicas")
+	// Suspension means that a broker and its controller act on catalog.Suspension.
+	Suspension = define("suspension")
 )
 
 // Feature is a format or a protocol that older releases do not support.

@@ -32,6 +32,7 @@ func (f *Router) Handlers() map[string]peer.Question {
 		requestEnsure.name:      requestEnsure.handler(f),
 		requestProducerIDs.name: requestProducerIDs.handler(f),
 		requestInSync.name:      requestInSync.handler(f),
+		requestComplain.name:    requestComplain.handler(f),
 		requestContest.name:     requestContest.handler(f),
 		requestLeave.name:       requestLeave.handler(f),
 		requestRebalance.name:   requestRebalance.handler(f),

@@ -98,6 +98,12 @@ var requestContest = request[controller.Contest, nothing]{"contest",
 		c.Contest(q, func(err error) { done(nothing{}, err) })
 	}}
 
+// requestComplain reports a broker that delays commits.
+var requestComplain = request[catalog.Suspension, nothing]{"complain",
+	func(c *controller.Controller, _ int32, q catalog.Suspension, done func(nothing, error)) {
+		c.Complain(q, func() { done(nothing{}, nil) })
+	}}
+
 // requestRebalance pauses or resumes automatic rebalancing, or returns its status.
 var requestRebalance = request[rebalanceRequest, rebalance]{"rebalance",
 	func(c *controller.Controller, _ int32, q rebalanceRequest, done func(rebalance, error)) {
@@ -151,6 +157,11 @@ func (f *Router) AlterInSync(brokerEpoch int64, change controller.InSyncChange, 
 // Contest asks for an election in a partition whose leader lacks records of this broker.
 func (f *Router) Contest(q controller.Contest, done func(error)) {
 	callController(f, requestContest, q, func(_ nothing, err error) { done(err) })
+}
+
+// Complain reports a broker that delays commits. It does not retry, because the next delay repeats it.
+func (f *Router) Complain(verdict catalog.Suspension) {
+	callController(f, requestComplain, verdict, func(nothing, error) {})
 }
 
 // Leave moves this broker's leaderships to other brokers. The done callback receives the number of

@@ -1,0 +1,46 @@
+package broker
+
+import (
+	"sync"
+	"time"
+
+	"cairn/engine/broker/catalog"
+	"cairn/engine/broker/internal/delays"
+	"cairn/engine/broker/internal/logdirs"
+)
+
+// judgeDelays returns replica.Deps.Delays, which reports a slow broker to the controller.
+func (b *Broker) judgeDelays() func(time.Duration, map[int32]time.Duration, int64) {
+	var mu sync.Mutex // protects judge
+	judge := delays.Judge{Self: b.cfg.ID}
+	return func(now time.Duration, longest map[int32]time.Duration, bytes int64) {
+		s := b.catalog.Current().Settings
+		allowed := s.Milliseconds("cairn.commit.interval.ms")
+		if target := logdirs.LifeTarget(s); target.Years > 0 && !target.Overridden {
+			allowed = target.IntervalMax
+		}
+		mu.Lock()
+		verdict, ok := judge.Observe(now, longest, bytes, allowed)
+		mu.Unlock()
+		if ok {
+			b.router.Complain(verdict)
+		}
+	}
+}
+
+// followSuspension logs a change of the suspension. A suspended node also gives up the ensemble's
+// leadership, if two other brokers are online.
+func (b *Broker) followSuspension(before, after *catalog.Snapshot) {
+	switch was, is, log := before.Suspension, after.Suspension, b.deps.Observer.Log; {
+	case is == was:
+	case is == catalog.Suspension{}:
+		log.Info("a node may lead and be in sync again", "node", was.Broker)
+	case is.Trial:
+		log.Info("moving the leaderships of a node whose followers are all late, to find the cause", "node", is.Broker)
+	default:
+		log.Warn("a node is suspended because it delays commits", "node", is.Broker, "delay_ms", is.DelayMs, "peers_ms", is.PeersMs)
+	}
+	if self := b.cfg.ID; after.Suspended(self) && !after.Suspension.Trial && after.ControllerID == self && after.BrokerCount() > 2 && b.deps.Resign != nil {
+		b.deps.Resign(func() {})
+	}
+}
