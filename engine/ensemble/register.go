@@ -57,7 +57,7 @@ func (s *sessions) register(r *registering) {
 		s.waiting = append(s.waiting, r)
 		return
 	}
-	if s.nodeClaims == 0 {
+	if s.nodeClaims == (claims{}) {
 		// The incarnation number distinguishes this process from the node's earlier processes. It
 		// must increase with every start, even if the previous process's session is no longer in
 		// the tree. So derive it from the zxid, which every registration advances. The previous
@@ -72,12 +72,10 @@ func (s *sessions) register(r *registering) {
 		Kind: znode.KindRegister, Incarnation: s.nodeIncarnation, Ops: r.ops,
 		TimeoutMs: int32(s.e.cfg.SessionTimeoutMin.Milliseconds()),
 	}
-	s.nodeClaims++
+	s.nodeClaims.open++
 	s.writes.internal(entry, func(out Applied, err error) {
 		opened := err == nil && out.Err == jute.OK && out.Session == znode.SessionIDOf(out.Zxid, s.e.cfg.Box)
-		if !opened && !errors.Is(err, ErrUncertain) {
-			s.nodeClaims--
-		}
+		s.nodeClaims.end(opened, out.Err, err)
 		if err == nil && out.Err != jute.OK {
 			err = out.Err
 		}
@@ -87,6 +85,26 @@ func (s *sessions) register(r *registering) {
 		}
 		r.done(Registered{Session: out.Session, Epoch: out.Zxid, Results: out.Results}, nil)
 	})
+}
+
+// claims counts the registrations that may have opened a session with this process's incarnation number.
+type claims struct {
+	open      int // in flight, or known to have opened one
+	uncertain int
+}
+
+// end takes the result of a registration. After a refusal, the session may well be the previous
+// process's, so uncertain results no longer count. If it is this process's after all, a new number ends
+// it like an expiry.
+func (c *claims) end(opened bool, code jute.Code, err error) {
+	if !opened {
+		c.open--
+	}
+	if errors.Is(err, ErrUncertain) {
+		c.uncertain++
+	} else if err == nil && code != jute.OK {
+		c.uncertain = 0
+	}
 }
 
 // registerWaiting proposes the Ensemble.Register calls that waited for the ensemble to start

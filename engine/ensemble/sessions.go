@@ -33,7 +33,7 @@ type sessions struct {
 
 	waiting         []*registering
 	nodeIncarnation uint64 // this process's number in Ensemble.Register; 0 before that
-	nodeClaims      int    // the registrations that have opened, or may open, a session with that number
+	nodeClaims      claims
 }
 
 // attachment is this node's state for a session that is, or was, connected here. It includes the
