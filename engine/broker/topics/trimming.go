@@ -40,6 +40,7 @@ type trimming struct {
 	owner    *owner
 	replicas map[catalog.PartitionID]*trimmedReplica
 	refills  refills
+	fuller   fullerWaits
 
 	at      time.Duration // when step is due; 0 for never
 	waiting bool          // a deletion waits for step 1 or 2
@@ -171,13 +172,6 @@ func fullerInSync(s *catalog.Snapshot, cp *catalog.Partition, leader int32) bool
 	return slices.ContainsFunc(cp.ISR, func(r int32) bool {
 		return s.Fuller(cp, r, leader) && s.ReplicaOnline(cp, r) && !s.ReplicaFull(cp, r)
 	})
-}
-
-// AwaitsFuller reports whether the controller is about to move a partition's leadership from this node
-// to a fuller replica. Any goroutine may call it.
-func (t *Topics) AwaitsFuller(cp *catalog.Partition) bool {
-	o := t.trimming.owner
-	return o.deps.Catalog.Current().FullerReturning(cp, o.cfg.BrokerID) && t.trimming.supported()
 }
 
 // CutOff is called each time a follower at the given position cannot continue its log, because its

@@ -1,0 +1,47 @@
+package topics
+
+import (
+	"sync"
+	"time"
+
+	"cairn/engine/broker/catalog"
+)
+
+// fullerWaitMax is twice the time after which a follower that replicates nothing leaves the ISR.
+const fullerWaitMax = time.Minute
+
+// AwaitsFuller reports whether the controller is about to move a partition's leadership from this node
+// to a fuller replica. It gives up after a minute. Any goroutine may call it.
+func (t *Topics) AwaitsFuller(cp *catalog.Partition) bool {
+	o := t.trimming.owner
+	returning := o.deps.Catalog.Current().FullerReturning(cp, o.cfg.BrokerID) && t.trimming.supported()
+	return cp != nil && t.trimming.fuller.continues(cp, returning, o.deps.Runtime.Clock().Now().Mono)
+}
+
+// fullerWaits holds since when clients have waited for a fuller replica.
+type fullerWaits struct {
+	mu    sync.Mutex // protects waits
+	waits map[catalog.PartitionID]fullerWait
+}
+
+type fullerWait struct {
+	epoch int32 // the partition epoch; any change is progress, and restarts the wait
+	since time.Duration
+}
+
+func (f *fullerWaits) continues(cp *catalog.Partition, returning bool, now time.Duration) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	id := catalog.PartitionID{Topic: cp.Topic, Index: cp.Index}
+	if !returning {
+		delete(f.waits, id)
+		return false
+	}
+	if f.waits == nil {
+		f.waits = map[catalog.PartitionID]fullerWait{}
+	}
+	if w, ok := f.waits[id]; !ok || w.epoch != cp.PartitionEpoch {
+		f.waits[id] = fullerWait{cp.PartitionEpoch, now}
+	}
+	return now-f.waits[id].since < fullerWaitMax
+}
