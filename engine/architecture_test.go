@@ -121,6 +121,7 @@ var pure = []string{
 	"cairn/engine/ensemble/quorum", "cairn/engine/ensemble/repair", "cairn/engine/broker/internal/share", "cairn/engine/broker/internal/sharegroup",
 	"cairn/engine/access", "cairn/engine/access/acl", "cairn/engine/access/authority", "cairn/engine/ordered", "cairn/engine/limits", "cairn/engine/strain", "cairn/engine/doctor", "cairn/engine/formation", "cairn/engine/invariant", "cairn/engine/rollout", "cairn/engine/sim/history",
 	"cairn/engine/internal/services/audit", "cairn/engine/internal/storage/bitflip", "cairn/engine/internal/storage/damage", "cairn/engine/internal/storage/hold", "cairn/engine/internal/plural", "cairn/engine/internal/auth/policy",
+	"cairn/engine/broker/internal/delays",
 	"cairn/engine/internal/services/notify/alert", "cairn/engine/internal/services/notify/outbox", "cairn/engine/internal/feature", "cairn/engine/internal/control/clustertime/agreement",
 	"cairn/engine/internal/services/mqtt/topic", "cairn/engine/internal/services/mqtt/packet", "cairn/engine/internal/services/mqtt/state", "cairn/engine/internal/services/mqtt/hub",
 	"cairn/engine/internal/servicekit/logline", "cairn/engine/internal/services/connect/transform/steps", "cairn/engine/internal/services/connect/transform/onnx",

@@ -154,7 +154,7 @@ func TestTheWaitEnds(t *testing.T) {
 
 func TestWhoNeedNotWait(t *testing.T) {
 	for name, c := range map[string]struct{ options, before, after string }{
-		"the only in-sync replica": {"assign=1,2", "unregister 2", "advance 0s"},
+		"the only in-sync replica": {"assign=1,2", "insync 1 t:0 1", "advance 0s"},
 		"an unclean election":      {"assign=1,2", "advance 0s", "elect unclean t:0"},
 		"unclean elections":        {"assign=1,2 unclean.leader.election.enable=true", "advance 0s", "advance 3s"},
 		"a removed node":           {"assign=1,2", "remove 2", "advance 0s"},
@@ -218,7 +218,7 @@ func TestAFollowerWithMoreRecordsCausesAnElection(t *testing.T) {
 		want        string
 	}{{0, "leader 2, ISR [2], unproven from 40"}, {1, "leader 1, ISR [1], unproven from 40"}} {
 		r := newComparingSite("assign=1,2")
-		r.do("unregister 2")
+		r.do("unregister 2", "insync 1 t:0 1")
 		r.holds(1, 0, 40)
 		r.start(1, "")
 		r.start(2, "")

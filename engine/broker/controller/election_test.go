@@ -30,14 +30,14 @@ func electionOf(kind electionKind) func(*scene) string {
 func TestElectionPrefersTheISRThenTheELR(t *testing.T) {
 	checkScenes(t, electionOf(cleanElection), map[string]string{
 		"":                              "unchanged",
-		"down=1":                        "2@1 isr[2 3]",
+		"down=1":                        "2@1 isr[2 3] elr[1]",
 		"down=1,2":                      "3@1 isr[3] elr[1 2]",
-		"down=1 unasked=2":              "3@1 isr[2 3]",
+		"down=1 unasked=2":              "3@1 isr[2 3] elr[1]",
 		"down=1 unasked=2,3 unplaced=2": "waits",
 		"isr=1 down=1":                  "-1@1 isr[] elr[1]",
 		"isr=1 elr=3 down=1":            "3@1 isr[3] elr[1]",
-		"full=1,2,3 down=1":             "2@1 isr[2 3]",
-		"full=2 down=1":                 "3@1 isr[2 3]",
+		"full=1,2,3 down=1":             "2@1 isr[2 3] elr[1]",
+		"full=2 down=1":                 "3@1 isr[2 3] elr[1]",
 	})
 	checkScenes(t, electionOf(cleanElection), map[string]string{
 		uncleanAllowed + "isr=1 down=1":       "2@1 isr[2] elr[1] unproven:0",
@@ -49,7 +49,7 @@ func TestLeaderEpochExceedsThoseInTheLogs(t *testing.T) {
 	checkScenes(t, electionOf(cleanElection), map[string]string{
 		"level=1":                       "unchanged",
 		"ahead=1":                       "1@6 isr[1 2 3]",
-		"ahead=2 down=1":                "2@6 isr[2 3]",
+		"ahead=2 down=1":                "2@6 isr[2 3] elr[1]",
 		"unplaced=3":                    "1@0 isr[1 2 3]",
 		"isr=1,2 unplaced=3 twodisks=3": "1@1 isr[1 2]", // replica 3 starts with an empty log
 	})
@@ -70,13 +70,13 @@ func TestRunningReplicaIsTheStandard(t *testing.T) {
 	checkScenes(t, electionOf(cleanElection), map[string]string{
 		"restarted=1":                            "1@1 isr[1 2 3]",
 		"restarted=1 short=1":                    "2@1 isr[2 3]",
-		"restarted=1 down=3":                     "1@1 isr[1 2]",
+		"restarted=1 down=3":                     "1@1 isr[1 2] elr[3]",
 		"restarted=1 silent=1":                   "2@1 isr[1 2 3] unverified[1]",
 		"restarted=1,3 silent=2 stale=1":         "2@1 isr[1 2 3] unverified[1 3]",
 		"restarted=1,3 silent=1":                 "2@1 isr[1 2 3] unverified[1]",
 		"restarted=2,3 short=1,2":                "1@0 isr[1 2 3]",
 		"isr=1 elr=2 restarted=2":                "unchanged",
-		"restarted=2 silent=2 leaving=2":         "1@0 isr[1 3]",
+		"restarted=2 silent=2 leaving=2":         "1@0 isr[1 3] elr[2] unverified[2]",
 		"isr=1,2 restarted=2 silent=2 leaving=1": "unchanged",
 		"isr=1,2 restarted=2 silent=2 full=1":    "unchanged",
 		"isr=1,2 unverified=2 down=1,2":          "-1@1 isr[] elr[1 2] unverified[2]",
@@ -86,13 +86,13 @@ func TestRunningReplicaIsTheStandard(t *testing.T) {
 func TestComparisonWaitsOnlyForReplicasThatMayReturn(t *testing.T) {
 	checkScenes(t, electionOf(cleanElection), map[string]string{
 		"restarted=1,2 down=3 waited=2999ms":                 "waits",
-		"restarted=1,2 down=3 waited=3s":                     "1@1 isr[1 2] compared:100",
+		"restarted=1,2 down=3 waited=3s":                     "1@1 isr[1 2] elr[3] compared:100",
 		"restarted=1,2,3 silent=3 waited=3s":                 "1@1 isr[1 2 3] unverified[3] compared:100",
 		"restarted=1,2 failed=3":                             "1@1 isr[1 2]",
 		"restarted=1,2 starved=3":                            "waits",
 		"restarted=1 down=2 failed=3":                        "waits",
-		"restarted=1 down=2,3 waited=299s":                   "waits",
-		"restarted=1 down=2,3 waited=300s":                   "1@1 isr[1] elr[2 3] unproven:100",
+		"restarted=1 down=2,3 waited=17s":                    "waits",
+		"restarted=1 down=2,3 waited=18s":                    "1@1 isr[1] elr[2 3] unproven:100",
 		"isr=1 elr=2 restarted=2 silent=2 down=1 waited=10m": "waits",
 	})
 }

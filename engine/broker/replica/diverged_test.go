@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 	"testing"
+	"time"
 
 	"cairn/engine/broker/partition"
 )
@@ -45,6 +46,30 @@ func TestTruncationOfPossiblyCommittedRecordsIsReported(t *testing.T) {
 		err := g.r.shard.checkTruncation(g.r, response, c.from)
 		if errors.Is(err, partition.ErrDiverged) != c.reported || !slices.Equal(*reports, want) {
 			t.Errorf("%s: got %v and %+v", c.name, err, *reports)
+		}
+	}
+}
+
+func TestTruncationOfRecordsWithAcks1IsReported(t *testing.T) {
+	for _, acks := range []int16{0, 1, -1} {
+		g, reports := guarded(t)
+		var epochs []int32
+		g.r.shard.deps.LeaderAcks = func(_ *Replica, epoch int32) { epochs = append(epochs, epoch) }
+		g.r.Lead(9, partition.Membership{Replicas: []partition.Member{{Broker: 2, Epoch: 1}}, InSync: []int32{1, 2}}, func(int32, error) {})
+		for range 2 {
+			g.send(-1, 0, 1, acks)
+			g.sched.RunFor(time.Second)
+		}
+		for range 2 { // the second time as after a restart
+			*reports = nil
+			_ = g.r.shard.checkTruncation(g.r, &CopyRequest{Asked: g.r.View().Position()}, 4)
+			if reported := len(*reports) == 1 && (*reports)[0].LeaderOnly && len(epochs) == 1; reported != (acks == 1) {
+				t.Errorf("acks=%d: %+v in the epochs %v", acks, *reports, epochs)
+			}
+			g.r.guard.acked.Store(0)
+			for _, epoch := range epochs {
+				g.r.AckedIn(epoch)
+			}
 		}
 	}
 }

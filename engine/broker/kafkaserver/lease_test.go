@@ -1,0 +1,32 @@
+package kafkaserver
+
+import (
+	"testing"
+
+	"cairn/engine/broker/batch"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+func TestWithoutALeaseOnlySolePartitionsAreServed(t *testing.T) {
+	r := newRig(t)
+	r.topic("sole", 1)
+	r.topic("shared", 1)
+	p := r.catalog.Current().Topic("shared").Partition(0)
+	p.Replicas, p.ELR, p.Held = []int32{rigBroker, 2}, []int32{2}, true
+	for _, held := range []bool{false, true} {
+		r.SetLease(held)
+		for topic, served := range map[string]bool{"sole": true, "shared": held} {
+			c := r.dial()
+			got := c.tryProduce(9, produceRequest(topic, 0, 1, batchOf(func(*batch.Options) {}, "v")))
+			if want := map[bool]int16{false: kerr.NotLeaderForPartition.Code}[served]; got.ErrorCode != want {
+				t.Errorf("lease %t, topic %s: error code %d", held, topic, got.ErrorCode)
+			}
+			c.send(9, &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &topic}}})
+			if _, _, err := c.readFrame(); (err == nil) != served {
+				t.Errorf("lease %t, metadata of %s: %v", held, topic, err)
+			}
+		}
+	}
+}
