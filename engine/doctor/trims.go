@@ -97,7 +97,7 @@ func (d *diagnosis) earlyDeletions(node int32, deleted catalog.EarlyDeletions) {
 	}
 	if len(deleted.Kept) > 0 {
 		d.addf(Bad, codeTrimmedLogKept, about(node),
-			"node %d has set aside records that clients can no longer read, because the leader had deleted the records after them for disk space: read them with `cairn dump`, delete %s, then %s",
+			"node %d has set aside records that clients can no longer read, because the leader had deleted the records after them for disk space: read them with `cairn dump` before the node needs their space, delete %s, then %s",
 			node, strings.Join(deleted.Kept, ", "), acknowledgeTrims)
 	}
 }

@@ -93,6 +93,8 @@ type Dir struct {
 	Orphans Orphans
 	// Journal is the commit journal of the directory.
 	Journal Journal
+	// CutOff keeps the logs that a trimmed leader could not continue.
+	CutOff CutOffLogs
 	// PeerOffsets stores what absent brokers had flushed.
 	// LeaderAcks stores the leader epochs in which records were acknowledged with acks=1.
 	PeerOffsets, LeaderAcks PeerOffsets
@@ -203,7 +205,8 @@ func OpenDir(cfg DirConfig, deps Deps) (*Dir, error) {
 		groupSyncs:  metrics.Counter("cairn_log_group_syncs_total", "dir", cfg.Path),
 		misleading:  metrics.Counter("cairn_log_misleading_indexes_total", "dir", cfg.Path),
 	}
-	d.Integrity.dir, d.Orphans.dir = d, d
+	d.Integrity.dir = d
+	d.Orphans, d.CutOff.logs = Orphans{dir: d, suffix: suffixDirOrphan}, Orphans{dir: d, suffix: suffixDirCutOff}
 	d.PeerOffsets, d.LeaderAcks = PeerOffsets{dir: d, name: namePeerOffsets}, PeerOffsets{dir: d, name: nameLeaderAcks}
 	d.retireJob.d = d
 	d.Journal.d, d.Journal.journalCounters = d, newJournalCounters(metrics, cfg.Path)

@@ -13,6 +13,7 @@ const suffixDirOrphan = ".orphan" + suffixDirStray
 // Orphans keeps the orphaned logs of a directory. It is safe for concurrent use.
 type Orphans struct {
 	dir     *Dir
+	suffix  string
 	added   atomic.Int64 // the number of logs set aside since the directory was opened
 	emptyAt atomic.Int64 // 1 more than added was before the last listing that found no orphan
 }
@@ -20,7 +21,7 @@ type Orphans struct {
 // Add is like Dir.SetAside, and makes List return the directory.
 func (o *Orphans) Add(tp TopicPartition) error {
 	defer o.added.Add(1)
-	return o.dir.retireClosed("set aside", tp, suffixDirOrphan)
+	return o.dir.retireClosed("set aside", tp, o.suffix)
 }
 
 // List returns the paths of the orphaned logs that an admin has not removed. It blocks on disk I/O
@@ -32,7 +33,7 @@ func (o *Orphans) List() (paths []string, err error) {
 	}
 	infos, err := o.dir.fs.List(o.dir.cfg.Path)
 	for _, info := range infos {
-		if strings.HasSuffix(info.Name, suffixDirOrphan) {
+		if strings.HasSuffix(info.Name, o.suffix) {
 			paths = append(paths, o.dir.cfg.Path+"/"+info.Name)
 		}
 	}

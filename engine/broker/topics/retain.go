@@ -39,9 +39,10 @@ func (o *owner) budget() {
 			o.deps.Observer.Log.Error("cannot check the disk budget of a log directory", "directory", dir.Path(), "error", err)
 			continue
 		}
+		freed := len(trims) > 0 && o.dropCutOff(dir)
 		for _, trim := range trims {
 			p := o.parts[trim.Log.TopicPartition()]
-			if p == nil || p.phase != phaseOpen {
+			if freed || p == nil || p.phase != phaseOpen {
 				trim.Over()
 				continue
 			}
@@ -65,6 +66,17 @@ func (o *owner) budget() {
 			})
 		}
 	}
+}
+
+// dropCutOff deletes a log that was set aside behind a trimmed leader, and reports whether there was
+// one. No client can read its records, and that leader has counted them as deleted early.
+func (o *owner) dropCutOff(dir *seglog.Dir) bool {
+	path := dir.CutOff.DropOne()
+	if path != "" {
+		o.deps.Observer.Log.Warn("log directory exceeds its disk budget: deleting a log that was set aside", "path", path)
+		o.sweep() // which ends with another check of the budget
+	}
+	return path != ""
 }
 
 // budgetRemoved returns the counter of bytes deleted from dir to enforce its disk budget. The

@@ -55,6 +55,8 @@ func (r *reports) retire(dir *seglog.Dir, tp seglog.TopicPartition, f fate) (err
 	switch {
 	case f.orphans():
 		err = r.keepOrphan(dir, tp)
+	case f.reason == logCutOff:
+		err = dir.CutOff.Add(tp)
 	case f.action == setAside:
 		err = dir.SetAside(tp)
 	case f.action == copyAgain:

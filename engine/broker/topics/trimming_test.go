@@ -338,6 +338,12 @@ func TestAFollowerKeepsWhatItsTrimmedLeaderLacks(t *testing.T) {
 	if entry, _ := g.entry(); entry.From != 0 || entry.To != 100 || deleted.Offsets != 0 || len(deleted.Kept) != 1 || !strings.HasPrefix(deleted.Kept[0], "/data/t-0.") {
 		t.Errorf("listed as %+v with %+v", entry, deleted)
 	}
+	o := g.topics.trimming.owner
+	first, again := o.dropCutOff(g.dir), o.dropCutOff(g.dir)
+	g.sched.RunFor(time.Minute)
+	if !first || again || g.count("t", "-stray")+g.count("t", "-delete") != 0 {
+		t.Errorf("the disk budget leaves %v", g.names())
+	}
 }
 
 // Records above the follower's high watermark may differ from those that the leader has deleted.
