@@ -17,6 +17,9 @@ const (
 	// Partitions accept records with a single in-sync replica, so the new records have one copy.
 	// Grade: bad.
 	codePartitionsSingleCopy Code = "partitions-single-copy"
+	// Topics have an explicit replication factor of 1 in a cluster with several data nodes, as after its
+	// growth from one node. Grade: note.
+	codeTopicsUnreplicated Code = "topics-unreplicated"
 	// Partitions have replicas on a node that was removed or has become a witness, and no other
 	// node can take them. It is bad after an hour. Grade: note or bad.
 	codeReplicasWithoutNode Code = "replicas-without-node"
@@ -44,6 +47,7 @@ func (d *diagnosis) witnesses(f *Facts) {
 	}
 	d.controller(c, f.Catalog)
 	d.singleCopies(data, witnessed, f.Catalog)
+	d.unreplicated(len(data), f.Catalog)
 	d.replicasWithoutNode(c, f.Catalog)
 }
 
@@ -103,6 +107,21 @@ func (d *diagnosis) singleCopies(data []int32, witnessed bool, s *catalog.Snapsh
 		d.addf(Bad, codePartitionsSingleCopy, wholeCluster,
 			"new records of %s have only one copy, on %s, until the replicas on %s have caught up; if that copy's node fails first, the partitions wait for it: %s",
 			plural.Count(len(names), "partition"), nodeList(holders), nodeList(lacking), abbreviate(names))
+	}
+}
+
+// unreplicated reports the topics that do not share the cluster's tolerance of failures.
+func (d *diagnosis) unreplicated(dataNodes int, s *catalog.Snapshot) {
+	var names []string
+	for t := range s.Topics() {
+		if !t.Deleting && !t.AutoReplication && slices.ContainsFunc(t.Partitions, func(p *catalog.Partition) bool { return len(p.Replicas) == 1 }) {
+			names = append(names, t.Name)
+		}
+	}
+	if len(names) > 0 && dataNodes > 1 && s.BrokerCount() > 1 {
+		d.addf(Note, codeTopicsUnreplicated, wholeCluster,
+			"%s %s only one replica, so the loss of one node loses records: %s. Run `cairn topic alter TOPIC --replicas %d`",
+			plural.Count(len(names), "topic"), plural.Choose(len(names), "has", "have"), abbreviate(names), min(s.BrokerCount(), 3))
 	}
 }
 
