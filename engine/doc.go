@@ -61,6 +61,7 @@
 //	control/metastore       cairn's own state in the tree; the broker's adapter to the ensemble
 //	control/features        tracks and records the members' features, for that check
 //	control/cluster         bootstrap, join, drain, eviction, node keys, addresses, cloned disks
+//	control/claim           keeps an unused node from serving at the address of a cluster's member
 //	control/accounts        storage and HTTP routes for users, delegation tokens and the CA
 //	control/security        stores and changes the security policy; checks joining nodes
 //	control/backup          full backup and restore of a running cluster

@@ -13,12 +13,17 @@ const (
 	// Writes wait on a node while nothing commits. The node gives up its roles if other nodes can
 	// take them over. Grade: bad.
 	codeWritesStalled Code = "writes-stalled"
+	// An unused node refuses clients, because a cluster on the LAN lists its address as a member's.
+	// Grade: bad.
+	codeAddressClaimed Code = "address-claimed"
 )
 
 // Network lists the faulty links of the whole cluster, and the nodes whose writes make no progress.
 type Network struct {
 	Links  []Link
 	Stalls []WriteStall
+	// ClaimedBy is a member of a cluster that lists this standalone node's address, or empty.
+	ClaimedBy string
 }
 
 // Loss says which packets one direction of a link drops.
@@ -66,6 +71,10 @@ func (l Link) Problem() string {
 
 // network reports faulty links and stalled writes. They come early, because they cause other findings.
 func (d *diagnosis) network(n Network) {
+	if n.ClaimedBy != "" {
+		d.addf(Bad, codeAddressClaimed, about(d.node),
+			"this unused node refuses clients, because a cluster lists its address as a member's: run `cairn join %s`, or start the node with --standalone", n.ClaimedBy)
+	}
 	for _, l := range n.Links {
 		effect := "writes that need this link wait"
 		switch {

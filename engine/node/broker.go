@@ -34,7 +34,7 @@ func (n *Node) openBroker() error {
 	n.tree = n.store.CatalogTree()
 	ca := n.accounts.CA
 	b, err := broker.Open(cfg, broker.Deps{
-		Runtime: n.deps.Runtime, Clock: n.deps.Clock, FS: n.deps.FS, Observer: n.deps.Observer, Random: n.deps.Random, Listen: bind.WithRareProbes(n.deps.Listen),
+		Runtime: n.deps.Runtime, Clock: n.deps.Clock, FS: n.deps.FS, Observer: n.deps.Observer, Random: n.deps.Random, Listen: bind.WithRareProbes(n.claims.Wrap(n.deps.Listen)),
 		Syncer: n.syncer, Tree: n.tree, Follows: n.tree.Start, Serving: n.ensemble.Serving, Quorum: n.store.DescribeQuorum(n.cluster.Status),
 		GoodClock: clock.Now.Known, KeptClock: func(clock.Now) bool { return n.clockSynchronised() },
 		Peers: n.brokers, Removed: n.store.BrokerGone, Users: n.accounts.Users, Policy: &n.policy, Tokens: n.accounts.Tokens, UpdateKept: n.deps.UpdateKept,

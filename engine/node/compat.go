@@ -70,8 +70,9 @@ const (
 	ServiceKafka     = endpoints.ServiceKafka
 	ServiceZooKeeper = endpoints.ServiceZooKeeper
 
-	TextJoin    = endpoints.TextJoin    // the fingerprint of the join secret
-	TextNode    = endpoints.TextNode    // the node ID
+	TextJoin    = endpoints.TextJoin // the fingerprint of the join secret
+	TextNode    = endpoints.TextNode // the node ID
+	TextMembers = endpoints.TextMembers
 	TextLogin   = endpoints.TextLogin   // Kafka's security protocol, unless it is PLAINTEXT
 	TextCluster = endpoints.TextCluster // the first ClusterDigits digits of the ensemble ID
 

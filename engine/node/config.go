@@ -124,6 +124,9 @@ type Deps struct {
 	Networks func() []netip.Prefix
 	// Find, if not nil, queries the LAN once for other nodes.
 	Find func(found func(cluster string, node uint64, address string))
+	// FindClaim, if not nil, searches the LAN once for a cluster that lists this machine. It reports the
+	// address of a member, or "" to retract one. An unused standalone node then refuses clients.
+	FindClaim func(ctx context.Context, claimed func(member string))
 	// Host is the root of the /proc and /sys trees in which the node monitors resource pressure;
 	// empty disables monitoring.
 	Host host.Root

@@ -7,6 +7,7 @@ import (
 
 	"cairn/engine/ensemble"
 	"cairn/engine/internal/control/bind"
+	"cairn/engine/internal/control/claim"
 	"cairn/engine/internal/control/linkguard"
 	"cairn/engine/internal/control/transport"
 	"cairn/engine/link"
@@ -136,11 +137,19 @@ func (n *Node) openLinkGuard() *linkguard.Guard {
 	return g
 }
 
+// openClaims must run before the client listeners open. A zoo.cfg says by itself that a node is alone.
+func (n *Node) openClaims() error {
+	if n.cfg.Ensemble == nil && n.cfg.zooCfg() == nil {
+		n.claims = claim.New(n.deps.FindClaim, n.deps.Observer.Log)
+	}
+	return nil
+}
+
 // binder returns the helper that opens the listeners whose address an ensemble reconfiguration can
 // change: the listener for other nodes, and the ZooKeeper ports.
 func (n *Node) binder() bind.Binder {
 	return bind.Binder{
 		Movable:    n.cfg.Ensemble != nil && !n.cfg.Ensemble.Static,
-		ListenWait: n.deps.Listen, ListenNow: n.deps.ListenNow, Log: n.deps.Observer.Log,
+		ListenWait: n.claims.Wrap(n.deps.Listen), ListenNow: n.claims.Wrap(n.deps.ListenNow), Log: n.deps.Observer.Log,
 	}
 }

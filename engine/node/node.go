@@ -20,6 +20,7 @@ import (
 	"cairn/engine/internal/auth/policy"
 	"cairn/engine/internal/control/accounts"
 	"cairn/engine/internal/control/backup"
+	"cairn/engine/internal/control/claim"
 	"cairn/engine/internal/control/cluster"
 	"cairn/engine/internal/control/clustertime"
 	"cairn/engine/internal/control/diskguard"
@@ -54,6 +55,7 @@ type Node struct {
 	membership cluster.State // from cluster.json; zero if that file is not used
 
 	disks        *diskguard.Guard
+	claims       *claim.Guard   // nil unless the node is standalone
 	files        *smallfile.Dir // the checksummed files of the data directory
 	syncer       *syncer.Syncer
 	time         *clustertime.Keeper // also deps.Clock, once it is open
@@ -132,7 +134,7 @@ func Open(cfg Config, deps Deps) (*Node, error) {
 	n.disks, n.deps.FS = diskguard.Open(diskguard.Config{Data: cfg.Data, Kafka: cfg.Kafka, Timeout: cfg.DiskTimeout}, deps.Runtime, deps.FS, deps.Observer.Log)
 	n.onClose("disk guard", n.disks.Close)
 	err := inOrder(
-		n.checkDataDir, n.openData, n.checkWitness, n.checkZooCfg, n.openClusterTime,
+		n.checkDataDir, n.openData, n.checkWitness, n.checkZooCfg, n.openClusterTime, n.openClaims,
 		n.listenZooKeeper, n.openLink, // before the slow steps, so that a port conflict fails fast
 		n.openSpool, n.openEnsemble, n.openFeatures, n.openAccounts, n.openSecurity, n.startLink, n.compareClocks,
 		n.publishWitness, n.startZooKeeper, n.openBroker,
@@ -142,6 +144,7 @@ func Open(cfg Config, deps Deps) (*Node, error) {
 	if err != nil {
 		return nil, errors.Join(err, n.Close())
 	}
+	n.onClose("search for claims", n.claims.Start(n.checkUnused))
 	n.starting.Go(n.awaitReady)
 	n.starting.Go(n.cluster.FinishBootstrap)
 	return n, nil

@@ -54,7 +54,7 @@ func (n *Node) closeServicesFirst() error {
 // newListeners returns the set in which openServices opens the services' listeners.
 func (n *Node) newListeners() *listener.Set {
 	return listener.NewSet(listener.Deps{
-		Listen: n.deps.Listen, OpenHTTP: n.openHTTP, HTTPLogin: n.cfg.HTTPLogin,
+		Listen: n.claims.Wrap(n.deps.Listen), OpenHTTP: n.openHTTP, HTTPLogin: n.cfg.HTTPLogin,
 		Accounts: n.accounts, Policy: &n.policy, Clock: n.deps.Clock, Log: n.deps.Observer.Log, Ready: n.ready,
 	})
 }

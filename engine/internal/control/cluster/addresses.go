@@ -63,6 +63,17 @@ func (m *Manager) PeerHost(node int32, localHost string) string {
 	return host
 }
 
+// MemberAddresses returns the IP addresses at which clients on the LAN know the other members.
+func (m *Manager) MemberAddresses() (all []netip.Addr) {
+	s := m.ensemble.Status()
+	for _, id := range slices.Concat(s.Voters, s.Learners) {
+		if a, err := netip.ParseAddr(m.PeerHost(int32(id), "")); err == nil && id != s.Box && !a.IsLoopback() {
+			all = append(all, a)
+		}
+	}
+	return all
+}
+
 // currentAddress returns the address at which other nodes reach this node now.
 func (m *Manager) currentAddress() string {
 	if m.addresses == nil {

@@ -3,7 +3,9 @@ package endpoints
 import (
 	"maps"
 	"net"
+	"net/netip"
 	"strconv"
+	"strings"
 
 	"cairn/engine/broker/settings"
 	"cairn/engine/doctor"
@@ -25,6 +27,10 @@ const (
 	TextNode    = "node"    // the node ID
 	TextLogin   = "login"   // Kafka's security protocol, unless it is PLAINTEXT
 	TextCluster = "cluster" // the first ClusterDigits digits of the ensemble ID
+	TextMembers = "members" // the IP addresses of the members, with commas between; see package claim
+
+	// membersBytesMax keeps TextMembers within the 255 bytes of a TXT string.
+	membersBytesMax = 240
 
 	// ClusterDigits is how many digits of the ensemble ID are announced: enough to distinguish the
 	// clusters on one network.
@@ -69,9 +75,21 @@ func (d *Directory) Announcements() (name string, services []discovery.Service) 
 		if s, ok := d.deps.Cluster.LastSecret(); ok {
 			nodeText[TextJoin] = s.Mark()
 		}
+		if members := memberText(d.deps.Cluster.MemberAddresses()); members != "" {
+			nodeText[TextMembers] = members
+		}
 		add(ServiceNode, d.deps.Link.Address(), nodeText)
 	}
 	return name, services
+}
+
+func memberText(addresses []netip.Addr) (text string) {
+	for _, a := range addresses {
+		if longer := text + "," + a.String(); len(longer) <= membersBytesMax {
+			text = longer
+		}
+	}
+	return strings.TrimPrefix(text, ",")
 }
 
 // protocolAt returns the security protocol of the Kafka listener at an address.

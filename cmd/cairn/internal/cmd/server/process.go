@@ -77,6 +77,10 @@ func (l *process) runNode(ctx context.Context, nodeConfig node.Config) error {
 	busy := l.skipBusyPorts(&nodeConfig)
 	wall := clock.System()
 	threads := mailbox.NewThreads(wall)
+	findClaim := joining.FindClaim(l.site)
+	if l.cfg.Standalone {
+		findClaim = nil
+	}
 	n, err := node.Open(nodeConfig, node.Deps{
 		Runtime: threads, Clock: wall, FS: l.files, Observer: observe.New(l.log), Random: rand.Reader,
 		Listen: func(network, address string) (net.Listener, error) {
@@ -88,7 +92,7 @@ func (l *process) runNode(ctx context.Context, nodeConfig node.Config) error {
 		Socket:    l.socket.take,
 		ListenNow: func(network, address string) (net.Listener, error) { return l.site.ListenNow(ctx, network, address) },
 		Dial:      l.site.DialContext, Host: host.This, Tight: l.keeper.Tight, Networks: l.site.FixedNetworks, Sections: machineSections, UpdateKept: machineUpdateKept,
-		Image: machineImage,
+		Image: machineImage, FindClaim: findClaim,
 		Find: func(found func(cluster string, node uint64, address string)) {
 			go joining.FindNodes(ctx, l.site, found)
 			go joining.LookUp(ctx, l.site, machinePeers(), func(address string) { found("", 0, address) })
