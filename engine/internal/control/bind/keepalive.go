@@ -18,17 +18,13 @@ func WithRareProbes(listen func(network, address string) (net.Listener, error)) 
 		if err != nil {
 			return nil, err
 		}
-		return rareProbes{l}, nil
+		return Filter(l, probeRarely), nil
 	}
 }
 
-type rareProbes struct{ net.Listener }
-
-// Accept implements net.Listener.
-func (l rareProbes) Accept() (net.Conn, error) {
-	c, err := l.Listener.Accept()
+func probeRarely(c net.Conn) bool {
 	if tcp, ok := c.(*net.TCPConn); ok {
 		_ = tcp.SetKeepAlivePeriod(probeIdle) // after a failure, the default applies
 	}
-	return c, err
+	return true
 }

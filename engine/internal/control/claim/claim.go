@@ -17,8 +17,8 @@ import (
 
 	"cairn/engine/api/backoff"
 	"cairn/engine/doctor"
+	"cairn/engine/internal/control/bind"
 	"cairn/engine/internal/control/cluster"
-	"cairn/platform/door"
 )
 
 const (
@@ -74,7 +74,7 @@ func (g *Guard) Wrap(listen Listen) Listen {
 			return l, nil
 		}
 		g.exposed.Store(true)
-		return guarded{l, g}, nil
+		return bind.Filter(l, g.admit), nil
 	}
 }
 
@@ -127,26 +127,11 @@ func (g *Guard) Facts() func(*doctor.Facts) {
 	}
 }
 
-type guarded struct {
-	net.Listener
-	g *Guard
-}
-
-// Accept implements net.Listener.
-func (l guarded) Accept() (net.Conn, error) {
-	for {
-		c, err := l.Listener.Accept()
-		if err != nil {
-			return nil, err
-		}
-		select {
-		case <-l.g.decided:
-		case <-time.After(holdMax):
-			l.g.decide()
-		}
-		if l.g.member.Load() == "" {
-			return c, nil
-		}
-		door.Abort(c)
+func (g *Guard) admit(net.Conn) bool {
+	select {
+	case <-g.decided:
+	case <-time.After(holdMax):
+		g.decide()
 	}
+	return g.member.Load() == ""
 }
