@@ -47,7 +47,7 @@ func (c *cable) collect() {
 // put puts a chunk on its way to an end.
 func (c *cable) put(to int, b []byte) {
 	c.ends[to].coming = append(c.ends[to].coming, b)
-	c.n.w.sched.After(c.n.latency(), "cable", func() { c.arrive(to) })
+	c.n.w.sched.After(c.n.latency()+c.n.resendDelay(c.ends[to], c.ends[0].p.box.id, c.ends[1].p.box.id), "cable", func() { c.arrive(to) })
 }
 
 func (c *cable) arrive(to int) {

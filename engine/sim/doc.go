@@ -28,6 +28,8 @@
 //   - TestSingleFault gives one of three nodes older files, a wrong clock, too little space, a wrong
 //     MTU or one-way links, and cuts the power of the whole site (singlefault_test.go). Every deletion
 //     must be justified (singledeletion_test.go), and doctor must name that node.
+//   - TestOrdinaryLife has the same rules for a machine that never returns or is replaced, a closed node
+//     port, a slow disk and a lossy cable (life_test.go).
 //
 // # Why a seed replays exactly
 //

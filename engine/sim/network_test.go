@@ -40,6 +40,9 @@ type network struct {
 	cables []*cable
 	// delay is the longest time that a message is on its way.
 	delay time.Duration
+	// lossyNode is the node with a lossy cable, or 0. See resendDelay.
+	lossyNode   uint64
+	resendUntil map[any]time.Duration
 
 	mu    sync.Mutex
 	calls []func()
@@ -82,7 +85,7 @@ func (n *network) send(from *process, l lane, message []byte) {
 		return
 	}
 	n.lanes[l] = append(n.lanes[l], message)
-	n.w.sched.After(n.latency(), "link", func() { n.arrive(l) })
+	n.w.sched.After(n.latency()+n.resendDelay(l, l.from, l.to), "link", func() { n.arrive(l) })
 }
 
 // arrive brings the next message of a lane.

@@ -134,6 +134,8 @@ func (w *world) testName() string {
 	switch {
 	case w.cfg.progress:
 		return "TestProgress"
+	case w.cfg.life:
+		return "TestOrdinaryLife"
 	case w.cfg.single:
 		return "TestSingleFault"
 	case w.cfg.journal:

@@ -15,7 +15,7 @@ import (
 	"cairn/engine/node"
 )
 
-var forcedFault = flag.String("sim.fault", "", "the fault of TestSingleFault: older, clock, disk, mtu, oneway or none; by default the seed chooses")
+var forcedFault = flag.String("sim.fault", "", "the fault of TestSingleFault: older, clock, disk, mtu, oneway or none; or an event of TestOrdinaryLife; by default the seed chooses")
 
 // faultKind is what is wrong with the faulty node.
 type faultKind string
@@ -73,6 +73,8 @@ type singleFault struct {
 	w      *world
 	kind   faultKind
 	faulty *box // nil until the cluster is healthy
+	// dead means that the faulty node does not start with the others.
+	dead bool
 	// active is true from the start of the fault until it is repaired.
 	active bool
 	// noticeable means that the fault has an effect that doctor must report.
@@ -96,8 +98,12 @@ func newSingleFault(w *world) *singleFault {
 	}
 	r := w.rand()
 	w.faults.w, w.faults.counts, w.faults.partitions = w, map[string]int{}, true
+	cycle := faultCycle
+	if w.cfg.life {
+		cycle = lifeCycle
+	}
 	return &singleFault{
-		w: w, kind: cmp.Or(w.cfg.fault, faultCycle[w.cfg.seed%uint64(len(faultCycle))]),
+		w: w, kind: cmp.Or(w.cfg.fault, cycle[w.cfg.seed%uint64(len(cycle))]),
 		synchronised: r.IntN(2) == 0, purges: r.IntN(2) == 0, mqtt: r.IntN(4) == 0,
 		deletion: deletionRules{batches: map[partitionName]map[int64]appendedBatch{}, ledAlone: map[partitionName]int32{}},
 	}
@@ -153,6 +159,10 @@ func (s *singleFault) run() {
 		return
 	}
 	s.chooseFaulty()
+	if w.cfg.life {
+		s.live()
+		return
+	}
 	begin := s.prepareFault()
 	if w.rand().IntN(3) > 0 && w.failure == "" {
 		s.beginWhileRunning(begin)
@@ -315,7 +325,7 @@ func (s *singleFault) impairLinks() {
 // power fails right after an acknowledgement. In some runs one node goes first, so that it lags.
 func (s *singleFault) cutSite(whileOff func()) {
 	w, r := s.w, s.w.rand()
-	clean := r.IntN(5) == 0
+	clean := r.IntN(5) == 0 || (w.cfg.life && r.IntN(2) == 0)
 	s.deletion.beginOutage(w.now())
 	for i, n := range r.Perm(len(w.ids)) {
 		if i == 1 && r.IntN(3) == 0 {
@@ -333,8 +343,10 @@ func (s *singleFault) cutSite(whileOff func()) {
 		order[0], order[i] = order[i], order[0]
 	}
 	for _, b := range order {
-		s.wait(s.delay())
-		s.switchOn(b)
+		if !s.dead || b != s.faulty {
+			s.wait(s.delay())
+			s.switchOn(b)
+		}
 	}
 	s.deletion.endOutage(w.now())
 }

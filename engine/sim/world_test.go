@@ -110,6 +110,8 @@ type config struct {
 	progress bool
 	// single: one of three nodes is faulty, and the site loses power. See singlefault_test.go.
 	single bool
+	// life: instead, that node meets an ordinary event. See life_test.go.
+	life bool
 	// fault, if not empty, is that node's fault. Otherwise the seed chooses it.
 	fault faultKind
 	// diskTimeout replaces the constant of that name.
