@@ -102,8 +102,6 @@ type Config struct {
 	// PublicMetrics serves /metrics without authentication. Otherwise /metrics requires a login
 	// once the cluster has users.
 	PublicMetrics bool `toml:"public-metrics"`
-	// Standalone lets an unused node serve clients although a cluster lists its address.
-	Standalone bool `toml:"standalone"`
 	// Roles lists the protocols that the node serves: kafka, zookeeper, or both separated by a
 	// comma.
 	Roles string `toml:"roles"`
@@ -181,7 +179,7 @@ func (c *Config) strings() map[string]*string {
 func (c *Config) switches() map[string]*bool {
 	return map[string]*bool{
 		"lan": &c.Lan, "linearizable-reads": &c.LinearizableReads, "require-data": &c.RequireData, "skip-busy-ports": &c.SkipBusyPorts,
-		"public-metrics": &c.PublicMetrics, "heed-settings": &c.HeedSettings, "witness": &c.Witness, "standalone": &c.Standalone,
+		"public-metrics": &c.PublicMetrics, "heed-settings": &c.HeedSettings, "witness": &c.Witness,
 	}
 }
 

@@ -22,6 +22,9 @@ func (b *Broker) judgeDelays() func(time.Duration, map[int32]time.Duration, int6
 		mu.Lock()
 		verdict, ok := judge.Observe(now, longest, bytes, allowed)
 		mu.Unlock()
+		if len(longest) > 0 {
+			b.deps.Observer.Log.Debug("the longest times in which replicas have stored records", "by_node", longest)
+		}
 		if ok {
 			b.router.Complain(verdict)
 		}

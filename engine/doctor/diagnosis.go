@@ -284,7 +284,7 @@ func (d *diagnosis) members(c ensemble.Cluster) {
 func (d *diagnosis) partitions(s *catalog.Snapshot) {
 	var offline, waiting, corrupt, lost, refused, lacking []string
 	var repair recovery
-	count := 0
+	count, suspended := 0, 0
 	for t := range s.Topics() {
 		if t.Deleting {
 			continue
@@ -319,6 +319,8 @@ func (d *diagnosis) partitions(s *catalog.Snapshot) {
 				offline = append(offline, name)
 			case online < t.Settings.MinInSyncReplicas(p.Factor()):
 				refused = append(refused, name)
+			case online+1 == len(p.Replicas) && s.Barred(t, p, p.ISR, s.Suspension.Broker):
+				suspended++ // that node has a finding of its own
 			case online < len(p.Replicas)-len(p.Adding):
 				lacking = append(lacking, name)
 			}
@@ -347,7 +349,7 @@ func (d *diagnosis) partitions(s *catalog.Snapshot) {
 		d.addf(Note, codePartitionsNeedNodes, wholeCluster,
 			"start the nodes that host the leaderless partitions. If those nodes are permanently lost, %s", repair.advice())
 	}
-	if len(offline)+len(waiting)+len(corrupt)+len(lost)+len(refused)+len(lacking) == 0 {
+	if len(offline)+len(waiting)+len(corrupt)+len(lost)+len(refused)+len(lacking)+suspended == 0 {
 		d.addf(Fine, codePartitionsInSync, wholeCluster,
 			"every partition has a leader and all its replicas in sync (%s)", plural.Count(count, "partition"))
 	}

@@ -31,7 +31,7 @@ func TestWhoIsHeld(t *testing.T) {
 		{[]string{"unregister 2"}, "false [3 2]"},
 		{[]string{"unregister 2", "register 2 events", "insync 1 t:0 1,2"}, "true [3]"},
 		{[]string{"register 3 events", "insync 1 t:0 1,2,3"}, "false []"},
-		{[]string{"register 1"}, "false []"}, // an older release leads
+		{[]string{"register 1", "register 2"}, "false []"}, // an older release leads
 	} {
 		r := newComparingSite("assign=1,2,3")
 		r.do("unregister 3")

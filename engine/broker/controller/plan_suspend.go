@@ -20,7 +20,7 @@ const (
 
 // Complain takes a leader's verdict that a broker delays commits (package delays), with an empty
 // Incarnation. The controller suspends that broker, unless another one is suspended.
-func (c *Controller) Complain(verdict catalog.Suspension, done func()) {
+func (c *Controller) Complain(verdict catalog.Suspension, done func(error)) {
 	c.submit(&complaint{verdict, done}, requestTimeout)
 }
 
@@ -47,7 +47,7 @@ func (x *suspending) begin(now time.Duration, trial bool) {
 // complaint is the state of a Complain request.
 type complaint struct {
 	verdict catalog.Suspension
-	done    func()
+	done    func(error)
 }
 
 func (c *complaint) step(w *work, f *facts) outcome {
@@ -66,9 +66,9 @@ func (c *complaint) step(w *work, f *facts) outcome {
 	return ready
 }
 
-func (c *complaint) answer() { c.done() }
+func (c *complaint) answer() { c.done(nil) }
 
-func (c *complaint) fail(*Error) { c.done() } // the leader complains again
+func (c *complaint) fail(err *Error) { c.done(err) }
 
 // planSuspension ends a suspension when its time has come, or when its broker has restarted.
 func (o *owner) planSuspension(w *work) {

@@ -9,7 +9,7 @@ import (
 )
 
 func (r comparingSite) complain(broker int32, trial bool) {
-	r.c.Complain(catalog.Suspension{Broker: broker, Trial: trial, DelayMs: 1}, func() {})
+	r.c.Complain(catalog.Suspension{Broker: broker, Trial: trial, DelayMs: 1}, func(error) {})
 	r.do()
 }
 

@@ -19,9 +19,9 @@ const (
 	Window = 5 * time.Second
 	// A broker is slow if it was late in lateMin of its last windowsKept windows.
 	windowsKept, lateMin = 8, 5
-	// A broker is late after delayMin, which is far above a flush of a healthy SD card. Under load,
-	// it gets another delayMin for each loadStep bytes in a window.
-	delayMin = 500 * time.Millisecond
+	// A broker is late after delayMin, which is far above a flush of a healthy SD card, and just
+	// below two of TCP's retransmissions. Under load, it gets another delayMin for each loadStep bytes in a window.
+	delayMin = 400 * time.Millisecond
 	loadStep = 5 << 20
 	// A slow broker takes factor times as long as its peers do, apart from their worst peerOutliers
 	// windows.
@@ -68,6 +68,9 @@ func (j *Judge) Observe(now time.Duration, delays map[int32]time.Duration, bytes
 	for broker, delay := range delays {
 		if j.delays[broker] == nil {
 			j.delays[broker] = &series{}
+		}
+		if s := j.delays[broker]; delay > Window && now-s.window >= 2*Window {
+			*s.at(now - Window) = int64(delay) // it has lasted through the previous window
 		}
 		longest := j.delays[broker].at(now)
 		*longest = max(*longest, int64(delay))

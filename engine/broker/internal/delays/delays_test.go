@@ -42,7 +42,7 @@ func TestVerdicts(t *testing.T) {
 		"a card at full speed":   {devices: []device{ssd, ssd, flushes(1000)}, bytes: 25 << 20},
 		"a commit interval":      {devices: []device{ssd, ssd, flushes(600)}, allowed: time.Second},
 		"equally slow":           {devices: []device{worn, worn, worn}},
-		"equal, near the limit":  {devices: []device{flushes(340), flushes(340), flushes(340)}},
+		"equal, near the limit":  {devices: []device{flushes(270), flushes(270), flushes(270)}},
 		"the leader and another": {devices: []device{worn, worn, ssd}},
 		"all followers":          {devices: []device{ssd, worn, worn}, want: "0 true"},
 	} {

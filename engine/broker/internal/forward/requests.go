@@ -101,7 +101,7 @@ var requestContest = request[controller.Contest, nothing]{"contest",
 // requestComplain reports a broker that delays commits.
 var requestComplain = request[catalog.Suspension, nothing]{"complain",
 	func(c *controller.Controller, _ int32, q catalog.Suspension, done func(nothing, error)) {
-		c.Complain(q, func() { done(nothing{}, nil) })
+		c.Complain(q, func(err error) { done(nothing{}, err) })
 	}}
 
 // requestRebalance pauses or resumes automatic rebalancing, or returns its status.

@@ -66,7 +66,6 @@ func StartCommand() *cobra.Command {
 	f.Bool("require-data", false, "refuse to start if the data directory contains no existing node data, for example because its disk is not mounted")
 	f.Bool("heed-settings", false, "apply the configured security settings, such as TLS and SASL, and refuse to start if one is unsupported; needed only if the data directory was created by cairn's first release, because such a node otherwise ignores these settings")
 	f.Bool("public-metrics", false, "serve /metrics without authentication even if the cluster has users")
-	f.Bool("standalone", false, "serve clients although this node is unused and a cluster on the LAN lists its address as a member's")
 	f.Bool("skip-busy-ports", false, "if a client port is in use, start without the listener for that port, and open the listener once the port is free")
 	f.String("roles", d.Roles, "protocols to serve: kafka, zookeeper, or both separated by a comma")
 	f.Bool("witness", false, "make this node a witness: it votes, so that either of two data nodes may fail, but stores no partitions, runs no connectors and ignores the Kafka settings")
