@@ -370,6 +370,23 @@
 //  6. The leader advances the high watermark to the lowest durable offset of the in-sync replicas
 //     (replica/copy.go:onDurableOffset).
 //
+// # Judging a node's health
+//
+// None of these rules affects safety, which rests on raft terms and leader epochs.
+//
+//   - The raft leader ends the session of a node that falls silent, and with it the broker's
+//     registration. All timeouts grow while nodes are slow (ensemble/pace.go).
+//   - A node without a quorum loses its lease by its own timer (ensemble/lease.go), and sends its
+//     Kafka and MQTT clients elsewhere.
+//   - A partition's leader removes a follower that lags for 30 s from the ISR.
+//   - Leaders measure how long each replica takes to store records (broker/internal/delays). The
+//     controller suspends a node that is persistently late (controller/plan_suspend.go).
+//   - A node gives up all roles if its disk has stalled (control/diskguard), or if the probes blame it
+//     for a faulty link (control/linkguard).
+//
+// A replica that has left the ISR may still be elected until its leader commits without it
+// (controller/held.go).
+//
 // # Transactions
 //
 //  1. The producer gets its ID and epoch from the transaction coordinator
@@ -604,8 +621,8 @@
 //     durable, except in topics with cairn.durability=replicated.
 //   - min.insync.replicas=auto depends on the partition's replication factor. During a
 //     reassignment, the smaller of the old and the new factor applies (catalog.Partition.Factor).
-//     The leader and the controller must compute the same value, because a replica is an eligible
-//     leader only if it left the ISR while the ISR was below that minimum.
+//     The leader and the controller must compute the same value, because the ELR counts while the
+//     ISR is below that minimum.
 //   - File operations wait while descriptors are exhausted (platform/vfs.WithRetries). Code that
 //     keeps a descriptor for long must therefore ask platform/descriptors or vfs.Handle.Pressure.
 //   - After a start, a node leads no partition until the controller has written a leader epoch that
