@@ -84,6 +84,7 @@ type Config struct {
 	// Expect is the number of machines with the same join secret that must be up before they
 	// bootstrap a new cluster. If it is 0, this machine never bootstraps a cluster, and waits to
 	// join an existing cluster.
+	// Without a secret, 1 lets an unused node serve although a cluster lists its address.
 	Expect int `toml:"expect"`
 	// LinearizableReads makes each ZooKeeper read see all writes that were acknowledged before it.
 	// Each read then waits for a round trip between the nodes.
@@ -333,7 +334,7 @@ func (c *Config) checkJoin() error {
 		return c.checkSecret()
 	}
 	switch {
-	case c.Expect != 0:
+	case c.Expect != 0 && (c.Expect != 1 || len(c.Join) > 0):
 		return errors.New("expect requires a join secret: set secret-file too")
 	case c.LinkAdvertise != "":
 		return errors.New("link-advertise requires a join secret: set secret-file too, or list this node's address in join")

@@ -108,7 +108,7 @@ func checkNode(s *settings.Settings, check func(*Config) error) error {
 	if err := c.read(string(s.Node)); err != nil {
 		return err
 	}
-	if s.Secret == "" && c.Expect != 0 {
+	if s.Secret == "" && c.Expect != 0 && c.Expect != 1 {
 		return errors.New("expect requires a join secret: set it as secret = \"…\"")
 	}
 	if s.Secret != "" {

@@ -144,7 +144,7 @@ func Open(cfg Config, deps Deps) (*Node, error) {
 	if err != nil {
 		return nil, errors.Join(err, n.Close())
 	}
-	n.onClose("search for claims", n.claims.Start(n.checkUnused))
+	n.onClose("search for claims", n.claims.Start(&n.starting, n.checkUnused))
 	n.starting.Go(n.awaitReady)
 	n.starting.Go(n.cluster.FinishBootstrap)
 	return n, nil

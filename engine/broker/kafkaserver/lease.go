@@ -37,7 +37,7 @@ func (c *conn) asksElsewhere(key int16) bool {
 }
 
 // resigned reports whether the node has given up its groups and transactions.
-func (s *Server) resigned() bool { return s.unleased.Load() || s.withdrawn.Load() != nil }
+func (r *roles) resigned() bool { return r.unleased.Load() || r.withdrawn.Load() != nil }
 
 // mayHaveMoved reports whether a partition may have a leader of which this node does not know.
 func (s *Server) mayHaveMoved(t *catalog.Topic, index int32) bool {

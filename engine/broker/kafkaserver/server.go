@@ -77,8 +77,7 @@ type Server struct {
 	caughtUp      catchUp
 	recent        policy.Recent // disconnected clients, for Clients
 	backups       backupPauses
-	withdrawn     atomic.Pointer[withdrawal] // nil unless the disk has stalled
-	unleased      atomic.Bool                // see lease.go
+	roles
 
 	ctx       context.Context
 	cancel    context.CancelFunc

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync/atomic"
 
 	"cairn/engine/broker/catalog"
 	"cairn/engine/broker/group"
@@ -23,6 +24,12 @@ import (
 //     a normal close, franz-go would report a missing login instead.
 
 var errWithdrawn = errors.New("this node has given up its roles because of a stalled disk or a faulty network")
+
+// roles says whether the server still acts as a leader and coordinator.
+type roles struct {
+	withdrawn atomic.Pointer[withdrawal] // nil unless Withdraw has been called
+	unleased  atomic.Bool                // see lease.go
+}
 
 // withdrawal holds the argument of Withdraw.
 type withdrawal struct{ keepSole bool }

@@ -93,11 +93,8 @@ type Dir struct {
 	Orphans Orphans
 	// Journal is the commit journal of the directory.
 	Journal Journal
-	// CutOff keeps the logs that a trimmed leader could not continue.
-	CutOff CutOffLogs
 	// PeerOffsets stores what absent brokers had flushed.
-	// LeaderAcks stores the leader epochs in which records were acknowledged with acks=1.
-	PeerOffsets, LeaderAcks PeerOffsets
+	PeerOffsets PeerOffsets
 	// Refusals tracks the appends that found no space.
 	Refusals Refusals
 
@@ -206,8 +203,8 @@ func OpenDir(cfg DirConfig, deps Deps) (*Dir, error) {
 		misleading:  metrics.Counter("cairn_log_misleading_indexes_total", "dir", cfg.Path),
 	}
 	d.Integrity.dir = d
-	d.Orphans, d.CutOff.logs = Orphans{dir: d, suffix: suffixDirOrphan}, Orphans{dir: d, suffix: suffixDirCutOff}
-	d.PeerOffsets, d.LeaderAcks = PeerOffsets{dir: d, name: namePeerOffsets}, PeerOffsets{dir: d, name: nameLeaderAcks}
+	d.Orphans, d.Integrity.CutOff.logs = Orphans{dir: d, suffix: suffixDirOrphan}, Orphans{dir: d, suffix: suffixDirCutOff}
+	d.PeerOffsets, d.Integrity.LeaderAcks = PeerOffsets{dir: d, name: namePeerOffsets}, PeerOffsets{dir: d, name: nameLeaderAcks}
 	d.retireJob.d = d
 	d.Journal.d, d.Journal.journalCounters = d, newJournalCounters(metrics, cfg.Path)
 	for scope := range scopesCount {
@@ -543,7 +540,7 @@ func (d *Dir) allVerified() bool {
 // Close closes the directory. Its logs must already be closed. If all of them were closed cleanly,
 // Close writes Kafka's clean shutdown marker, and the next start skips recovery.
 func (d *Dir) Close() error {
-	err := errors.Join(d.Journal.close(), d.PeerOffsets.flush(), d.LeaderAcks.flush())
+	err := errors.Join(d.Journal.close(), d.PeerOffsets.flush(), d.Integrity.LeaderAcks.flush())
 	d.mu.Lock()
 	clean := !d.unclean && len(d.logs) == 0 && d.Failed() == nil
 	d.mu.Unlock()

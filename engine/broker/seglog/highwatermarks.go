@@ -27,7 +27,7 @@ func (d *Dir) CheckpointHighWatermarks(done func(error)) {
 
 // checkpointNew does the work of CheckpointNew.
 func (d *Dir) checkpointNew() error {
-	for _, file := range []*PeerOffsets{&d.PeerOffsets, &d.LeaderAcks} {
+	for _, file := range []*PeerOffsets{&d.PeerOffsets, &d.Integrity.LeaderAcks} {
 		if err := file.flush(); err != nil {
 			return err
 		}

@@ -14,6 +14,11 @@ import (
 // Integrity is the part of a Dir that verifies its metadata files, records data losses, and opens
 // logs for repair. It is safe for concurrent use.
 type Integrity struct {
+	// CutOff keeps the logs that a trimmed leader could not continue.
+	CutOff CutOffLogs
+	// LeaderAcks stores the leader epochs in which records were acknowledged with acks=1.
+	LeaderAcks PeerOffsets
+
 	dir  *Dir
 	meta []byte // the content of meta.properties; after OpenDir, Dir.checkpointing protects it
 	// startsDoubtful is true if the checkpointed log start offsets may be too low. That is the case

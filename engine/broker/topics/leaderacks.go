@@ -27,7 +27,7 @@ func (t *Topics) LeaderAcks(r *replica.Replica, epoch int32) {
 }
 
 func (a *leaderAcks) load(o *owner) {
-	if len(o.deps.Dirs) == 0 || json.Unmarshal(o.deps.Dirs[0].LeaderAcks.Read(), &a.epochs) != nil || a.epochs == nil {
+	if len(o.deps.Dirs) == 0 || json.Unmarshal(o.deps.Dirs[0].Integrity.LeaderAcks.Read(), &a.epochs) != nil || a.epochs == nil {
 		a.epochs = map[string]int32{}
 	}
 }
@@ -41,7 +41,7 @@ func (a *leaderAcks) opened(p *part) {
 func (a *leaderAcks) storeIfChanged(o *owner) {
 	if a.changed {
 		content, _ := json.Marshal(a.epochs) // cannot fail
-		o.deps.Dirs[0].LeaderAcks.Write(content)
+		o.deps.Dirs[0].Integrity.LeaderAcks.Write(content)
 		a.changed = false
 	}
 }

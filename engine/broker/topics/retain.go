@@ -71,7 +71,7 @@ func (o *owner) budget() {
 // dropCutOff deletes a log that was set aside behind a trimmed leader, and reports whether there was
 // one. No client can read its records, and that leader has counted them as deleted early.
 func (o *owner) dropCutOff(dir *seglog.Dir) bool {
-	path := dir.CutOff.DropOne()
+	path := dir.Integrity.CutOff.DropOne()
 	if path != "" {
 		o.deps.Observer.Log.Warn("log directory exceeds its disk budget: deleting a log that was set aside", "path", path)
 		o.sweep() // which ends with another check of the budget

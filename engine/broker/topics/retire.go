@@ -56,7 +56,7 @@ func (r *reports) retire(dir *seglog.Dir, tp seglog.TopicPartition, f fate) (err
 	case f.orphans():
 		err = r.keepOrphan(dir, tp)
 	case f.reason == logCutOff:
-		err = dir.CutOff.Add(tp)
+		err = dir.Integrity.CutOff.Add(tp)
 	case f.action == setAside:
 		err = dir.SetAside(tp)
 	case f.action == copyAgain:

@@ -78,16 +78,15 @@ func (g *Guard) Wrap(listen Listen) Listen {
 	}
 }
 
-// Start begins the searches, once the listeners are open. checkUnused is as cluster.CheckUnused.
-func (g *Guard) Start(checkUnused func() error) (stop func() error) {
+// Start begins the searches in a goroutine of running, once the listeners are open. checkUnused is as
+// cluster.CheckUnused, which may block until the ensemble closes. So stop does not wait.
+func (g *Guard) Start(running *sync.WaitGroup, checkUnused func() error) (stop func() error) {
 	ctx, cancel := context.WithCancel(context.Background())
-	var running sync.WaitGroup
 	if g != nil {
 		running.Go(func() { g.run(ctx, checkUnused) })
 	}
 	return func() error {
 		cancel()
-		running.Wait()
 		return nil
 	}
 }
@@ -108,7 +107,7 @@ func (g *Guard) run(ctx context.Context, checkUnused func() error) {
 		g.search(ctx, func(member string) {
 			misses = 0
 			if checkUnused() == nil && g.member.Swap(member) == "" && member != "" {
-				g.log.Warn("refusing clients, because a cluster lists this address as a member's; run `cairn join`, or start with --standalone", "member", member)
+				g.log.Warn("refusing clients, because a cluster lists this address as a member's; run `cairn join`, or start with --expect 1", "member", member)
 			}
 		})
 		if misses >= missesMax {

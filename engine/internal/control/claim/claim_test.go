@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"net"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -40,7 +41,9 @@ func TestOnlyAnUnusedNodeHeedsAClaim(t *testing.T) {
 		}, slog.New(slog.DiscardHandler))
 		var client oneClient
 		l, _ := g.Wrap(func(_, _ string) (net.Listener, error) { return &client, nil })("", "")
-		stop := g.Start(func() error { return map[bool]error{true: cluster.ErrInUse}[used.Load()] })
+		var running sync.WaitGroup
+		t.Cleanup(running.Wait)
+		stop := g.Start(&running, func() error { return map[bool]error{true: cluster.ErrInUse}[used.Load()] })
 		t.Cleanup(func() { _ = stop() })
 		for _, c := range []struct {
 			silent, used bool

@@ -78,7 +78,7 @@ func (l *process) runNode(ctx context.Context, nodeConfig node.Config) error {
 	wall := clock.System()
 	threads := mailbox.NewThreads(wall)
 	findClaim := joining.FindClaim(l.site)
-	if l.cfg.Standalone {
+	if l.cfg.Expect == 1 {
 		findClaim = nil
 	}
 	n, err := node.Open(nodeConfig, node.Deps{

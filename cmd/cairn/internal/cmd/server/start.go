@@ -59,7 +59,7 @@ func StartCommand() *cobra.Command {
 	f.String("link-listen", d.LinkListen, "listen address for connections from other nodes; if --join lists all nodes, the default is this node's address in that list")
 	f.String("link-advertise", "", "host:port at which other nodes reach this node, such as a stable DNS name or an address outside NAT (only with --secret-file); a new node replaces the offline member that has the same address (default: the address from which this node connects)")
 	f.String("secret-file", "", "file that contains the cluster's join secret (see cairn cluster invite); a node that is not yet in a cluster uses this secret to join the nodes that it finds on the LAN or at the --join addresses")
-	f.Int("expect", 0, "number of machines that must be present before they bootstrap a new cluster (only with --secret-file); if 0, the node waits to join an existing cluster instead")
+	f.Int("expect", 0, "number of machines that must be present before they bootstrap a new cluster with --secret-file; if 0, the node waits to join an existing cluster instead; without a secret, 1 lets an unused node serve although a cluster lists its address")
 	f.Bool("lan", false, "listen on all network interfaces instead of loopback, except for listeners that have an explicitly configured address")
 	f.String("zoo-cfg", "", "path of an Apache ZooKeeper zoo.cfg; the node serves only ZooKeeper, as configured by that file")
 	f.Bool("linearizable-reads", false, "make ZooKeeper reads linearizable: each read waits for a round trip between nodes and is never stale")
