@@ -73,7 +73,7 @@ func (l Link) Problem() string {
 func (d *diagnosis) network(n Network) {
 	if n.ClaimedBy != "" {
 		d.addf(Bad, codeAddressClaimed, about(d.node),
-			"this unused node refuses clients, because a cluster lists its address as a member's: run `cairn join %s`, or start the node with --expect 1", n.ClaimedBy)
+			"this unused node refuses clients, because a cluster lists its address as a member's: run `cairn join %s`, or start the node with --expect 1 to use it alone", n.ClaimedBy)
 	}
 	for _, l := range n.Links {
 		effect := "writes that need this link wait"

@@ -48,10 +48,10 @@ func TestRaftAndPartitionsShareTheDefaultWait(t *testing.T) {
 	explicit := map[string]string{"cairn.election.wait.ms": "18000"}
 	for _, c := range []struct {
 		set                    map[string]string
-		reachedAt, began, want time.Duration
+		reachedAt, began, want int
 	}{{nil, 0, 5, 23}, {nil, 100, 101, 118}, {nil, 100, 119, 122}, {nil, 100, 136, 154}, {explicit, 100, 119, 137}} {
 		s := settings.NewBroker(settings.NewStatic(nil, c.set), nil, nil)
-		if got := waitEnd(s, c.began*time.Second, c.reachedAt*time.Second); got != c.want*time.Second {
+		if got := waitEnd(s, time.Duration(c.began)*time.Second, time.Duration(c.reachedAt)*time.Second); got != time.Duration(c.want)*time.Second {
 			t.Errorf("%+v: got %v", c, got)
 		}
 	}

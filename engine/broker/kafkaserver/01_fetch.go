@@ -295,7 +295,7 @@ func (f *fetch) read(p *fetchPart, left int, atLeastOne bool) {
 	} else {
 		p.replica, p.view, p.code = f.s.findLeader(p.topic, p.partition)
 	}
-	moved := f.r.conn.redirected() && f.s.mayHaveMoved(p.topic, p.partition)
+	moved := p.code == codeNone && f.r.conn.redirected() && f.exhausted(p) && f.r.refusedForLease(p.topic, p.partition)
 	if p.code == codeNone && (moved || (p.led && !p.view.Leader)) {
 		p.code = kerr.NotLeaderForPartition.Code
 	}

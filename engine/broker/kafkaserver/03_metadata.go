@@ -52,7 +52,7 @@ func (s *Server) handle03Metadata(r *request) {
 				resp.Topics = append(resp.Topics, r.describeTopic(snap, t, asked))
 			}
 		}
-		r.respondMetadata(snap, resp)
+		r.respondMetadata(resp)
 		return
 	}
 	create := s.settings().AutoCreateTopics && !snap.Restoring && (r.version < 4 || req.AllowAutoTopicCreation)
@@ -64,7 +64,7 @@ func (s *Server) handle03Metadata(r *request) {
 		}
 		resp.Topics = append(resp.Topics, s.metadataTopic(r, snap, &req.Topics[i], create, asked))
 	}
-	r.respondMetadata(snap, resp)
+	r.respondMetadata(resp)
 }
 
 // metadataTopic builds the response for one requested topic.

@@ -2,17 +2,21 @@ package kafkaserver
 
 import (
 	"errors"
+	"hash/crc32"
 	"slices"
+	"sync/atomic"
 
 	"cairn/engine/broker/catalog"
 	"cairn/platform/door"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// A node without a lease sends clients elsewhere as a withdrawn one does (withdraw.go). It cannot know
-// whether the other nodes have a quorum, so it keeps serving the partitions that none of them could
-// take over. Its own services and the clients of its Unix socket have nowhere to go, and may still read.
+// A node without a lease cannot know whether the others have a quorum. So it keeps serving committed
+// records, its last metadata, and the partitions that no other node could take over. A client that needs
+// more gets NOT_LEADER_OR_FOLLOWER. Its next Metadata request resets the connection, so that it asks
+// another broker. The node's services and the clients of its Unix socket have nowhere else to go.
 
 var errNoLease = errors.New("this node cannot reach a quorum")
 
@@ -39,22 +43,39 @@ func (c *conn) asksElsewhere(key int16) bool {
 // resigned reports whether the node has given up its groups and transactions.
 func (r *roles) resigned() bool { return r.unleased.Load() || r.withdrawn.Load() != nil }
 
-// mayHaveMoved reports whether a partition may have a leader of which this node does not know.
-func (s *Server) mayHaveMoved(t *catalog.Topic, index int32) bool {
+// refusedForLease reports whether a partition may have a leader of which this node does not know. If so,
+// it marks the client for respondMetadata.
+func (r *request) refusedForLease(t *catalog.Topic, index int32) bool {
+	s := r.conn.server
+	if !s.unleased.Load() {
+		return false
+	}
 	p := t.Partition(index)
-	return s.unleased.Load() && p != nil && len(p.Replicas) > 1 &&
-		(t.Settings.UncleanElection || !slices.Equal(t.Candidates(p), []int32{s.cfg.BrokerID}))
+	if p == nil || len(p.Replicas) == 1 || (!t.Settings.UncleanElection && slices.Equal(t.Candidates(p), []int32{s.cfg.BrokerID})) {
+		return false
+	}
+	r.refusalMark().Store(true)
+	return true
 }
 
-// respondMetadata sends a response, or resets the connection if it may name former leaders.
-func (r *request) respondMetadata(snap *catalog.Snapshot, resp *kmsg.MetadataResponse) {
-	outdated := func(described kmsg.MetadataResponseTopic) bool {
-		t := snap.TopicByID(described.TopicID)
-		return t == nil || slices.ContainsFunc(t.Partitions, func(p *catalog.Partition) bool { return r.conn.server.mayHaveMoved(t, p.Index) })
-	}
-	if r.conn.redirected() && slices.ContainsFunc(resp.Topics, outdated) {
+// refusalMark belongs to a client, because some request metadata on a separate connection. A collision
+// costs one reconnect.
+func (r *request) refusalMark() *atomic.Bool {
+	marks := &r.conn.server.refusalMarks
+	return &marks[crc32.ChecksumIEEE(append(r.conn.clientAddr.AsSlice(), r.clientID...))%uint32(len(marks))]
+}
+
+// respondMetadata sends a response, or resets the connection if the client needs newer metadata.
+func (r *request) respondMetadata(resp *kmsg.MetadataResponse) {
+	unknown := func(t kmsg.MetadataResponseTopic) bool { return kerr.IsRetriable(kerr.ErrorForCode(t.ErrorCode)) }
+	if r.conn.redirected() && len(resp.Topics) > 0 && (r.refusalMark().Swap(false) || slices.ContainsFunc(resp.Topics, unknown)) {
 		door.Abort(r.conn.net)
 		r.conn.shut(errNoLease)
 	}
 	r.respond(resp)
+}
+
+// exhausted reports whether a consumer has read all that this replica knows to be committed.
+func (f *fetch) exhausted(p *fetchPart) bool {
+	return p.offset >= p.view.HighWatermark || (f.committed && p.offset >= p.view.LastStable)
 }

@@ -23,9 +23,12 @@ func TestWithoutALeaseOnlySolePartitionsAreServed(t *testing.T) {
 			if want := map[bool]int16{false: kerr.NotLeaderForPartition.Code}[served]; got.ErrorCode != want {
 				t.Errorf("lease %t, topic %s: error code %d", held, topic, got.ErrorCode)
 			}
-			c.send(9, &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &topic}}})
-			if _, _, err := c.readFrame(); (err == nil) != served {
-				t.Errorf("lease %t, metadata of %s: %v", held, topic, err)
+			for _, want := range []bool{served, true} { // each refusal resets one connection
+				c = r.dial()
+				c.send(9, &kmsg.MetadataRequest{})
+				if _, _, err := c.readFrame(); (err == nil) != want {
+					t.Errorf("lease %t, metadata after a write to %s: %v", held, topic, err)
+				}
 			}
 		}
 	}

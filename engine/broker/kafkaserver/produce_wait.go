@@ -58,7 +58,7 @@ func (p *produce) catchUp() bool {
 // leader returns the local replica that leads the append's partition. It waits if this node is
 // about to become the leader.
 func (p *produce) leader(a *produceAppend) (Replica, int16) {
-	if p.s.mayHaveMoved(a.topic, a.out.Partition) {
+	if p.r.refusedForLease(a.topic, a.out.Partition) {
 		return nil, kerr.NotLeaderForPartition.Code
 	}
 	for waited := false; ; {

@@ -27,8 +27,9 @@ var errWithdrawn = errors.New("this node has given up its roles because of a sta
 
 // roles says whether the server still acts as a leader and coordinator.
 type roles struct {
-	withdrawn atomic.Pointer[withdrawal] // nil unless Withdraw has been called
-	unleased  atomic.Bool                // see lease.go
+	withdrawn    atomic.Pointer[withdrawal] // nil unless Withdraw has been called
+	unleased     atomic.Bool                // see lease.go
+	refusalMarks [256]atomic.Bool
 }
 
 // withdrawal holds the argument of Withdraw.

@@ -132,8 +132,8 @@ func divergedReport(d seglog.Diverged) damage.Report {
 		Detail: "the records are kept in " + d.Path,
 	}
 	if d.LeaderOnly {
-		r.Cause = fmt.Sprintf("node %d became leader without up to %s that producers had written with acks=1, at offsets %d to %d; acks=all prevents that",
-			d.Leader, plural.Count(int(d.To-d.From), "record"), d.From, d.To-1)
+		r.Cause = fmt.Sprintf("%s at offsets %d to %d had not reached node %d when it became leader, and may have been acknowledged with acks=1",
+			plural.Count(int(d.To-d.From), "record"), d.From, d.To-1, d.Leader)
 	}
 	if d.Leader < 0 {
 		r.Cause = "a node became leader without records that may have been acknowledged"
