@@ -50,7 +50,6 @@ func (s *singleFault) live() {
 	case neverReturns, replaced:
 		s.cutSite(func() { s.dead, s.noticeable = true, true })
 		s.watch()
-		s.wait(watchMin) // segments must roll, so that retention has work
 		s.replaceIfDue()
 	case closedPort:
 		for _, peer := range s.healthy() {

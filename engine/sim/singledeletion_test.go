@@ -209,7 +209,11 @@ func (s *singleFault) verifyIdleState() {
 func (s *singleFault) verifyRetentionRuns() {
 	w, aged, sized := s.w, partitionName{agedTopic, 0}, partitionName{sizedTopic, 0}
 	deleted := func() bool {
-		overSizeLong := s.overSize(sized, w.kafka.truth[sized].end()/2)
+		overSizeLong := false // even without the first segment, since retention deletes only whole ones
+		if r := s.healthy()[0].proc.replicaOf(sized); r != nil {
+			segments := r.View().Log.Parts()
+			overSizeLong = len(segments) > 0 && s.overSize(sized, max(segments[0].End, w.kafka.truth[sized].end()/2))
+		}
 		return w.kafka.truth[aged].deleting > 0 && (w.kafka.truth[sized].deleting > 0 || !overSizeLong)
 	}
 	if !s.poll(resumeMax, deleted) {
