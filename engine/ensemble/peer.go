@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 
+	"go.etcd.io/raft/v3"
+
 	"cairn/engine/ensemble/quorum"
 )
 
@@ -32,6 +34,7 @@ func (o *owner) takePeer(nodeID uint64, f *peerFrame) {
 			o.do(o.members.Claimed(f.raft, f.disk))
 		}
 	case frameTouched:
+		o.renewSession(nodeID)
 		if o.raft.Ready {
 			for _, id := range f.sessions {
 				o.sessions.keep.Touch(o.now, id)
@@ -59,6 +62,9 @@ func (o *owner) takeRaft(m *message) {
 		return
 	}
 	o.heard(m.nodeID)
+	if raft.IsResponseMsg(m.raft.GetType()) {
+		o.renewSession(m.nodeID)
+	}
 	o.elections.noteContact(m.nodeID, m.raft.GetFrom())
 	if !o.elections.mayStep(m.raft) || !o.conflicts.admits(m.raft, nil) {
 		return
@@ -83,6 +89,11 @@ func (o *owner) heard(nodeID uint64) {
 		}
 		o.elections.leaderHeard = o.now.Mono
 	}
+}
+
+// renewSession is called for the messages which show that a node hears this leader. Vote requests do
+// not count, or a node that can only send would keep its partitions after it has lost its lease.
+func (o *owner) renewSession(nodeID uint64) {
 	if o.raft.Ready {
 		o.sessions.adaptLease(o.elections)
 		o.sessions.keep.Heard(o.now, nodeID)

@@ -83,7 +83,7 @@ func (o *owner) stayWithdrawn() {
 	o.stopServing(errStalled) // repeated, because a leader change holds writes that can never resolve
 	if o.raft.Follows() && o.now.Mono >= w.renewAt {
 		w.renewAt = o.now.Mono + reportInterval
-		w.Send(o.raft.Leader(), []byte{frameTouched}, true) // any message renews the session
+		w.Send(o.raft.Leader(), []byte{frameTouched}, true) // see renewSession
 	}
 }
 

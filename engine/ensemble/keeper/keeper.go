@@ -83,7 +83,7 @@ func (k *Keeper) Touch(now clock.Now, id int64) bool {
 	return k.leading && k.sessions.touch(id, now.Mono)
 }
 
-// Heard is called for each message from a node, and postpones the expiry of that node's own session
+// Heard is called for each response of a node, and postpones the expiry of that node's own session
 // (Config.BoxLease). As long as a node's messages arrive, its reports of active client sessions are
 // assumed to arrive too.
 func (k *Keeper) Heard(now clock.Now, nodeID uint64) {

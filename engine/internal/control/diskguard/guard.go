@@ -38,25 +38,26 @@ type Config struct {
 
 // Guard watches the disks of one node. Its methods may be called from any goroutine.
 type Guard struct {
-	dirs     []string
-	timeout  time.Duration
-	observer *observe.Observer
-	fs       vfs.FS
-	watch    *vfs.Watch
-	inbox    *mailbox.Mailbox[func()]
-	view     atomic.Pointer[view]
-	roles    atomic.Pointer[roles] // nil on a standalone node, before Attach and after Detach
-	network  atomic.Pointer[network]
-	acting   sync.Mutex // held during a step, so that Detach can wait for its end
+	dirs       []string
+	timeout    time.Duration
+	observer   *observe.Observer
+	fs         vfs.FS
+	watch      *vfs.Watch
+	inbox      *mailbox.Mailbox[func()]
+	view       atomic.Pointer[view]
+	roles      atomic.Pointer[roles] // nil on a standalone node, before Attach and after Detach
+	network    atomic.Pointer[network]
+	onImpaired atomic.Pointer[func()]
+	acting     sync.Mutex // held during a step, so that Detach can wait for its end
 	// abandoned counts the calls of Collect that are still blocked.
 	abandoned atomic.Int32
 
 	// Only the event loop uses the fields below.
-	policy        policy
-	networkPolicy policy
-	spacePolicy   policy
-	sampleAt      time.Duration // 0 while the node does no I/O
-	culprits      []bool        // by directory: it has stalled, and the node has not yet recovered
+	policy      policy
+	faultPolicy policy        // for a faulty network, and for a full disk
+	full        bool          // the raft log has no space while the other nodes go on
+	sampleAt    time.Duration // 0 while the node does no I/O
+	culprits    []bool        // by directory: it has stalled, and the node has not yet recovered
 }
 
 // view is the immutable result of a sample.
@@ -65,6 +66,7 @@ type view struct {
 	stalls []doctor.Stall
 	// away means that a policy keeps the node from its roles. withdrawn is also true while it rejoins.
 	away, withdrawn bool
+	impaired        bool // see State
 }
 
 // Open returns a Guard, and the file system through which the node must do its I/O.
@@ -75,7 +77,8 @@ func Open(cfg Config, rt mailbox.Runtime, fs vfs.FS, log *slog.Logger) (*Guard, 
 		g.dirs = append(g.dirs, logDirs...)
 	}
 	g.policy, g.culprits = policy{timeout: g.timeout}, make([]bool, len(g.dirs))
-	g.networkPolicy, g.spacePolicy = policy{timeout: faultTimeout}, policy{timeout: faultTimeout}
+	g.faultPolicy = policy{timeout: faultTimeout}
+	g.OnImpaired(func() {})
 	g.network.Store(&network{})
 	g.view.Store(&view{ages: make([]time.Duration, len(g.dirs))})
 	g.inbox = mailbox.New(rt, "disk guard", 1, g)
@@ -85,7 +88,7 @@ func Open(cfg Config, rt mailbox.Runtime, fs vfs.FS, log *slog.Logger) (*Guard, 
 }
 
 // Attach gives the Guard the roles of a cluster member. Without them, it only reports.
-func (g *Guard) Attach(m Member) { g.roles.Store(newRoles(m, g.inbox.Post)) }
+func (g *Guard) Attach(m Member) { g.roles.Store(&roles{Member: m, post: g.inbox.Post}) }
 
 // Detach undoes Attach. After it returns, the Guard starts no request to another node.
 func (g *Guard) Detach() {
@@ -137,7 +140,7 @@ func (g *Guard) Step(now clock.Now, batch []func()) time.Duration {
 	ages, idle := g.watch.Advance(min(now.Mono-g.sampleAt+sampleInterval, elapsedMax))
 	withdrawn := g.act(now.Mono, slices.Max(ages))
 	g.publish(ages, withdrawn)
-	if g.sampleAt = now.Mono + sampleInterval; idle && !withdrawn && !g.network.Load().faulty {
+	if g.sampleAt = now.Mono + sampleInterval; idle && !withdrawn && !g.full && !g.network.Load().faulty {
 		g.sampleAt = 0
 	}
 	return g.sampleAt
@@ -151,13 +154,10 @@ func (g *Guard) act(now, age time.Duration) (withdrawn bool) {
 		return false
 	}
 	r.checkRaftLoop(age)
-	// Ask one sample early, so that the responses are there when the timeout expires.
-	full, away := r.Ensemble.Status().LeftBehind, p.withdrawn || g.spacePolicy.withdrawn
-	replaceable := r.voters.healthyMajority(now, age+sampleInterval >= g.timeout || full || away, away)
-	p.step(now, age, replaceable)
-	g.spacePolicy.stepFault(now, full, replaceable)
 	n := g.network.Load()
-	g.networkPolicy.stepFault(now, n.faulty, n.replaceable)
+	g.full = r.Ensemble.Status().LeftBehind
+	p.step(now, age, n.replaceable)
+	g.faultPolicy.stepFault(now, n.faulty || g.full, n.replaceable)
 	if g.away() {
 		r.withdraw(now)
 	} else {
@@ -167,9 +167,7 @@ func (g *Guard) act(now, age time.Duration) (withdrawn bool) {
 }
 
 // away reports whether a policy keeps the node from its roles.
-func (g *Guard) away() bool {
-	return g.policy.withdrawn || g.networkPolicy.withdrawn || g.spacePolicy.withdrawn
-}
+func (g *Guard) away() bool { return g.policy.withdrawn || g.faultPolicy.withdrawn }
 
 // publish replaces the view, and logs what has changed.
 func (g *Guard) publish(ages []time.Duration, withdrawn bool) {
@@ -192,12 +190,16 @@ func (g *Guard) publish(ages []time.Duration, withdrawn bool) {
 			v.stalls = append(v.stalls, s)
 		}
 	}
+	v.impaired = len(v.stalls) > 0 || slices.Max(ages) >= g.timeout/2 || g.full
 	g.view.Store(v)
+	if v.impaired && !before.impaired {
+		(*g.onImpaired.Load())()
+	}
 	switch {
-	case withdrawn && !before.withdrawn && g.spacePolicy.withdrawn:
-		log.Error("giving up this node's roles until there is space for the raft log", "backoff", g.spacePolicy.backoff())
+	case withdrawn && !before.withdrawn && g.full:
+		log.Error("giving up this node's roles until there is space for the raft log", "backoff", g.faultPolicy.backoff())
 	case withdrawn && !before.withdrawn && !g.policy.withdrawn:
-		log.Error("giving up this node's roles because of a faulty link or stalled writes", "backoff", g.networkPolicy.backoff())
+		log.Error("giving up this node's roles because of a faulty link or stalled writes", "backoff", g.faultPolicy.backoff())
 	case withdrawn && !before.withdrawn:
 		log.Error("giving up this node's roles until its disk works again", "backoff", g.policy.backoff())
 	case before.withdrawn && !withdrawn && g.roles.Load() != nil && len(before.stalls) == 0:

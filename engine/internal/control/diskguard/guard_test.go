@@ -5,13 +5,11 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"cairn/engine/broker"
-	"cairn/engine/ensemble"
 	"cairn/platform/clock"
 	"cairn/platform/mailbox"
 	"cairn/platform/vfs"
@@ -105,46 +103,6 @@ func TestPolicyProperties(t *testing.T) {
 			if must && !p.withdrawn || !may && p.withdrawn {
 				t.Fatalf("seed %d at %v: age %v, replaceable %v: %+v", seed, now, age, replaceable, p)
 			}
-		}
-	}
-}
-
-func TestHealthyMajority(t *testing.T) {
-	const healthy, impaired, leaderless, down = `{"server":2,"serving":true}`, `{"serving":true,"disk_impaired":true}`, `{}`, ""
-	for _, c := range []struct {
-		others          []string
-		withdraw, stays bool
-	}{
-		{nil, false, false},
-		{[]string{healthy}, false, false},
-		{[]string{healthy, healthy}, true, true},
-		{[]string{healthy, impaired}, false, false},
-		{[]string{healthy, down}, false, false},
-		{[]string{down, down}, false, false},
-		{[]string{healthy, "garbage"}, false, false},
-		{[]string{leaderless, leaderless}, true, false},
-		{[]string{healthy, impaired, healthy, healthy}, true, true},
-		{[]string{healthy, impaired, down, healthy}, false, false},
-	} {
-		v := voters{
-			members: func() ensemble.Status {
-				return ensemble.Status{Box: 1, Voters: []uint64{1, 2, 3, 4, 5}[:len(c.others)+1]}
-			},
-			request: func(to uint64, _ []byte, done func([]byte, error)) {
-				if c.others[to-2] == down {
-					done(nil, syscall.EMFILE)
-				} else {
-					done([]byte(c.others[to-2]), nil)
-				}
-			},
-			post: func(f func()) { f() }, known: map[uint64]*voter{},
-		}
-		var got []bool
-		for i := range 5 {
-			got = append(got, v.healthyMajority(time.Duration(i)*pollInterval, true, i >= 2))
-		}
-		if want := []bool{false, c.withdraw, c.withdraw, c.withdraw, c.stays}; !slices.Equal(got, want) {
-			t.Errorf("%q: %v, want %v", c.others, got, want)
 		}
 	}
 }

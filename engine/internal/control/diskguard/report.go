@@ -58,7 +58,7 @@ func (g *Guard) Stalls(self int32) []doctor.Stall {
 	others := slices.DeleteFunc(slices.Concat(s.Voters, s.Learners), func(id uint64) bool { return id == s.Box })
 	responses := make(chan []doctor.Stall, len(others))
 	for _, id := range others {
-		r.Request.status(s.Box, id, func(s status, _ bool) { responses <- ofNode(int32(id), s.Stalls) })
+		r.Request.stalls(s.Box, id, func(stalls []doctor.Stall) { responses <- ofNode(int32(id), stalls) })
 	}
 	timeout := time.After(peerTimeout)
 	for left := len(others); left > 0; left-- {

@@ -46,8 +46,7 @@ const (
 // roles gives up a node's roles and takes them back. Only the event loop changes it.
 type roles struct {
 	Member
-	post   func(func())
-	voters voters
+	post func(func())
 
 	phase     phase
 	handover  *handover
@@ -64,10 +63,6 @@ type handover struct {
 	asking      bool
 	confirmed   bool // the controller has moved all that it can
 	complete    bool // the node has no reason to keep its session
-}
-
-func newRoles(m Member, post func(func())) *roles {
-	return &roles{Member: m, post: post, voters: voters{m.Ensemble.Status, m.Request, post, map[uint64]*voter{}}}
 }
 
 // checkRaftLoop disconnects the ZooKeeper clients if the raft loop itself waits for the disk. This

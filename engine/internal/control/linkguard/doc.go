@@ -10,11 +10,13 @@
 //  3. From the same reports, each node computes which nodes must give up their roles, so that the
 //     rest is a fully connected majority (verdict.go). A leader whose writes wait while nothing
 //     commits gives up its roles too, whatever the cause (stall.go).
-//  4. Package diskguard carries out the handover, and the return after the repair. A node that
-//     receives nothing cannot learn the verdict, so the others drop its raft messages instead.
+//  4. Package diskguard carries out the handover, and the return after the repair. The reports also
+//     tell it whether the other voters can replace a node whose disk has stalled.
 //
-// Older releases drop the reports. A node that has sent no report is not probed, and does not count
-// towards the majority that takes over.
+// A node that is cut off, even in one direction, needs none of this: it loses its lease and its session.
+// The verdict is for the faults during which both ends of a link keep their leases.
+//
+// Releases before 5dc0186c drop the reports. They take over from a stalled disk, but not from a link.
 //
 // Safety does not depend on any of this, because its only effect is that messages are dropped. The
 // rules are pure (monitor.go). One event loop owns their state, and must never block. Each probe in

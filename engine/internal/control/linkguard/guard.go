@@ -76,6 +76,7 @@ func Open(deps Deps) *Guard {
 	})
 	g.inbox = mailbox.New(deps.Runtime, "link guard", reportsQueuedMax, g)
 	deps.Probes.Serve(func(c net.Conn) { serveProbes(c, g.concerned.Load) }, g.receive)
+	deps.Roles.OnImpaired(g.inbox.Wake)
 	g.inbox.Wake()
 	return g
 }
@@ -129,7 +130,6 @@ func (g *Guard) Step(at clock.Now, batch []input) time.Duration {
 	d := g.monitor.step(now, s)
 	g.deps.Roles.SetNetwork(d.faulty, d.replaceable)
 	g.concerned.Store(d.concerned)
-	g.deps.Probes.Ignore(d.ignored)
 	for _, out := range d.reports {
 		g.deps.Probes.SendReport(out.to, out.report.encode())
 	}
@@ -142,7 +142,7 @@ func (g *Guard) Step(at clock.Now, batch []input) time.Duration {
 	for _, start := range d.probes {
 		g.probe(start)
 	}
-	g.publish(g.monitor.status(s.node))
+	g.publish(g.monitor.status())
 	return d.wake
 }
 

@@ -2,6 +2,7 @@ package linkguard
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"time"
 )
@@ -48,8 +49,6 @@ type decision struct {
 	// faulty means that this node should give up its roles, and replaceable that others can take them.
 	faulty, replaceable bool
 	concerned           bool
-	// ignored are the nodes whose raft messages must be dropped.
-	ignored []uint64
 
 	probes  []probeStart
 	reports []outgoing
@@ -126,21 +125,17 @@ func (m *monitor) step(now time.Duration, in *sample) (d decision) {
 	m.setMembers(now, in)
 	own := m.observe(now, in)
 	m.decide(now)
-	var unresolved []fault
-	if m.unresolved {
-		unresolved = m.faults
-	}
-	if m.progress.step(now, in, m.cluster, unresolved) || m.progress.stall != noStall {
+	if m.progress.step(now, in, m.cluster, m.unresolved) || m.progress.stall != noStall {
 		m.concernedUntil = now + concernedFor
 	}
 	own.Stall, own.Concerned = m.progress.stall, now < m.concernedUntil
 
 	d.faulty = slices.Contains(m.excluded, in.node) || own.Stall != noStall
 	d.replaceable = m.replaceable(now, own)
-	d.concerned, d.ignored = own.Concerned, m.deaf(in.node)
+	d.concerned = own.Concerned
 	d.reports, d.wake = m.sendReports(now, own)
 	for _, p := range m.peers {
-		if p.report.Node == 0 {
+		if p.report.Node == 0 && !p.troubled(now) && !in.impaired {
 			continue
 		}
 		if !p.probing && now >= p.probeAt {
@@ -192,11 +187,12 @@ func (m *monitor) observe(now time.Duration, in *sample) *report {
 		if p.troubled(now) || p.losesAll {
 			m.concernedUntil = now + concernedFor
 		}
+		p.older = p.older && in.impaired
 		if p.fresh(now, m.factor) {
 			m.cluster.reports[p.id] = &p.report
 		}
 	}
-	if !in.serving || in.withdrawn {
+	if !in.serving || in.withdrawn || in.impaired {
 		m.concernedUntil = now + concernedFor
 	}
 	return own
@@ -229,7 +225,13 @@ func (m *monitor) decide(now time.Duration) {
 // replaceable reports whether the other voters can serve without this node. Of two nodes that have
 // both withdrawn, the one with the lower ID returns if the majority needs one of them.
 func (m *monitor) replaceable(now time.Duration, own *report) bool {
-	switch served := m.cluster.majority(func(r *report) bool { return r != own && r.Serving }); {
+	c := cluster{m.cluster.voters, maps.Clone(m.cluster.reports)}
+	for _, p := range m.peers {
+		if p.older && p.report.Node == 0 { // any running node is better than this one
+			c.reports[p.id] = &report{Node: p.id, Serving: true}
+		}
+	}
+	switch served := c.majority(func(r *report) bool { return r != own && r.Serving }); {
 	case served || !own.Withdrawn || now < m.trialEnd:
 		m.unservedSince = 0
 	case m.unservedSince == 0:
@@ -237,22 +239,10 @@ func (m *monitor) replaceable(now time.Duration, own *report) bool {
 	case now-m.unservedSince >= extend(trialTime, m.factor):
 		m.trialEnd = now + extend(trialTime, m.factor)
 	}
-	return now >= m.trialEnd && m.cluster.majority(func(r *report) bool {
+	return now >= m.trialEnd && c.majority(func(r *report) bool {
 		returns := own.Withdrawn && r.Node < own.Node
 		return r != own && !r.Impaired && (!r.Withdrawn || returns)
 	})
-}
-
-// deaf returns the excluded nodes that hear no other node, and so cannot learn of the verdict. Their
-// messages would keep their sessions alive, and with them their partitions.
-func (m *monitor) deaf(self uint64) (nodes []uint64) {
-	for _, node := range m.excluded {
-		r := m.cluster.reports[node]
-		if node != self && len(r.Hears) == 0 {
-			nodes = append(nodes, node)
-		}
-	}
-	return nodes
 }
 
 // sendReports returns the reports that are due, and the time of the next.

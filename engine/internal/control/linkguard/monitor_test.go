@@ -3,6 +3,7 @@ package linkguard
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -52,7 +53,7 @@ func (w *world) checkHandover(suspects ...uint64) {
 		}
 	})
 	for _, n := range w.nodes {
-		links := n.status(n.in.node).network.Links
+		links := n.status().network.Links
 		blamesOther := func(l doctor.Link) bool { return uint64(l.Node) != away[0] || !l.Withdrawn }
 		mute := !slices.ContainsFunc(n.peers, func(p *peer) bool { return p.id == away[0] && p.fresh(w.now, 1) })
 		if n.in.node != away[0] && !mute && (len(links) == 0 || slices.ContainsFunc(links, blamesOther)) {
@@ -103,7 +104,7 @@ func TestALinkThatNoWriteNeedsIsOnlyReported(t *testing.T) {
 	w.breakLink(2, 3, doctor.LosesAll, doctor.LosesAll)
 	w.run(time.Minute, nil)
 	want := []doctor.Link{{Node: 3, Peer: 2, Out: doctor.LosesAll, In: doctor.LosesAll, Unused: true}}
-	if got := w.nodes[0].status(1).network.Links; len(w.away()) > 0 || !slices.Equal(got, want) {
+	if got := w.nodes[0].status().network.Links; len(w.away()) > 0 || !slices.Equal(got, want) {
 		t.Fatalf("nodes %v are away, and node 1 reports %+v", w.away(), got)
 	}
 }
@@ -154,6 +155,37 @@ func TestNoNodeWithdrawsInFavourOfAnOlderRelease(t *testing.T) {
 	}
 }
 
+func TestAStalledDiskNeedsAHealthyMajority(t *testing.T) {
+	for others, want := range map[string]bool{
+		"": false, "healthy": false, "healthy healthy": true, "healthy impaired": false, "healthy down": false,
+		"old old": true, "old healthy": true, "old down": false,
+		"healthy impaired healthy healthy": true, "healthy impaired down healthy": false,
+	} {
+		states := strings.Fields(others)
+		w := newWorld(t, 1, 1+len(states))
+		for i, state := range states {
+			w.nodes[i+1].old = state == "old"
+		}
+		w.run(30*time.Second, nil)
+		for i, state := range states {
+			w.nodes[i+1].in.impaired, w.nodes[i+1].down = state == "impaired", state == "down"
+		}
+		n := w.nodes[0]
+		n.in.impaired, n.stalled, n.woken = true, true, true
+		w.run(time.Second, nil)
+		w.run(time.Minute, func() {
+			if n.in.withdrawn != want {
+				t.Fatalf("beside %q at %v: withdrawn is %t", others, w.now, !want)
+			}
+		})
+		w.nodes[len(states)].down = true
+		w.run(probeInterval+probeTimeout+time.Second, nil)
+		if n.in.withdrawn {
+			t.Errorf("beside %q, the node stays away although the majority needs it", others)
+		}
+	}
+}
+
 func TestAHealthyClusterSendsOneReportAMinute(t *testing.T) {
 	w := newWorld(t, 1, 3)
 	w.run(20*time.Second, nil)
@@ -170,8 +202,8 @@ func TestALeaderThatCommitsNothingLosesItsRoles(t *testing.T) {
 		change func(w *world, leader *sample)
 		after  time.Duration // 0 means never
 	}{
-		"raft":       {func(_ *world, in *sample) { in.uncommitted = true }, unexplainedMin},
-		"partitions": {func(_ *world, in *sample) { in.starved += worldTick }, unexplainedMin},
+		"raft":       {func(_ *world, in *sample) { in.uncommitted = true }, stalledMin},
+		"partitions": {func(_ *world, in *sample) { in.starved += worldTick }, stalledMin},
 		"all links faulty": {func(w *world, in *sample) {
 			in.uncommitted = true
 			for _, l := range []link{{1, 2}, {1, 3}, {2, 3}} {
@@ -195,10 +227,10 @@ func TestALeaderThatCommitsNothingLosesItsRoles(t *testing.T) {
 			t.Errorf("%s: %d withdrawals after %v", name, leader.withdrawals, took)
 		}
 		w.run(reportInterval*3/2, nil)
-		if stalls := w.nodes[1].status(2).network.Stalls; c.after == unexplainedMin && (len(stalls) != 1 || stalls[0].Node != 1) {
+		if stalls := w.nodes[1].status().network.Stalls; c.after == stalledMin && (len(stalls) != 1 || stalls[0].Node != 1) {
 			t.Errorf("%s: node 2 reports %+v", name, stalls)
 		}
-		w.run(unexplainedFor+5*time.Second, nil)
+		w.run(stalledFor+5*time.Second, nil)
 		if c.after > 0 && leader.in.withdrawn {
 			t.Errorf("%s: the node has not returned", name)
 		}
@@ -215,7 +247,7 @@ func FuzzReport(f *testing.F) {
 			for range 8 {
 				w.nodes[0].receive(w.now, 2, r)
 				w.step(w.nodes[0])
-				w.nodes[0].status(1)
+				w.nodes[0].status()
 				w.now += 900 * time.Millisecond
 			}
 		}

@@ -20,8 +20,8 @@ type status struct {
 	stalled bool
 }
 
-// status describes the result of the last step for the node with the given ID.
-func (m *monitor) status(self uint64) *status {
+// status describes the result of the last step.
+func (m *monitor) status() *status {
 	s, c := &status{}, m.cluster
 	faulty := linksOf(m.faults)
 	order := slices.Concat(m.excluded, c.byBlame(faulty))
@@ -32,7 +32,8 @@ func (m *monitor) status(self uint64) *status {
 		}
 		s.network.Links = append(s.network.Links, doctor.Link{
 			Node: int32(node), Peer: int32(other), Out: m.loss(node, other), In: m.loss(other, node),
-			Withdrawn: c.reports[node].Withdrawn || slices.Contains(m.deaf(self), node), Unused: !c.needs(l),
+			Withdrawn: c.reports[node].Withdrawn || (slices.Contains(m.excluded, node) && !c.reports[node].Serving),
+			Unused:    !c.needs(l),
 		})
 	}
 	for _, id := range slices.Sorted(maps.Keys(c.reports)) {
@@ -40,7 +41,7 @@ func (m *monitor) status(self uint64) *status {
 		if r.Stall != noStall {
 			s.network.Stalls = append(s.network.Stalls, doctor.WriteStall{Node: int32(id), Partitions: r.Stall == partitionStall, Withdrawn: r.Withdrawn})
 		}
-		s.stalled = s.stalled || (r.Stall == commitStall && r == c.leader()) || (r.Stall == followerStall && id == self)
+		s.stalled = s.stalled || (r.Stall == commitStall && r == c.leader())
 	}
 	return s
 }

@@ -34,6 +34,7 @@ type node struct {
 	decision decision
 	// A node that is down sends and receives nothing. An old one drops reports and refuses probes.
 	down, old   bool
+	stalled     bool // its disk
 	pausedUntil time.Duration
 	woken       bool
 	withdrawals int
@@ -96,12 +97,13 @@ func (w *world) step(n *node) {
 	if n.decision.wake <= w.now {
 		w.t.Fatalf("node %d asks for a step at %v, at %v", n.in.node, n.decision.wake, w.now)
 	}
-	withdrawn := n.decision.faulty && n.decision.replaceable
+	withdrawn := (n.decision.faulty || n.stalled) && n.decision.replaceable
 	if withdrawn && !n.in.withdrawn {
 		n.withdrawals++
 		w.after(time.Second, n, w.elect)
 	}
-	n.in.withdrawn, n.in.serving = withdrawn, !withdrawn
+	n.in.withdrawn = withdrawn
+	n.in.serving = !slices.Contains(w.away(), n.in.node)
 	if withdrawn { // the node's broker keeps its outdated leaderships until it has rejoined
 		n.in.uncommitted, n.in.starved = false, time.Hour
 	} else if n.in.starved == time.Hour {
@@ -153,11 +155,13 @@ func (w *world) probe(from, to *node, timeout time.Duration) (outcome, time.Dura
 	return passed, took
 }
 
-// away returns the nodes that have withdrawn, or that all others ignore.
+// away returns the nodes that have withdrawn, or that have no lease because nothing reaches them.
 func (w *world) away() (ids []uint64) {
 	for _, n := range w.nodes {
-		heeds := func(other *node) bool { return other != n && !slices.Contains(other.decision.ignored, n.in.node) }
-		if n.in.withdrawn || !slices.ContainsFunc(w.nodes, heeds) {
+		reaches := func(other *node) bool {
+			return other != n && w.loss[[2]uint64{other.in.node, n.in.node}] != doctor.LosesAll
+		}
+		if n.in.withdrawn || !slices.ContainsFunc(w.nodes, reaches) {
 			ids = append(ids, n.in.node)
 		}
 	}
@@ -167,7 +171,7 @@ func (w *world) away() (ids []uint64) {
 // checkQuiet fails the test if a running node reports or does anything.
 func (w *world) checkQuiet() {
 	for _, n := range w.nodes {
-		if !n.down && !n.old && (n.decision.faulty || len(n.decision.ignored)+len(n.faults) > 0) {
+		if !n.down && !n.old && (n.decision.faulty || len(n.faults) > 0) {
 			w.t.Fatalf("at %v, node %d has decided %+v because of %v", w.now, n.in.node, n.decision, n.faults)
 		}
 	}

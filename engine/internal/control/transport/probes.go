@@ -3,7 +3,6 @@ package transport
 import (
 	"bytes"
 	"net"
-	"slices"
 	"sync/atomic"
 
 	"cairn/engine/link"
@@ -19,7 +18,6 @@ type Probes struct {
 	raft    *Raft
 	serve   atomic.Pointer[func(net.Conn)]
 	receive atomic.Pointer[func(from uint64, report []byte)]
-	ignored atomic.Pointer[[]uint64]
 }
 
 // Probes returns the transport for probes and reports.
@@ -44,9 +42,6 @@ func (p *Probes) SendReport(to uint64, report []byte) {
 	p.raft.link.Send(link.Raft, to, append([]byte(reportPrefix), report...), true)
 }
 
-// Ignore sets the nodes whose messages to the ensemble are dropped. It takes ownership of the slice.
-func (p *Probes) Ignore(nodes []uint64) { p.ignored.Store(&nodes) }
-
 // SendsSnapshot reports whether this node is sending a snapshot to another.
 func (p *Probes) SendsSnapshot() bool {
 	p.raft.mu.Lock()
@@ -54,12 +49,11 @@ func (p *Probes) SendsSnapshot() bool {
 	return len(p.raft.sending) > 0
 }
 
-// intercept handles a report, and reports whether a message must be kept from the ensemble.
+// intercept handles a report, and returns false for any other message.
 func (p *Probes) intercept(from uint64, b []byte) bool {
 	report, isReport := bytes.CutPrefix(b, []byte(reportPrefix))
 	if receive := p.receive.Load(); isReport && receive != nil {
 		(*receive)(from, report)
 	}
-	ignored := p.ignored.Load()
-	return isReport || (ignored != nil && slices.Contains(*ignored, from))
+	return isReport
 }
