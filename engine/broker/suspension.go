@@ -9,18 +9,15 @@ import (
 	"cairn/engine/broker/internal/logdirs"
 )
 
-// judgeDelays returns replica.Deps.Delays, which reports a slow broker to the controller.
-func (b *Broker) judgeDelays() func(time.Duration, map[int32]time.Duration, int64) {
-	var mu sync.Mutex // protects judge
-	judge := delays.Judge{Self: b.cfg.ID}
+// watchDelays returns replica.Deps.Delays, which reports a slow broker to the controller.
+func (b *Broker) watchDelays() func(time.Duration, map[int32]time.Duration, int64) {
+	var mu sync.Mutex // protects history
+	history := delays.History{Self: b.cfg.ID}
 	return func(now time.Duration, longest map[int32]time.Duration, bytes int64) {
 		s := b.catalog.Current().Settings
-		allowed := s.Milliseconds("cairn.commit.interval.ms")
-		if target := logdirs.LifeTarget(s); target.Years > 0 && !target.Overridden {
-			allowed = target.IntervalMax
-		}
+		allowed := max(s.Milliseconds("cairn.commit.interval.ms"), logdirs.WearLimit(s))
 		mu.Lock()
-		verdict, ok := judge.Observe(now, longest, bytes, allowed)
+		verdict, ok := history.Observe(now, longest, bytes, allowed)
 		mu.Unlock()
 		if len(longest) > 0 {
 			b.deps.Observer.Log.Debug("the longest times in which replicas have stored records", "by_node", longest)

@@ -27,8 +27,9 @@ type guard struct {
 	allowed  atomic.Pointer[Divergence]
 	// acked is the end of the records that this replica has acknowledged with acks=1.
 	acked atomic.Int64
-	// unnoted is the lowest leader epoch for which Deps.LeaderAcks is due. Only the shard uses it.
-	unnoted int32
+	// unnoted is the lowest leader epoch for which Deps.LeaderAcks is due, and unstored the lowest for
+	// which it has not completed. Only the shard uses them.
+	unnoted, unstored int32
 }
 
 // Distrust describes leaders that may have lacked committed records. The zero value describes none.
@@ -52,25 +53,33 @@ func (r *Replica) Distrust(d Distrust) {
 	}
 }
 
-// AckedIn tells a replica that has just been opened the last epoch of Deps.LeaderAcks. All records of
-// that epoch then count as acknowledged.
+// AckedIn tells a replica that has just been opened the last epoch of Deps.LeaderAcks. All records up
+// to the end of that epoch then count as acknowledged.
 func (r *Replica) AckedIn(epoch int32) {
-	if found, end := r.View().Log.EpochEnd(epoch); found == epoch {
-		r.guard.acked.Store(end)
+	v := r.View()
+	found, end := v.Log.EpochEnd(epoch)
+	if found < 0 { // the epoch was truncated, but earlier ones may have such records too
+		end = v.End
 	}
+	r.guard.acked.Store(end)
 }
 
-// noteLeaderAcks is called before the appends with acks=1 are acknowledged up to an offset.
-func (s *shard) noteLeaderAcks(r *Replica, offset int64) {
+// admitLeaderAcks returns the offset up to which durable appends with acks=1 may be acknowledged. Until
+// Deps.LeaderAcks has stored the epoch, they wait for their commit, or a power cut could hide their loss.
+func (s *shard) admitLeaderAcks(r *Replica, durable int64) int64 {
 	o, g := &r.own, &r.guard
-	if len(o.written) == 0 || offset <= o.state.HighWatermark() || o.written[0].end > offset {
-		return
+	if len(o.written) == 0 || durable <= o.state.HighWatermark() || o.written[0].end > durable {
+		return durable
 	}
-	g.acked.Store(max(g.acked.Load(), min(offset, o.written[len(o.written)-1].end)))
-	if _, epoch := o.state.Leader(); epoch >= g.unnoted && s.deps.LeaderAcks != nil {
-		g.unnoted = epoch + 1
-		s.deps.LeaderAcks(r, epoch)
+	if _, epoch := o.state.Leader(); epoch >= g.unstored && s.deps.LeaderAcks != nil {
+		if epoch >= g.unnoted {
+			g.unnoted = epoch + 1
+			s.deps.LeaderAcks(r, epoch, func() { s.inbox.Post(message{kind: msgAcksStored, replica: r, epoch: epoch}) })
+		}
+		return o.state.HighWatermark()
 	}
+	g.acked.Store(max(g.acked.Load(), min(durable, o.written[len(o.written)-1].end)))
+	return durable
 }
 
 // Discard allows the truncation that Deps.Diverged has reported.

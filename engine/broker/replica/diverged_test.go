@@ -54,11 +54,18 @@ func TestTruncationOfRecordsWithAcks1IsReported(t *testing.T) {
 	for _, acks := range []int16{0, 1, -1} {
 		g, reports := guarded(t)
 		var epochs []int32
-		g.r.shard.deps.LeaderAcks = func(_ *Replica, epoch int32) { epochs = append(epochs, epoch) }
+		stored := func() {}
+		g.r.shard.deps.LeaderAcks = func(_ *Replica, epoch int32, done func()) { epochs, stored = append(epochs, epoch), done }
 		g.r.Lead(9, partition.Membership{Replicas: []partition.Member{{Broker: 2, Epoch: 1}}, InSync: []int32{1, 2}}, func(int32, error) {})
 		for range 2 {
 			g.send(-1, 0, 1, acks)
 			g.sched.RunFor(time.Second)
+		}
+		before := len(g.r.own.written)
+		stored()
+		g.sched.RunFor(time.Millisecond)
+		if after := len(g.r.own.written); acks == 1 && (before != 2 || after != 0) {
+			t.Errorf("%d appends wait until the epoch is stored, and %d afterwards", before, after)
 		}
 		for range 2 { // the second time as after a restart
 			*reports = nil

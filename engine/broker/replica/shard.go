@@ -40,6 +40,7 @@ const (
 	msgContinueAt
 	msgReplace
 	msgCompacted
+	msgAcksStored
 	msgKeys
 	msgClose
 )
@@ -201,6 +202,8 @@ func (s *shard) handle(m *message) {
 		m.closed(s.onSkipGap(r, m.copy))
 	case msgReplace, msgCompacted:
 		s.onCompaction(r, m)
+	case msgAcksStored:
+		r.guard.unstored = max(r.guard.unstored, m.epoch+1)
 	case msgKeys:
 		s.onKeys(r)
 	case msgClose:
@@ -307,8 +310,7 @@ func (s *shard) complete(r *Replica) {
 	own := o.state.Own()
 	o.written.markDurable(own, s.now.Mono)
 	o.parked.markDurable(own, s.now.Mono)
-	s.noteLeaderAcks(r, own)
-	o.written.complete(own, o.state.Start(), s.now.Mono)
+	o.written.complete(s.admitLeaderAcks(r, own), o.state.Start(), s.now.Mono)
 	o.parked.complete(o.state.HighWatermark(), o.state.Start(), s.now.Mono)
 }
 

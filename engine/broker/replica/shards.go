@@ -53,9 +53,9 @@ type Deps struct {
 	// Diverged is called each time a follower refuses to truncate records that may be committed
 	// (partition.ErrDiverged). If it is nil, followers truncate them.
 	Diverged func(r *Replica, d Divergence)
-	// LeaderAcks is called once in each leader epoch in which records are acknowledged before they are
-	// committed. It may be nil.
-	LeaderAcks func(r *Replica, epoch int32)
+	// LeaderAcks is called once in each leader epoch, before uncommitted records are acknowledged. It
+	// must store the epoch for Replica.AckedIn, and then call done. It may be nil.
+	LeaderAcks func(r *Replica, epoch int32, done func())
 	// Vouched is called when a follower's durable offset (View.Vouches) has changed. It may be nil.
 	Vouched func(r *Replica)
 	// Propose, which may be nil, asks the controller for a new ISR. The isr argument excludes the

@@ -12,16 +12,16 @@ import (
 // truncate such records unreported. It is stored in the first log directory.
 type leaderAcks struct {
 	epochs  map[string]int32 // by acksKey
-	changed bool
+	waiting []func()         // for the next write
 }
 
 func acksKey(p *part) string { return fmt.Sprintf("%v-%d", p.topicID, p.tp.Partition) }
 
 // LeaderAcks implements replica.Deps.LeaderAcks.
-func (t *Topics) LeaderAcks(r *replica.Replica, epoch int32) {
+func (t *Topics) LeaderAcks(r *replica.Replica, epoch int32, done func()) {
 	t.post(func(o *owner) {
 		if p, a := o.parts[r.TopicPartition()], &o.resolutions.acks; p != nil && p.replica == r {
-			a.epochs[acksKey(p)], a.changed = epoch, true
+			a.epochs[acksKey(p)], a.waiting = epoch, append(a.waiting, done)
 		}
 	})
 }
@@ -39,9 +39,18 @@ func (a *leaderAcks) opened(p *part) {
 }
 
 func (a *leaderAcks) storeIfChanged(o *owner) {
-	if a.changed {
-		content, _ := json.Marshal(a.epochs) // cannot fail
-		o.deps.Dirs[0].Integrity.LeaderAcks.Write(content)
-		a.changed = false
+	if len(a.waiting) == 0 {
+		return
 	}
+	content, _ := json.Marshal(a.epochs) // cannot fail
+	dir, waiting := o.deps.Dirs[0], a.waiting
+	a.waiting = nil
+	dir.Integrity.LeaderAcks.Write(content)
+	dir.CheckpointNew(func(err error) {
+		for _, done := range waiting {
+			if err == nil { // or else acks=1 keeps waiting for the commit in this epoch
+				done()
+			}
+		}
+	})
 }

@@ -283,7 +283,7 @@ func (r *rollbacks) reports() (all []damage.Report) {
 		return nil
 	}
 	for _, dir := range slices.Sorted(maps.Keys(r.byDir)) {
-		report := damage.Report{Kind: damage.RolledBack, Path: dir, State: damage.Repaired, Detail: "the replicas copy them from the leaders"}
+		report := damage.Report{Kind: damage.RolledBack, Path: dir, State: damage.Repaired, Detail: "the replicas copy them from the leaders that have them"}
 		lacked, what := r.byDir[dir].certain, "that the node had flushed"
 		if len(lacked) == 0 {
 			report.Kind, lacked, what = damage.Behind, r.byDir[dir].possible, "that another follower had"

@@ -20,7 +20,8 @@ const (
 	// A broker is slow if it was late in lateMin of its last windowsKept windows.
 	windowsKept, lateMin = 8, 5
 	// A broker is late after delayMin, which is far above a flush of a healthy SD card, and just
-	// below two of TCP's retransmissions. Under load, it gets another delayMin for each loadStep bytes in a window.
+	// below two of TCP's retransmissions. Under load, it gets another delayMin for each loadStep
+	// bytes in a window.
 	delayMin = 400 * time.Millisecond
 	loadStep = 5 << 20
 	// A slow broker takes factor times as long as its peers do, apart from their worst peerOutliers
@@ -28,8 +29,8 @@ const (
 	factor, peerOutliers = 3, 2
 )
 
-// Judge holds the recent measurements of one leader.
-type Judge struct {
+// History holds the recent measurements of one leader.
+type History struct {
 	// Self is the leader's broker ID.
 	Self int32
 
@@ -60,26 +61,26 @@ func (s *series) highest(skip int) time.Duration {
 // Observe takes the brokers' longest delays in some partitions, and the bytes that were appended to
 // those. If one of the delays confirms that a broker is slow, it returns a verdict. allowed is the time
 // by which settings let a broker postpone a flush.
-func (j *Judge) Observe(now time.Duration, delays map[int32]time.Duration, bytes int64, allowed time.Duration) (catalog.Suspension, bool) {
-	if j.delays == nil {
-		j.delays = map[int32]*series{}
+func (h *History) Observe(now time.Duration, delays map[int32]time.Duration, bytes int64, allowed time.Duration) (catalog.Suspension, bool) {
+	if h.delays == nil {
+		h.delays = map[int32]*series{}
 	}
-	*j.bytes.at(now) += bytes
+	*h.bytes.at(now) += bytes
 	for broker, delay := range delays {
-		if j.delays[broker] == nil {
-			j.delays[broker] = &series{}
+		if h.delays[broker] == nil {
+			h.delays[broker] = &series{}
 		}
-		if s := j.delays[broker]; delay > Window && now-s.window >= 2*Window {
+		if s := h.delays[broker]; delay > Window && now-s.window >= 2*Window {
 			*s.at(now - Window) = int64(delay) // it has lasted through the previous window
 		}
-		longest := j.delays[broker].at(now)
+		longest := h.delays[broker].at(now)
 		*longest = max(*longest, int64(delay))
 	}
-	limit := allowed + delayMin + delayMin*time.Duration(slices.Max(j.bytes.values)/loadStep)
+	limit := allowed + delayMin + delayMin*time.Duration(slices.Max(h.bytes.values)/loadStep)
 	var slow []int32
 	delay, peers, prompt := time.Duration(0), time.Duration(0), 0
-	for _, broker := range slices.Sorted(maps.Keys(j.delays)) {
-		switch s := j.delays[broker]; {
+	for _, broker := range slices.Sorted(maps.Keys(h.delays)) {
+		switch s := h.delays[broker]; {
 		case now-s.window > windowsKept*Window:
 		case len(s.values) >= lateMin && s.highest(lateMin-1) >= limit:
 			slow, delay = append(slow, broker), max(delay, s.highest(lateMin-1))
@@ -91,9 +92,9 @@ func (j *Judge) Observe(now time.Duration, delays map[int32]time.Duration, bytes
 		return catalog.Suspension{}, false
 	}
 	verdict := catalog.Suspension{Broker: slow[0], DelayMs: delay.Milliseconds(), PeersMs: peers.Milliseconds()}
-	if prompt == 1 && !slices.Contains(slow, j.Self) {
+	if prompt == 1 && !slices.Contains(slow, h.Self) {
 		// All followers are late, so the cause may be this leader's network. Only another can tell.
-		verdict.Broker, verdict.Trial = j.Self, true
+		verdict.Broker, verdict.Trial = h.Self, true
 		return verdict, true
 	}
 	return verdict, len(slow) == 1

@@ -47,7 +47,7 @@ func TestVerdicts(t *testing.T) {
 		"all followers":          {devices: []device{ssd, worn, worn}, want: "0 true"},
 	} {
 		for seed := range uint64(50) {
-			j, r, got := Judge{}, rand.New(rand.NewPCG(seed, 0)), ""
+			j, r, got := History{}, rand.New(rand.NewPCG(seed, 0)), ""
 			for window := range 40 {
 				delays := map[int32]time.Duration{}
 				for broker, d := range c.devices {

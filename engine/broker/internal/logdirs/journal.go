@@ -17,6 +17,14 @@ func LifeTarget(s *settings.Broker) strain.Target {
 	}
 }
 
+// WearLimit returns the longest commit interval that a target for the disk's life may cause.
+func WearLimit(s *settings.Broker) time.Duration {
+	if target := LifeTarget(s); target.Years > 0 && !target.Overridden {
+		return target.IntervalMax
+	}
+	return 0
+}
+
 // FollowCommitInterval passes cairn.commit.interval.ms and the limit for SetWearInterval to the commit
 // journals of the log directories, now and whenever the settings change. It also tells the journals
 // which topics belong to transforms.
@@ -28,12 +36,8 @@ func (set *Set) FollowCommitInterval(c *catalog.Catalog) {
 		if before != nil && before.Settings == after.Settings {
 			return
 		}
-		var limit time.Duration
-		if target := LifeTarget(after.Settings); target.Years > 0 && !target.Overridden {
-			limit = target.IntervalMax
-		}
 		for _, dir := range set.Opened() {
-			dir.Journal.SetWearLimit(limit)
+			dir.Journal.SetWearLimit(WearLimit(after.Settings))
 			dir.Journal.SetCommitInterval(after.Settings.Milliseconds("cairn.commit.interval.ms"))
 		}
 	}
