@@ -102,6 +102,12 @@ type Log struct {
 // Start returns the log start offset.
 func (l Log) Start() int64 { return l.replica.View().Start }
 
+// End returns the log end offset, and whether all records below it are committed.
+func (l Log) End() (offset int64, committed bool) {
+	v := l.replica.View()
+	return v.End, v.HighWatermark == v.End
+}
+
 // Read is coordinator.Log's Read. It may block on the disk.
 func (l Log) Read(offset int64, bytesMax int, buf []byte) ([]byte, error) {
 	log := coordinator.ReplicaLog(l.replica)

@@ -71,14 +71,20 @@ type runner struct {
 	logLimit observe.Seldom
 }
 
-// startRunner commits a fence and loads the log in the background, and then publishes its route.
-func startRunner(s *Server, log privatelog.Log) *route {
+// startRunner loads the log in the background, and then publishes its route. It first commits a fence,
+// unless no record of an earlier hub can be uncommitted or in flight. A needless write would keep an
+// offline replica from being elected. reused means that a hub has run in the same leader epoch.
+func startRunner(s *Server, log privatelog.Log, reused bool) *route {
 	r := &runner{server: s, route: newRoute(s), log: log, input: semaphore.NewWeighted(inputBytesMax)}
 	self := &peer{deliver: r.route.deliver, conns: map[uint64]*attachment{}}
 	r.route.runner = r
 	r.route.sendWithin = func(f frame, timeout time.Duration) bool { return r.submit(self, f, timeout) }
 	r.mailbox = mailbox.New(s.deps.Runtime, "mqtt hub", 1, r) // input bounds it instead
 	r.post(func() {
+		if end, committed := log.End(); committed && end > 0 && !reused {
+			r.load(end)
+			return
+		}
 		log.Append(state.Fence(r.now.Wall), privatelog.AnyOffset, func(offset int64, err error) {
 			r.postResult(err, func() { r.load(offset + 1) })
 		})

@@ -33,6 +33,7 @@ type supervisor struct {
 	server   *Server
 	target   target
 	route    *route
+	used     privatelog.Log // by the latest hub on this node
 	backoff  time.Duration
 	retryAt  time.Time
 	creating atomic.Bool
@@ -75,7 +76,7 @@ func (v *supervisor) reconcile() {
 		v.route.runner.inspect()
 	case v.route != nil || time.Now().Before(v.retryAt):
 	case want.node == s.deps.NodeID:
-		v.route = startRunner(s, want.log)
+		v.route, v.used = startRunner(s, want.log, want.log == v.used), want.log
 	default:
 		v.route = startLink(s, want.node)
 	}
