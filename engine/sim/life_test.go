@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"cairn/engine/broker/catalog"
 	"cairn/engine/doctor"
 )
 
@@ -17,15 +18,18 @@ const (
 	wornCard     faultKind = "card"
 	lossyCable   faultKind = "cable"
 	equallySlow  faultKind = "slow"
+	growth       faultKind = "growth"
 )
 
-var lifeCycle = []faultKind{neverReturns, replaced, closedPort, wornCard, lossyCable, equallySlow}
+var lifeCycle = []faultKind{neverReturns, replaced, closedPort, wornCard, lossyCable, equallySlow, growth}
 
 const (
 	// suspendedMax is the time within which a slow node must be suspended.
 	suspendedMax = 90 * time.Second
 	// returnedMax exceeds a trial, and the first backoffs of a suspension.
 	returnedMax = 3 * time.Minute
+	// grownMax is the time within which one node must have become a cluster of three.
+	grownMax = 2 * time.Minute
 	// A lossy cable loses lossPercent of its packets. TCP's retransmission timeout starts at timeoutMin.
 	lossPercent = 15
 	timeoutMin  = 200 * time.Millisecond
@@ -51,6 +55,10 @@ func (s *singleFault) live() {
 		s.cutSite(func() { s.dead, s.noticeable = true, true })
 		s.watch()
 		s.replaceIfDue()
+	case growth: // the new nodes must have everything
+		s.faulty, s.noticeable = w.boxes[w.ids[0]], true
+		s.switchOff(s.faulty, w.rand().IntN(2) == 0)
+		s.watch()
 	case closedPort:
 		for _, peer := range s.healthy() {
 			w.net.impair(peer.id, s.faulty.id, noDial)
@@ -75,6 +83,40 @@ func (s *singleFault) live() {
 		w.failf("-sim.fault=%s: use one of %v", s.kind, lifeCycle)
 	}
 	s.repair()
+}
+
+// beginAlone starts the first node as the only voter. Unlike a real standalone node, it already lists the
+// others as observers, so it first waits for their clocks.
+func (s *singleFault) beginAlone() {
+	w := s.w
+	w.voters, w.learners, w.admits = w.ids[:1], w.ids[1:], true
+	for _, id := range w.learners {
+		w.boxes[id].off = true
+	}
+	w.boxes[w.ids[0]].open()
+	s.wait(time.Minute)
+}
+
+// grow starts the other nodes under load, and watches the services until those nodes vote and have a
+// replica of every partition.
+func (s *singleFault) grow() {
+	w, services := s.w, s.w.services()
+	first := w.boxes[w.ids[0]].proc
+	for _, id := range w.learners {
+		w.sched.After(w.faults.duration(2*returnDelayMax), "join", func() { s.switchOn(w.boxes[id]) })
+	}
+	grown := func() bool {
+		w.checkOutages(services, resumeMax)
+		for t := range first.Catalog().Topics() {
+			if slices.ContainsFunc(t.Partitions, func(p *catalog.Partition) bool { return len(p.ISR) < len(w.ids) }) {
+				return false
+			}
+		}
+		return len(first.Ensemble.Status().Voters) == len(w.ids)
+	}
+	if !s.poll(grownMax, grown) {
+		w.failf("the cluster has not grown after %v: %s", grownMax, w.describe())
+	}
 }
 
 func (s *singleFault) replaceIfDue() {

@@ -183,6 +183,9 @@ func (s *singleFault) warmUp() bool {
 	}
 	s.deletion.leaveIdleState(w)
 	s.wait(4 * time.Second)
+	if s.kind == growth {
+		s.grow()
+	}
 	if !s.awaitHealthy() {
 		return false
 	}

@@ -405,8 +405,12 @@ func (w *world) runUntil(limit time.Duration, cond func() bool) bool {
 
 // run is the whole run.
 func (w *world) run() {
-	for _, id := range w.ids {
-		w.boxes[id].open()
+	if w.single != nil && w.single.kind == growth {
+		w.single.beginAlone()
+	} else {
+		for _, id := range w.ids {
+			w.boxes[id].open()
+		}
 	}
 	synctest.Wait()
 	limit := quietMax
