@@ -186,7 +186,11 @@ func (n LocalSocket) Kafka(ctx context.Context, _, address string) (net.Conn, er
 	if err != nil {
 		return nil, fmt.Errorf("the broker at %s cannot be reached through %s", address, n)
 	}
-	return n.speak(ctx, "kafka", node.LocalKafka+strconv.FormatUint(number, 10))
+	c, err := n.speak(ctx, "kafka", node.LocalKafka+strconv.FormatUint(number, 10))
+	if err != nil && number != 0 { // the client tries another broker only after this type of error
+		return nil, &net.OpError{Op: "dial", Net: name, Err: err}
+	}
+	return c, err
 }
 
 // LocalKafkaSeed is the bootstrap address for a Kafka client that uses the socket.
