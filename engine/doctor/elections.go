@@ -49,7 +49,7 @@ func (d *diagnosis) elections(s *catalog.Snapshot) {
 				waiting[node] = append(waiting[node], fmt.Sprintf("%s-%d", t.Name, p.Index))
 			}
 			for _, node := range p.Replicas {
-				if p.Unproven.Epoch > 0 && !p.Unproven.Compared && s.Broker(node) == nil {
+				if p.Unproven.Epoch > 0 && !p.Unproven.Compared && s.LeaderOf(p) != catalog.NoLeader && s.Broker(node) == nil {
 					skipped[node] = append(skipped[node], fmt.Sprintf("%s-%d", t.Name, p.Index))
 				}
 			}

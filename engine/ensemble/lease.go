@@ -27,11 +27,15 @@ func (e *Ensemble) HasLease() bool {
 	return e.lease.held
 }
 
-// OnLease sets the function that is called when HasLease changes. It must not block.
+// OnLease sets the function that is called when HasLease changes, and at once if a lease has
+// expired already. It must not block.
 func (e *Ensemble) OnLease(changed func(held bool)) {
 	e.lease.mu.Lock()
 	defer e.lease.mu.Unlock()
 	e.lease.changed = changed
+	if !e.lease.held && e.lease.renewed > 0 {
+		changed(false)
+	}
 }
 
 // beginServing and endServing change Ensemble.Serving.

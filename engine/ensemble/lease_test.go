@@ -31,6 +31,11 @@ func TestLeaseOutlastsOnlyShortOutages(t *testing.T) {
 			if e.HasLease() != c.want[len(c.want)-1] || !slices.Equal(changes, c.want) {
 				t.Errorf("%+v: the changes are %v", c, changes)
 			}
+			late := true
+			e.OnLease(func(held bool) { late = held })
+			if late != e.HasLease() {
+				t.Errorf("%+v: a late subscriber misses the expiry", c)
+			}
 		})
 	}
 }

@@ -104,6 +104,21 @@ func TestABoxIsRegisteredWhileItIsHeard(t *testing.T) {
 	}
 }
 
+func TestANodeThatCanOnlySendLosesItsRegistration(t *testing.T) {
+	for seed := range uint64(4) {
+		n := three(t, seed, limits.ZooKeeper{})
+		n.registered(t)
+		leader, follower, other := n.followers(t)
+		id := []*box{leader, follower}[seed%2].cfg.Box
+		for from := range n.boxes {
+			n.deaf[[2]uint64{from, id}] = true
+		}
+		if took := n.goes(t, other, id); took > leaseTime {
+			t.Errorf("seed %d: the registration has lasted %v", seed, took)
+		}
+	}
+}
+
 // A process that is killed just after it has proposed its registration leaves that entry in flight.
 func TestARegistrationReplacesOneThatWasStillInFlight(t *testing.T) {
 	for _, ahead := range []uint64{1, 5} {

@@ -316,8 +316,7 @@ func Diff(before, after *Snapshot, f func(before, after *Topic)) {
 	})
 }
 
-// SameBrokers reports whether no broker's registration znode or Trims was created, changed or
-// deleted between two snapshots.
+// SameBrokers reports whether two snapshots have the same registrations, Trims and Suspension.
 func SameBrokers(a, b *Snapshot) bool {
 	return a.brokers.Same(b.brokers) && a.trims.Same(b.trims) && a.Suspension == b.Suspension
 }

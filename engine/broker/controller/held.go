@@ -20,12 +20,12 @@ import (
 func hold(s *catalog.Snapshot, f *facts, t *catalog.Topic, p *catalog.Partition, next *catalog.PartitionState, short []int32) {
 	next.Held = false
 	b := s.Broker(next.Leader)
-	if len(next.ISR) < t.Settings.EffectiveMinISR(p.Factor()) || b == nil || !b.Support().Running.Has(feature.HeldReplicas) {
+	if len(next.ISR) < t.Settings.EffectiveMinISR(p.Factor()) || b == nil {
 		return
 	}
 	candidates := t.Candidates(p)
 	clean := slices.Contains(candidates, next.Leader)
-	next.ELR = without(candidates, func(r int32) bool {
+	held := without(candidates, func(r int32) bool {
 		if !clean || slices.Contains(next.ISR, r) || slices.Contains(short, r) {
 			return true
 		}
@@ -34,5 +34,7 @@ func hold(s *catalog.Snapshot, f *facts, t *catalog.Topic, p *catalog.Partition,
 		}
 		return !s.ReplicaOnline(p, r) || s.Forgetful(t, p, r) || refilling(s, p, r)
 	})
-	next.Held = len(next.ELR) > 0
+	if len(held)+len(next.ELR) > 0 && b.Support().Running.Has(feature.HeldReplicas) {
+		next.ELR, next.Held = held, len(held) > 0
+	}
 }

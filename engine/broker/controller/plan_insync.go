@@ -177,14 +177,10 @@ func inOrderOf(replicas, brokers []int32) []int32 {
 // Unless it is held, the previous ELR is dropped if the old ISR meets the minimum, as after the minimum
 // was lowered. The leader may then have acknowledged records that the previous ELR's members lack.
 func eligibleLeaders(t *catalog.Topic, p *catalog.Partition, isr []int32) (elr []int32) {
-	before, minimum := p.ELR, t.Settings.EffectiveMinISR(p.Factor())
-	if len(isr) >= minimum {
+	if len(isr) >= t.Settings.EffectiveMinISR(p.Factor()) {
 		return nil
 	}
-	if len(p.ISR) >= minimum && !p.Held {
-		before = nil
-	}
-	for _, r := range slices.Concat(before, p.ISR) {
+	for _, r := range slices.Concat(t.Candidates(p)[len(p.ISR):], p.ISR) {
 		if !slices.Contains(isr, r) && !slices.Contains(elr, r) {
 			elr = append(elr, r)
 		}

@@ -33,3 +33,18 @@ func TestWithoutALeaseOnlySolePartitionsAreServed(t *testing.T) {
 		}
 	}
 }
+
+func TestWithoutALeaseAConsumerReadsToTheEndAndIsThenRefused(t *testing.T) {
+	r := newRig(t)
+	r.topic("shared", 1)
+	r.dial().tryProduce(9, produceRequest("shared", 0, -1, batchOf(func(*batch.Options) {}, "v")))
+	p := r.catalog.Current().Topic("shared").Partition(0)
+	p.Replicas, p.ELR, p.Held = []int32{rigBroker, 2}, []int32{2}, true
+	r.SetLease(false)
+	for offset, want := range []int16{codeNone, kerr.NotLeaderForPartition.Code} {
+		got := r.dial().fetch(12, fetchRequest("shared", int64(offset), 0)).Topics[0].Partitions[0]
+		if got.ErrorCode != want || (len(got.RecordBatches) > 0) != (offset == 0) {
+			t.Errorf("offset %d: error code %d, and %d bytes", offset, got.ErrorCode, len(got.RecordBatches))
+		}
+	}
+}
