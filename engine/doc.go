@@ -374,15 +374,18 @@
 //
 // None of these rules affects safety, which rests on raft terms and leader epochs.
 //
-//   - The raft leader ends the session of a node that falls silent, and with it the broker's
-//     registration. All timeouts grow while nodes are slow (ensemble/pace.go).
-//   - A node without a quorum loses its lease by its own timer (ensemble/lease.go), and sends its
-//     Kafka and MQTT clients elsewhere.
-//   - A partition's leader removes a follower that lags for 30 s from the ISR.
-//   - Leaders measure how long each replica takes to store records (broker/internal/delays). The
-//     controller suspends a node that is persistently late (controller/plan_suspend.go).
-//   - A node gives up all roles if its disk has stalled (control/diskguard), or if the probes blame it
-//     for a faulty link (control/linkguard).
+//  1. Lease. The raft leader ends the session of a node that stops responding, and with it the broker's
+//     registration. That node steps down by its own timer (ensemble/lease.go), and sends its clients
+//     elsewhere. All timeouts grow while nodes are slow (ensemble/pace.go).
+//  2. ISR lag. As in Kafka, a leader removes a follower that lags for 30 s from the ISR.
+//  3. Suspension. Leaders measure how long each replica takes to store records (broker/internal/delays).
+//     The controller suspends a node that is persistently late (controller/plan_suspend.go).
+//  4. Withdrawal (control/diskguard). A node gives up all roles if the others can replace it, and its
+//     disk has stalled or is full, it commits nothing, or the probes blame it for a faulty link
+//     (control/linkguard).
+//
+// Leases and suspension cannot replace the probes. Both ends of a link between two followers keep their
+// leases, and a suspended node's connectors and MQTT clients would still need that link.
 //
 // A replica that has left the ISR may still be elected until its leader commits without it
 // (controller/held.go).

@@ -19,10 +19,10 @@ const (
 	replicatedValueBytes = 1000
 )
 
-// inTurns returns the median of a measurement with this build and with the release uncompared. Each
+// inTurns returns the median of a measurement with this build and with a release. Each
 // measurement has a new cluster of three nodes, and the builds alternate in going first.
-func inTurns(b *testing.B, measure func(*harness.Cluster) time.Duration) (current, released time.Duration) {
-	binaries := []string{harness.Binary(b), harness.ReleasedBinary(b, uncompared)}
+func inTurns(b *testing.B, release string, measure func(*harness.Cluster) time.Duration) (current, released time.Duration) {
+	binaries := []string{harness.Binary(b), harness.ReleasedBinary(b, release)}
 	var times [2][]time.Duration
 	for round := range costRounds * b.N {
 		for _, i := range []int{round % 2, 1 - round%2} {
@@ -33,7 +33,7 @@ func inTurns(b *testing.B, measure func(*harness.Cluster) time.Duration) (curren
 		}
 	}
 	current, released = median(times[0]), median(times[1])
-	b.Logf("%v, and %v with %s", current, released, uncompared)
+	b.Logf("%v, and %v with %s", current, released, release)
 	return current, released
 }
 
@@ -42,7 +42,7 @@ func inTurns(b *testing.B, measure func(*harness.Cluster) time.Duration) (curren
 func BenchmarkSiteRestart(b *testing.B) {
 	for name, end := range map[string]func(*harness.Cluster, ...*harness.Node){"kill": (*harness.Cluster).Kill, "stop": (*harness.Cluster).Stop} {
 		b.Run(name, func(b *testing.B) {
-			current, released := inTurns(b, func(c *harness.Cluster) time.Duration {
+			current, released := inTurns(b, uncompared, func(c *harness.Cluster) time.Duration {
 				topic := newBeacon(b, c, "restart", 60)
 				topic.client.Close()
 				end(c)
@@ -63,7 +63,7 @@ func BenchmarkSiteRestart(b *testing.B) {
 
 // BenchmarkReplicatedWrites compares the time for uncompressed records with acks=all and three replicas.
 func BenchmarkReplicatedWrites(b *testing.B) {
-	current, released := inTurns(b, func(c *harness.Cluster) time.Duration {
+	current, released := inTurns(b, unleased, func(c *harness.Cluster) time.Duration {
 		newBeacon(b, c, "load", 6).client.Close()
 		client := c.Kafka(kgo.DefaultProduceTopic("load"), kgo.ProducerBatchCompression(kgo.NoCompression()))
 		defer client.Close()

@@ -29,7 +29,7 @@ const (
 // times until ZooKeeper and Kafka acknowledge writes again. The builds take turns, and each round
 // has a new cluster, so that no round inherits extended timeouts.
 func BenchmarkFailover(b *testing.B) {
-	binaries := []string{harness.Binary(b), harness.ReleasedBinary(b, uncompared)}
+	binaries := []string{harness.Binary(b), harness.ReleasedBinary(b, unleased)}
 	for name, signal := range map[string]syscall.Signal{"kill": syscall.SIGKILL, "freeze": syscall.SIGSTOP} {
 		b.Run(name, func(b *testing.B) {
 			var znodes, records [2][]time.Duration
@@ -49,7 +49,7 @@ func compareFailover(b *testing.B, protocol string, times [2][]time.Duration) {
 	current, released := median(times[0]), median(times[1])
 	ratio := float64(current) / float64(released)
 	b.ReportMetric(ratio, protocol+"-ratio")
-	b.Logf("%s: %v, and %v with %s", protocol, current, released, uncompared)
+	b.Logf("%s: %v, and %v with %s", protocol, current, released, unleased)
 	if ratio > failoverRatioMax {
 		b.Errorf("%s: the ratio is %.2f, want at most %.2f", protocol, ratio, failoverRatioMax)
 	}

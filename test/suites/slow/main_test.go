@@ -11,12 +11,16 @@ import (
 // baseline is the release with which tests compare. Pass it to harness.ReleasedBinary.
 const baseline = "3a362fa"
 
-// uncompared is the last release whose restarted nodes did not compare their logs. The benchmarks of
-// failover, restarts and replication compare with it.
+// uncompared is the last release whose restarted nodes did not compare their logs. The benchmark of
+// restarts compares with it.
 const uncompared = "4e93a59a"
+
+// unleased is the last release without leases. The benchmarks of failover and replication compare with it.
+const unleased = "5dc0186c"
 
 func TestMain(m *testing.M) {
 	harness.NeedRelease(baseline)
 	harness.NeedRelease(uncompared)
+	harness.NeedRelease(unleased)
 	harness.MainIsolated(m, harness.Tool{Command: "nft", Package: "nftables"}, harness.Tool{Command: "setpriv", Package: "util-linux"})
 }

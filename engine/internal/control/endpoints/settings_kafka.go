@@ -27,6 +27,17 @@ const passwordVariable = "KAFKA_PASSWORD"
 func (k kafkaSettings) login() bool { return len(k.Mechanisms) > 0 }
 func (k kafkaSettings) tls() bool   { return strings.HasSuffix(k.Protocol, "SSL") }
 
+// A machine that loses its power closes no connection, so clients wait for their timeouts. The settings
+// for a cluster shorten those to these values, which still exceed the pauses of working SD cards.
+const (
+	requestTimeoutMs = "10000"
+	connectTimeoutMs = "5000"
+	timeoutsRemark   = "These timeouts shorten the wait for a machine that has lost its power or its network."
+)
+
+// failsOver reports whether the client has another broker to turn to.
+func (k kafkaSettings) failsOver() bool { return len(k.Brokers) > 1 }
+
 // mechanism returns the SASL mechanism to use. It prefers SCRAM-SHA-256, which all clients support.
 func (k kafkaSettings) mechanism() string {
 	for _, m := range []string{access.ScramSHA256, access.ScramSHA512, access.Plain, access.OAuthBearer} {
@@ -98,6 +109,9 @@ func javaSettings(k kafkaSettings) string {
 	}
 	if k.Certificate {
 		lines = append(lines, "ssl.keystore.type=PEM", "ssl.keystore.location="+property(k.key()))
+	}
+	if k.failsOver() {
+		lines = append(lines, "# "+timeoutsRemark, "request.timeout.ms="+requestTimeoutMs, "socket.connection.setup.timeout.ms="+connectTimeoutMs)
 	}
 	return k.remarks("#") + strings.Join(lines, "\n") + "\n"
 }
@@ -193,7 +207,13 @@ func franzSettings(k kafkaSettings) string {
 		imports.WriteString("\t\"crypto/tls\"\n\t\"crypto/x509\"\n\t\"errors\"\n")
 	}
 	if k.tls() || k.login() {
-		imports.WriteString("\t\"os\"\n\n")
+		imports.WriteString("\t\"os\"\n")
+	}
+	if k.failsOver() {
+		imports.WriteString("\t\"time\"\n")
+	}
+	if imports.Len() > 0 {
+		imports.WriteString("\n")
 	}
 	imports.WriteString("\t\"github.com/twmb/franz-go/pkg/kgo\"\n")
 	option("kgo.SeedBrokers(%s)", literals(k.Brokers))
@@ -215,6 +235,12 @@ func franzSettings(k kafkaSettings) string {
 		}
 		fmt.Fprintf(&imports, "\t\"github.com/twmb/franz-go/pkg/sasl/%s\"\n", from)
 		option("kgo.SASL(%s.Auth{User: %s, Pass: os.Getenv(%q)}.%s())", from, literal(k.user), passwordVariable, method)
+	}
+	if k.failsOver() { // a request's timeout is the sum of the first two
+		options.WriteString("\t\t// " + timeoutsRemark + "\n")
+		for _, name := range []string{"ProduceRequestTimeout", "RequestTimeoutOverhead", "DialTimeout"} {
+			option("kgo.%s(5 * time.Second)", name)
+		}
 	}
 	return k.remarks("//") + "package main\n\nimport (\n" + imports.String() + ")\n\nfunc kafkaOptions() ([]kgo.Opt, error) {\n" +
 		body.String() + "\treturn []kgo.Opt{\n" + options.String() + "\t}, nil\n}\n"

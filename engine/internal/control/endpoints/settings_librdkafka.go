@@ -27,6 +27,9 @@ func librdkafkaList(k kafkaSettings) []clientSetting {
 	if k.Certificate {
 		list = append(list, clientSetting{"ssl.certificate.location", k.key()}, clientSetting{"ssl.key.location", k.key()})
 	}
+	if k.failsOver() {
+		list = append(list, clientSetting{"socket.timeout.ms", requestTimeoutMs})
+	}
 	return list
 }
 

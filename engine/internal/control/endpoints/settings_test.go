@@ -22,6 +22,8 @@ sasl.mechanism=SCRAM-SHA-512
 sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required username="\u00e9\\"\\\\" password="PASSWORD";
 ssl.truststore.type=PEM
 ssl.truststore.location=ca.pem
+request.timeout.ms=10000
+socket.connection.setup.timeout.ms=5000
 `},
 		{"java", cert, `bootstrap.servers=10.0.0.1:9093,[fd00::2]:9093
 security.protocol=SSL
@@ -29,6 +31,8 @@ ssl.truststore.type=PEM
 ssl.truststore.location=ca.pem
 ssl.keystore.type=PEM
 ssl.keystore.location=anna.pem
+request.timeout.ms=10000
+socket.connection.setup.timeout.ms=5000
 `},
 		{"java", open, "bootstrap.servers=10.0.0.1:9093\nsecurity.protocol=PLAINTEXT\n"},
 		{"librdkafka", sasl, `bootstrap.servers=10.0.0.1:9093,[fd00::2]:9093
@@ -38,6 +42,7 @@ sasl.username=é"\
 sasl.password=PASSWORD
 ssl.ca.location=ca.pem
 ssl.endpoint.identification.algorithm=https
+socket.timeout.ms=10000
 `},
 		{"librdkafka", cert, `bootstrap.servers=10.0.0.1:9093,[fd00::2]:9093
 security.protocol=SSL
@@ -45,6 +50,7 @@ ssl.ca.location=ca.pem
 ssl.endpoint.identification.algorithm=https
 ssl.certificate.location=anna.pem
 ssl.key.location=anna.pem
+socket.timeout.ms=10000
 `},
 		{"kafkajs", sasl, `const { readFileSync } = require('node:fs')
 
