@@ -364,8 +364,8 @@ func (k *kafka) written(b *box, p partitionName, t *truth, old, v *replica.View)
 		if seglog.IsFiller(h) && h.LastOffset() < t.deleting {
 			return nil // the batch was corrupt here, and the others had deleted it
 		}
-		if seglog.IsFiller(h) && b == k.journals.damaged && h.BaseOffset >= t.high[h.LeaderEpoch] {
-			return nil // the journal lost records that were never acknowledged, and a truncation follows
+		if seglog.IsFiller(h) && (b == k.journals.damaged || k.w.single != nil && k.w.single.kind == olderFiles) && h.BaseOffset >= t.high[h.LeaderEpoch] {
+			return nil // a disk lost records that were never acknowledged, and a truncation follows
 		}
 		if k.w.faults.logs.epochFlipped(p, h.BaseOffset) {
 			return nil

@@ -215,16 +215,15 @@ func without(list []int32, gone func(int32) bool) []int32 {
 // new state. Writing a leaderless state would mean writing all of those brokers' partitions twice,
 // since the epochs arrive moments later.
 func choose(s *catalog.Snapshot, f *facts, t *catalog.Topic, p *catalog.Partition, next *catalog.PartitionState, kind electionKind) (leader int32, waiting bool) {
-	alive := func(r int32) bool {
-		b := s.Broker(r)
-		return b != nil && f.epochs.known(b) && s.ReplicaOnline(p, r) && mayLead(b, t)
-	}
+	online := func(r int32) bool { return s.Broker(r) != nil && s.ReplicaOnline(p, r) && mayLead(s.Broker(r), t) }
+	alive := func(r int32) bool { return online(r) && f.epochs.known(s.Broker(r)) }
 	verified := func(r int32) bool { return alive(r) && !slices.Contains(next.Unverified, r) }
 	allFull := !slices.ContainsFunc(next.ISR, func(r int32) bool { return !s.ReplicaFull(p, r) && !slices.Contains(next.Unverified, r) })
-	inSync := fullest(s, p, func(r int32) bool {
-		return verified(r) && slices.Contains(next.ISR, r) && (allFull || !s.ReplicaFull(p, r))
+	// A new controller learns its own epochs first, which must not let it overtake a fuller replica.
+	best := fullest(s, p, func(r int32) bool {
+		return online(r) && !slices.Contains(next.Unverified, r) && slices.Contains(next.ISR, r) && (allFull || !s.ReplicaFull(p, r))
 	})
-	inSync = unsuspended(s, p, inSync)
+	inSync := unsuspended(s, p, func(r int32) bool { return best(r) && alive(r) })
 	if kind == preferredElection && inSync(p.Replicas[0]) {
 		return p.Replicas[0], false
 	}

@@ -34,6 +34,8 @@ func TestElectionPrefersTheISRThenTheELR(t *testing.T) {
 		"down=1,2":                      "3@1 isr[3] elr[1 2]",
 		"down=1 unasked=2":              "3@1 isr[2 3] elr[1]",
 		"down=1 unasked=2,3 unplaced=2": "waits",
+		"down=1 unasked=2 trimmed=3":    "waits",
+		"down=2 unasked=1 trimmed=3":    "waits",
 		"isr=1 down=1":                  "-1@1 isr[] elr[1]",
 		"isr=1 elr=3 down=1":            "3@1 isr[3] elr[1]",
 		"full=1,2,3 down=1":             "2@1 isr[2 3] elr[1]",
