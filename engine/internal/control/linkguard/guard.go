@@ -104,7 +104,10 @@ func (g *Guard) CheckReady() error {
 
 // Facts implements health.FactSource.
 func (g *Guard) Facts() func(*doctor.Facts) {
-	return func(f *doctor.Facts) { f.Network = g.status.Load().network }
+	return func(f *doctor.Facts) {
+		n := g.status.Load().network
+		f.Network.Links, f.Network.Stalls = n.Links, n.Stalls
+	}
 }
 
 // WriteMetrics writes the Guard's metrics.

@@ -230,7 +230,11 @@ func TestALeaderThatCommitsNothingLosesItsRoles(t *testing.T) {
 		if stalls := w.nodes[1].status().network.Stalls; c.after == stalledMin && (len(stalls) != 1 || stalls[0].Node != 1) {
 			t.Errorf("%s: node 2 reports %+v", name, stalls)
 		}
-		w.run(stalledFor+5*time.Second, nil)
+		if len(w.loss) == 0 {
+			w.run(stalledFor, nil)
+		}
+		clear(w.loss)
+		w.run(8*time.Second, nil)
 		if c.after > 0 && leader.in.withdrawn {
 			t.Errorf("%s: the node has not returned", name)
 		}

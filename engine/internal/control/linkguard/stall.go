@@ -32,6 +32,7 @@ type progress struct {
 	excusedAt time.Duration
 	stall     stall
 	stalledAt time.Duration
+	explained bool // by faulty links, whose repair ends the stall
 }
 
 // step updates the stall, and reports whether writes have waited long enough to exchange reports.
@@ -52,10 +53,10 @@ func (p *progress) step(now time.Duration, in *sample, c cluster, faultyLinks bo
 	waited, starved := min(now-p.movedAt, now-p.excusedAt), min(in.starved, now-p.excusedAt)
 	switch {
 	case waited >= extend(stalledMin, factor) || (faultyLinks && waited >= extend(explainedMin, factor)):
-		p.stall, p.stalledAt = commitStall, now
+		p.stall, p.stalledAt, p.explained = commitStall, now, faultyLinks
 	case starved >= extend(stalledMin, factor):
-		p.stall, p.stalledAt = partitionStall, now
-	case now-p.stalledAt >= stalledFor || (in.serving && !in.withdrawn && p.movedAt == now && in.starved == 0):
+		p.stall, p.stalledAt, p.explained = partitionStall, now, faultyLinks
+	case now-p.stalledAt >= stalledFor, p.explained && !faultyLinks, in.serving && !in.withdrawn && p.movedAt == now && in.starved == 0:
 		p.stall = noStall
 	}
 	return max(waited, starved) >= waitingMin
