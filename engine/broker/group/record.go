@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kbin"
-
 	"cairn/engine/broker/batch"
 )
 
@@ -19,8 +17,7 @@ type Record = batch.Pair
 // writes the versions below. Values of version 4 have compact lengths and tagged fields.
 //
 //	offset key    int16 1 | group string | topic string | partition int32
-//	offset value  int16 4 | the fields of version 3 | tag 0: topic id
-//	              int16 3 | offset int64 | leader epoch int32 | metadata string | commit time int64
+//	offset value  int16 3 | offset int64 | leader epoch int32 | metadata string | commit time int64 | optional topic id
 //	              int16 1 | offset int64 | metadata string | commit time int64 | expire time int64
 //	group key     int16 2 | group string
 //	group value   int16 3 | protocol type string | generation int32 | protocol nullable string | leader nullable string |
@@ -35,7 +32,6 @@ const (
 	groupKeyVersion          = 2
 	offsetValueVersion       = 3
 	offsetValueExpireVersion = 1
-	offsetValueTopicVersion  = 4
 	groupValueVersion        = 3
 	valueVersionMax          = 4
 )
@@ -82,16 +78,15 @@ func offsetValue(o *offset) []byte {
 		b = binary.BigEndian.AppendUint64(b, uint64(o.committed))
 		return binary.BigEndian.AppendUint64(b, uint64(o.expire))
 	}
-	if o.topicID != [16]byte{} {
-		b = kbin.AppendInt64(kbin.AppendInt16(b, offsetValueTopicVersion), o.offset)
-		b = kbin.AppendCompactString(kbin.AppendInt32(b, o.leaderEpoch), o.metadata)
-		return tagged(kbin.AppendInt64(b, o.committed), o.topicID[:])
-	}
 	b = binary.BigEndian.AppendUint16(b, offsetValueVersion)
 	b = binary.BigEndian.AppendUint64(b, uint64(o.offset))
 	b = binary.BigEndian.AppendUint32(b, uint32(o.leaderEpoch))
 	b = appendString(b, o.metadata)
-	return binary.BigEndian.AppendUint64(b, uint64(o.committed))
+	b = binary.BigEndian.AppendUint64(b, uint64(o.committed))
+	if o.topicID != [16]byte{} {
+		b = append(b, o.topicID[:]...)
+	}
+	return b
 }
 
 func groupKey(group string) []byte {
@@ -186,6 +181,8 @@ func parseOffset(b []byte) (*offset, error) {
 	}
 	if version >= 4 {
 		copy(o.topicID[:], r.tags())
+	} else if len(r.b) == len(o.topicID) {
+		copy(o.topicID[:], r.b)
 	}
 	if r.bad {
 		return nil, fmt.Errorf("%w: cannot decode a committed offset (version %d, %d bytes)", ErrRecord, version, len(b))

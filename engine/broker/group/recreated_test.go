@@ -48,14 +48,16 @@ func TestAnOffsetBelongsToOneIncarnationOfItsTopic(t *testing.T) {
 	expect("without a topic ID, as earlier releases commit", 3)
 }
 
-func TestTheTopicIDIsStoredAsInKafka(t *testing.T) {
+func TestReadersOfVersion3CanIgnoreTheTopicID(t *testing.T) {
 	o := offset{topicID: [16]byte{1, 15: 2}, offset: 3, leaderEpoch: 4, metadata: "five", committed: 6, expire: -1}
-	want := kmsg.OffsetCommitValue{Version: 4, TopicID: o.topicID, Offset: 3, LeaderEpoch: 4, Metadata: "five", CommitTimestamp: 6}
-	value := offsetValue(&o)
-	if !bytes.Equal(value, want.AppendTo(nil)) {
-		t.Errorf("the value is %x, expected %x", value, want.AppendTo(nil))
+	kafka := kmsg.OffsetCommitValue{Version: 3, TopicID: o.topicID, Offset: 3, LeaderEpoch: 4, Metadata: "five", CommitTimestamp: 6}
+	if !bytes.HasPrefix(offsetValue(&o), kafka.AppendTo(nil)) {
+		t.Errorf("the value is %x, expected %x first", offsetValue(&o), kafka.AppendTo(nil))
 	}
-	if got, err := parseOffset(value); err != nil || *got != o {
-		t.Errorf("read %+v, %v", got, err)
+	kafka.Version = 4
+	for _, value := range [][]byte{offsetValue(&o), kafka.AppendTo(nil)} {
+		if got, err := parseOffset(value); err != nil || *got != o {
+			t.Errorf("read %+v, %v", got, err)
+		}
 	}
 }
