@@ -7,7 +7,7 @@ LDFLAGS  := -s -w -X main.version=$(VERSION)
 # The tests use these flags too, so that they reuse the packages that the build has compiled.
 COMPILE  := -trimpath -tags=nethttpomithttp2
 BUILD    := CGO_ENABLED=0 $(GO) build $(COMPILE) -ldflags '$(LDFLAGS)'
-PACKAGES := ./cmd/... ./configs/... ./engine/... ./platform/... ./test/...
+PACKAGES := ./cmd/... ./configs/... ./engine/... ./internal/... ./platform/... ./test/...
 GOVULNCHECK := $(GO) run golang.org/x/vuln/cmd/govulncheck@v1.10.0
 FUZZTIME ?= 20s
 BOARDS   ?= amd64 arm64 pi

@@ -125,14 +125,14 @@ type Config struct {
 	DiskTimeout string `toml:"disk-timeout"`
 	// Kafka holds broker settings under Kafka's own names, such as log.retention.hours.
 	Kafka map[string]any `toml:"kafka"`
+	KafkaSources
 	// Connector holds a table of settings for each connector, such as [connector.cloud].
 	Connector any `toml:"connector"`
 
 	// Unkept lists the ignored settings: those that are set but have no effect. Finish fills it in.
 	Unkept []Unkept `toml:"-"`
 
-	given         map[string]bool // keys that were set explicitly
-	connectorFile string          // see ConnectorFile
+	origins
 }
 
 // Default ports: the standard ports of Kafka and ZooKeeper, and two that are specific to cairn.
@@ -159,7 +159,7 @@ func Defaults() Config {
 		LinkListen:      "127.0.0.1:" + linkPort,
 		Roles:           RoleKafka + "," + RoleZooKeeper,
 		LogLevel:        "info",
-		given:           map[string]bool{},
+		origins:         origins{given: map[string]bool{}, variables: map[string]string{}},
 	}
 }
 
@@ -167,8 +167,8 @@ func Defaults() Config {
 func (c *Config) strings() map[string]*string {
 	return map[string]*string{
 		"data": &c.Data, "kafka-listen": &c.KafkaListen, "zookeeper-listen": &c.ZooKeeperListen, "http-listen": &c.HTTPListen,
-		"schema-registry-listen": &c.SchemaRegistryListen,
-		"kafka-advertise":        &c.KafkaAdvertise, "zoo-cfg": &c.ZooCfg, "roles": &c.Roles, "log-level": &c.LogLevel,
+		"schema-registry-listen": &c.SchemaRegistryListen, "server-properties": &c.ServerProperties,
+		"kafka-advertise": &c.KafkaAdvertise, "zoo-cfg": &c.ZooCfg, "roles": &c.Roles, "log-level": &c.LogLevel,
 		"mqtt-certificate": &c.MQTTCertificate, "mqtt-key": &c.MQTTKey,
 		"mqtt-login": &c.MQTTLogin, "mqtt-keepalive-max": &c.MQTTKeepAliveMax, "floating-ip": &c.FloatingIP,
 		"memory": &c.Memory, "clock": &c.Clock, "link-listen": &c.LinkListen, "link-advertise": &c.LinkAdvertise,
@@ -180,7 +180,7 @@ func (c *Config) strings() map[string]*string {
 func (c *Config) switches() map[string]*bool {
 	return map[string]*bool{
 		"lan": &c.Lan, "linearizable-reads": &c.LinearizableReads, "require-data": &c.RequireData, "skip-busy-ports": &c.SkipBusyPorts,
-		"public-metrics": &c.PublicMetrics, "heed-settings": &c.HeedSettings, "witness": &c.Witness,
+		"public-metrics": &c.PublicMetrics, "heed-settings": &c.HeedSettings, "witness": &c.Witness, "kafka-variables": &c.KafkaVariables,
 	}
 }
 
@@ -284,6 +284,9 @@ func (c *Config) Finish() error {
 		return err
 	}
 	if err := c.finishMQTT(); err != nil {
+		return err
+	}
+	if err := c.readKafkaSources(); err != nil {
 		return err
 	}
 	c.findIgnored()
@@ -444,7 +447,8 @@ func (c *Config) MemoryBytes() (uint64, error) {
 // unquoted dotted name as nested tables; KafkaSettings joins the parts again.
 func (c *Config) KafkaSettings() (map[string]string, error) {
 	out := map[string]string{}
-	return out, flatten(out, "", c.Kafka)
+	err := flatten(out, "", c.Kafka)
+	return c.withKafkaSources(out), err
 }
 
 func flatten(out map[string]string, prefix string, in map[string]any) error {

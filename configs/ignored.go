@@ -23,14 +23,14 @@ func (c *Config) findIgnored() {
 	switch {
 	case c.ZooCfg != "":
 		without(fileSays, "lan", "roles")
-		if !c.given["kafka-listen"] {
+		if !c.ServesKafkaBesideZooCfg() {
 			without("with zoo-cfg, Kafka is served only if kafka-listen is set", "kafka-advertise", "kafka")
 		}
 		return
 	case !c.HasRole(RoleKafka):
-		without(noKafka+": it is not listed in roles", "kafka-listen", "kafka-advertise", "kafka")
+		without(noKafka+": it is not listed in roles", "kafka-listen", "kafka-advertise", "kafka", "server-properties", "kafka-variables")
 	case c.KafkaListen == "":
-		without(noKafka+": kafka-listen is empty", "kafka-advertise", "kafka")
+		without(noKafka+": kafka-listen is empty", "kafka-advertise", "kafka", "server-properties", "kafka-variables")
 	}
 	switch {
 	case !c.HasRole(RoleZooKeeper):

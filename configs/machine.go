@@ -31,9 +31,10 @@ var secretKeys = []string{"secret", "admin.password", "encryption.recovery-key"}
 // unsupportedOnAppliance lists the settings that are not allowed on a machine that runs the cairn
 // image. Each value is the advice to show the user.
 var unsupportedOnAppliance = map[string]string{
-	"data":        "the cairn image has no data directory to choose: remove this setting, or name a data disk in the table [disks]",
-	"secret-file": "the cairn image has no such file: set the join secret directly, as secret = \"…\"",
-	"zoo-cfg":     "the cairn image has no such file: put the equivalent settings in cairn.toml",
+	"data":              "the cairn image has no data directory to choose: remove this setting, or name a data disk in the table [disks]",
+	"secret-file":       "the cairn image has no such file: set the join secret directly, as secret = \"…\"",
+	"server-properties": "the cairn image has no such file: put its settings in the table [kafka]",
+	"zoo-cfg":           "the cairn image has no such file: put the equivalent settings in cairn.toml",
 }
 
 // ForMachine parses the cairn.toml of a machine that runs the cairn image (cairn's bootable disk

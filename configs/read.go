@@ -26,6 +26,9 @@ func (c *Config) ReadFile(name string) error {
 	if err == nil {
 		err = c.read(text)
 	}
+	if err != nil && strings.HasSuffix(name, ".properties") {
+		return fmt.Errorf("configuration file %s is not a cairn.toml: pass Kafka's file with --server-properties", name)
+	}
 	if err != nil {
 		return fmt.Errorf("configuration file %s: %w", name, err)
 	}
@@ -137,12 +140,14 @@ var notSettings = []string{
 	"binary", "cache", "debian-mirror", "gpg-key", "minisign-key", "minisign-password", // used by build and test scripts
 }
 
-// ReadEnvironment applies the CAIRN_* variables. Its argument has the format of os.Environ.
+// ReadEnvironment applies the CAIRN_* variables, and notes the KAFKA_* ones for Finish. Its argument
+// has the format of os.Environ.
 func (c *Config) ReadEnvironment(environ []string) error {
 	for _, entry := range environ {
 		key, value, _ := strings.Cut(entry, "=")
 		rest, ok := strings.CutPrefix(key, "CAIRN_")
 		if !ok {
+			c.noteKafkaVariable(entry)
 			continue
 		}
 		name := strings.ReplaceAll(strings.ToLower(rest), "_", "-")

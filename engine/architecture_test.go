@@ -160,7 +160,7 @@ var one = map[string][]string{
 	"github.com/klauspost/compress":     {"cairn/engine/broker/batch", "cairn/engine/internal/services/connect/delivery", "cairn/engine/internal/services/connect/files", "cairn/cmd/cairn-image/initramfs", "cairn/cmd/cairn-image/disk"},
 	"github.com/pierrec/lz4":            {"cairn/engine/broker/batch"},
 	"github.com/spf13/cobra":            {"cairn/cmd/cairn/...", "cairn/cmd/cairn-image"},
-	"github.com/go-zookeeper/zk":        {"cairn/cmd/cairn/internal/cli", "cairn/cmd/cairn/internal/cmd/zk"},
+	"github.com/go-zookeeper/zk":        {"cairn/cmd/cairn/internal/cli", "cairn/cmd/cairn/internal/cmd/zk", "cairn/engine/internal/servicekit/kafkaimport"},
 	"github.com/twmb/franz-go/pkg/kadm": {"cairn/cmd/cairn/internal/...", "cairn/engine/internal/services/...", "cairn/engine/internal/servicekit/..."},
 	"github.com/twmb/franz-go/pkg/kgo":  {"cairn/cmd/cairn/internal/...", "cairn/engine/internal/services/...", "cairn/engine/internal/servicekit/..."},
 	"github.com/danielgtaylor/huma":     {"cairn/engine/internal/servicekit/api"},

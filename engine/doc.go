@@ -97,6 +97,7 @@
 //	servicekit/outbound     TLS, proxies and the HTTP client for remote systems
 //	servicekit/traffic      counts a link's bytes, and limits them per second and per month
 //	servicekit/kafkaclient  single requests to an untrusted cluster over a slow, metered link
+//	servicekit/kafkaimport  reads a running Kafka and its ZooKeeper into a full backup
 //	servicekit/remotekafka  the settings and the login for another Kafka cluster
 //	servicekit/localtopic   creates and describes the topics that services write to
 //	servicekit/records      reads, searches, exports and produces records in bounded memory
@@ -258,6 +259,7 @@
 //
 // The libraries in internal/storage and internal/auth, which the two servers may also import:
 //
+//	storage/ownership       refuses the directories of Apache Kafka and of other clusters
 //	storage/archive         the file format of full backups
 //	storage/series          scheduled backups: their format, and how to verify, prune and read them
 //	storage/objects         stores the objects of scheduled backups in a directory

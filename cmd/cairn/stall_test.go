@@ -44,14 +44,20 @@ func TestStall(t *testing.T) {
 // Records that the cluster cannot take end with an error that says why, though more input may come.
 func TestProduceGivesUp(t *testing.T) {
 	t.Parallel()
-	s := serveBox(t)
-	s.tell([]step{{line: "topic create t --config min.insync.replicas=2"}})
+	nodes := newMembers(t, 3)
+	for _, m := range nodes {
+		m.start(t)
+	}
+	nodes[0].until(t, "topic create t --partitions 1 --replicas 3 --config min.insync.replicas=3", "Created")
+	nodes[0].until(t, "produce t a", "1 record acknowledged")
+	nodes[2].stop()
+	nodes[0].until(t, "doctor", "fewer in-sync replicas than min.insync.replicas")
 	in, more := io.Pipe()
 	defer func() { _ = more.Close() }()
 	go func() { _, _ = io.WriteString(more, "a\n") }()
 	var out, errs bytes.Buffer
-	code := run([]string{"produce", "t", "--timeout", "1s", "--bootstrap", s.at["kafka"].String()}, in, &out, &errs)
-	if code != cli.ExitFailed || !strings.Contains(errs.String(), "t-0 has 1 in-sync replica and needs 2") {
+	code := run([]string{"produce", "t", "--timeout", "1s", "--bootstrap", nodes[0].kafka}, in, &out, &errs)
+	if code != cli.ExitFailed || !strings.Contains(errs.String(), "t-0 has 2 in-sync replicas and needs 3") {
 		t.Errorf("exit %d: %s", code, &errs)
 	}
 }

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -17,18 +18,15 @@ import (
 // Check validates the operator's settings as Open does, and reads the key stores that they name.
 // Pass 0 as the id if the broker has none yet. For the strict argument, see Config.Strict.
 func Check(k Asked, id int32, strict bool) (settings.Resolved, error) {
-	resolved, err := k.Resolve(id, strict)
-	if err != nil {
-		return resolved, err
-	}
+	resolved, problems := k.Resolve(id, strict)
 	for _, l := range resolved.Listeners {
 		warnings, err := checkListener(l, resolved.Settings)
 		if err != nil {
-			return resolved, fmt.Errorf("listener %s: %w", l.Name, err)
+			problems = errors.Join(problems, fmt.Errorf("listener %s: %w", l.Name, err))
 		}
 		resolved.Warnings = append(resolved.Warnings, warnings...)
 	}
-	return resolved, nil
+	return resolved, problems
 }
 
 // checkListener reads the files that a listener needs, and returns the problems that would not stop

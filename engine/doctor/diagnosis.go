@@ -317,7 +317,7 @@ func (d *diagnosis) partitions(s *catalog.Snapshot) {
 				lost = append(lost, name)
 			case s.LeaderOf(p) == catalog.NoLeader:
 				offline = append(offline, name)
-			case online < t.Settings.MinInSyncReplicas(p.Factor()):
+			case online < t.Settings.EffectiveMinISR(p.Factor()):
 				refused = append(refused, name)
 			case online+1 == len(p.Replicas) && s.Barred(t, p, p.ISR, s.Suspension.Broker):
 				suspended++ // that node has a finding of its own

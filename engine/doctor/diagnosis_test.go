@@ -111,8 +111,11 @@ func TestDiagnosis(t *testing.T) {
 		"explained":                {func(f *Facts) { f.Unkept = []settings.Unkept{{Name: "node.id", Why: "--node"}} }, Note, "node.id has no effect: --node"},
 		"without effect":           {func(f *Facts) { f.Unkept = []settings.Unkept{{Name: "a"}, {Name: "b"}} }, Note, "no effect in cairn: a, b"},
 		"topic without effect": {func(f *Facts) {
-			f.Catalog = catalogOf(map[string]string{"compression.type": "gzip"}, []int32{1, 2, 3})
-		}, Note, "compression.type has no effect, but is set on these topics: t"},
+			f.Catalog = catalogOf(map[string]string{"preallocate": "true"}, []int32{1, 2, 3})
+		}, Note, "preallocate has no effect, but is set on these topics: t"},
+		"min.insync.replicas is capped": {func(f *Facts) {
+			f.Catalog = catalogOf(map[string]string{"min.insync.replicas": "4"}, []int32{1, 2, 3})
+		}, Note, "1 topic has fewer replicas than min.insync.replicas"},
 		"full disk":                  {func(f *Facts) { f.Machine.Disks[0].Free = 1 << 30 }, Bad, "the disk of /data is 99 % full (1024 MiB free)"},
 		"no room for the log":        {func(f *Facts) { f.Space.Waits = true }, Bad, "cannot write: free some space"},
 		"ballast used":               {func(f *Facts) { f.Space = ensemble.Space{Needed: 1, Held: 8, Lacks: 5} }, Bad, "cannot add data"},

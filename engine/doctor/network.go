@@ -16,6 +16,9 @@ const (
 	// An unused node refuses clients, because a cluster on the LAN lists its address as a member's.
 	// Grade: bad.
 	codeAddressClaimed Code = "address-claimed"
+	// A Kafka client keeps sending a request in an unsupported version, as a consumer from before Kafka
+	// 0.11 does. The finding ends 70 minutes after the last such request. Grade: bad.
+	codeClientRefused Code = "client-refused"
 )
 
 // Network lists the faulty links of the whole cluster, and the nodes whose writes make no progress.
@@ -24,6 +27,14 @@ type Network struct {
 	Stalls []WriteStall
 	// ClaimedBy is a member of a cluster that lists this standalone node's address, or empty.
 	ClaimedBy string
+	// Refused are the Kafka clients that this node keeps disconnecting.
+	Refused []RefusedClient
+}
+
+// RefusedClient is a client that has sent Count unsupported requests. Request describes the last one.
+type RefusedClient struct {
+	Address, ClientID, Request string
+	Count                      int
 }
 
 // Loss says which packets one direction of a link drops.
@@ -74,6 +85,11 @@ func (d *diagnosis) network(n Network) {
 	if n.ClaimedBy != "" {
 		d.addf(Bad, codeAddressClaimed, about(d.node),
 			"this unused node refuses clients, because a cluster lists its address as a member's: run `cairn join %s`, or start the node with --expect 1 to use it alone", n.ClaimedBy)
+	}
+	for _, c := range n.Refused {
+		d.addf(Bad, codeClientRefused, about(d.node, "client", c.Address),
+			"the Kafka client %q at %s was disconnected %d times, because it sends %s. Upgrade the client, or change the Kafka version in its settings",
+			c.ClientID, c.Address, c.Count, c.Request)
 	}
 	for _, l := range n.Links {
 		effect := "writes that need this link wait"

@@ -20,6 +20,9 @@ const (
 	// Topics have an explicit replication factor of 1 in a cluster with several data nodes, as after its
 	// growth from one node. Grade: note.
 	codeTopicsUnreplicated Code = "topics-unreplicated"
+	// Topics have fewer replicas than `min.insync.replicas`. As in Kafka, writes with `acks=all` then
+	// need only the replicas that exist. Grade: note.
+	codeMinISRCapped Code = "min-isr-capped"
 	// Partitions have replicas on a node that was removed or has become a witness, and no other
 	// node can take them. It is bad after an hour. Grade: note or bad.
 	codeReplicasWithoutNode Code = "replicas-without-node"
@@ -48,6 +51,7 @@ func (d *diagnosis) witnesses(f *Facts) {
 	d.controller(c, f.Catalog)
 	d.singleCopies(data, witnessed, f.Catalog)
 	d.unreplicated(len(data), f.Catalog)
+	d.cappedMinISR(f.Catalog)
 	d.replicasWithoutNode(c, f.Catalog)
 }
 
@@ -89,7 +93,7 @@ func (d *diagnosis) singleCopies(data []int32, witnessed bool, s *catalog.Snapsh
 		for i, p := range t.Partitions {
 			leader := s.LeaderOf(p)
 			alone := !slices.ContainsFunc(p.ISR, func(id int32) bool { return id != leader && s.ReplicaOnline(p, id) })
-			if t.Deleting || leader == catalog.NoLeader || !alone || t.Settings.MinInSyncReplicas(p.Factor()) > 1 {
+			if t.Deleting || leader == catalog.NoLeader || !alone || t.Settings.EffectiveMinISR(p.Factor()) > 1 {
 				continue
 			}
 			wanted := p.Original()
@@ -107,6 +111,21 @@ func (d *diagnosis) singleCopies(data []int32, witnessed bool, s *catalog.Snapsh
 		d.addf(Bad, codePartitionsSingleCopy, wholeCluster,
 			"new records of %s have only one copy, on %s, until the replicas on %s have caught up; if that copy's node fails first, the partitions wait for it: %s",
 			plural.Count(len(names), "partition"), nodeList(holders), nodeList(lacking), abbreviate(names))
+	}
+}
+
+// cappedMinISR reports the topics whose records have fewer copies than their settings ask for.
+func (d *diagnosis) cappedMinISR(s *catalog.Snapshot) {
+	var names []string
+	for t := range s.Topics() {
+		if !t.Deleting && slices.ContainsFunc(t.Partitions, func(p *catalog.Partition) bool { return t.Settings.MinInSyncReplicas(p.Factor()) > p.Factor() }) {
+			names = append(names, t.Name)
+		}
+	}
+	if len(names) > 0 {
+		d.addf(Note, codeMinISRCapped, wholeCluster,
+			"%s %s fewer replicas than min.insync.replicas, so records are acknowledged with fewer copies than that: %s. Add replicas with `cairn topic alter TOPIC --replicas N`, or lower the setting",
+			plural.Count(len(names), "topic"), plural.Choose(len(names), "has", "have"), abbreviate(names))
 	}
 }
 

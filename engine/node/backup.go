@@ -10,7 +10,7 @@ func (n *Node) openBackups() error {
 	}
 	deps := backup.Deps{Store: n.store, Spool: n.spool, Log: n.deps.Observer.Log, Clock: n.deps.Clock, CheckRelease: n.security.CheckSupported}
 	if n.broker != nil {
-		deps.Kafka = &backup.Kafka{NodeID: n.id.Number, Catalog: n.broker.Catalog, Serve: n.broker.ServeLocal}
+		deps.Kafka = &backup.Kafka{NodeID: n.id.Number, Catalog: n.broker.Catalog, Serve: n.broker.ServeLocal, Protection: n.protection}
 		if n.link != nil {
 			deps.Kafka.Dial = n.raft.DialKafka
 		}

@@ -48,6 +48,7 @@ func (n *Node) openBroker() error {
 		return err
 	}
 	n.broker = b
+	n.recordOwner("")
 	n.ensemble.OnLease(broker.ServerOf(b).SetLease)
 	n.onClose("broker", b.Close)
 	return nil

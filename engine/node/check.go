@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"path"
@@ -62,11 +63,8 @@ func Check(cfg Config, fs vfs.FS) (Checked, error) {
 	}
 	if cfg.Kafka != nil {
 		resolved, err := broker.Check(*cfg.Kafka, n.id.Number, n.id.Strict)
-		if err != nil {
-			return c, err
-		}
-		warnings, err := checkLogDirs(cfg, fs)
-		if err != nil {
+		warnings, dirsErr := n.checkLogDirs()
+		if err := errors.Join(err, cmp.Or(n.checkSystem(), dirsErr)); err != nil {
 			return c, err
 		}
 		c.Warnings = slices.Concat(c.Warnings, warnings, resolved.Warnings)
@@ -74,6 +72,8 @@ func Check(cfg Config, fs vfs.FS) (Checked, error) {
 		for _, l := range resolved.Listeners {
 			c.Listeners["Kafka's listener "+l.Name] = l.Listen
 		}
+	} else if err := n.checkSystem(); err != nil {
+		return c, err
 	}
 	if cfg.SchemaRegistry != "" {
 		c.Listeners["schema-registry-listen"] = cfg.SchemaRegistry
@@ -92,13 +92,15 @@ func Check(cfg Config, fs vfs.FS) (Checked, error) {
 
 // checkLogDirs finds log directories whose path, or a parent of it, is not a directory. That is a
 // warning if another log directory is usable, and an error otherwise.
-func checkLogDirs(cfg Config, fs vfs.FS) (warnings []string, _ error) {
-	dirs, err := settings.LogDirsOf(cfg.Kafka.Settings)
-	if err != nil {
-		return nil, err
-	}
-	if len(dirs) == 0 {
-		dirs = []string{path.Join(cfg.Data, broker.TopicsDir)}
+//
+// Another owner is only a warning on a member of a cluster, which learns its cluster's ID at the start.
+func (n *Node) checkLogDirs() (warnings []string, _ error) {
+	fs, dirs := n.deps.FS, n.cfg.logDirs()
+	if err := n.checkOwner(""); err != nil {
+		if !n.mayBeMember() {
+			return nil, err
+		}
+		warnings = append(warnings, "unless this node replaces a member of the same cluster, it will not start: "+err.Error())
 	}
 	var blocked []error
 	for _, dir := range dirs {

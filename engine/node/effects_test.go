@@ -193,7 +193,7 @@ func TestSettingsOfRecordsHold(t *testing.T) {
 		{"message.timestamp.before.max.ms", "60000", kgo.Record{Timestamp: now.Add(-time.Hour)}, kerr.InvalidTimestamp},
 		{"message.timestamp.after.max.ms", "60000", kgo.Record{Timestamp: now.Add(30 * time.Minute)}, kerr.InvalidTimestamp},
 		{"message.timestamp.type", "LogAppendTime", kgo.Record{Timestamp: now.Add(-time.Hour)}, nil},
-		{"min.insync.replicas", "2", kgo.Record{}, kerr.NotEnoughReplicas},
+		{"min.insync.replicas", "2", kgo.Record{}, nil}, // capped at the replication factor
 	} {
 		with, without := x.setting, "no-"+x.setting
 		if _, err := adm.CreateTopic(ctx, 1, 1, map[string]*string{x.setting: &x.value}, with); err != nil {

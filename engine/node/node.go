@@ -134,10 +134,10 @@ func Open(cfg Config, deps Deps) (*Node, error) {
 	n.disks, n.deps.FS = diskguard.Open(diskguard.Config{Data: cfg.Data, Kafka: cfg.Kafka, Timeout: cfg.DiskTimeout}, deps.Runtime, deps.FS, deps.Observer.Log)
 	n.onClose("disk guard", n.disks.Close)
 	err := inOrder(
-		n.checkDataDir, n.openData, n.checkWitness, n.checkZooCfg, n.openClusterTime, n.openClaims,
+		n.checkDataDir, n.checkSystem, n.openData, n.checkWitness, n.checkZooCfg, n.openClusterTime, n.openClaims,
 		n.listenZooKeeper, n.openLink, // before the slow steps, so that a port conflict fails fast
 		n.openSpool, n.openEnsemble, n.openFeatures, n.openAccounts, n.openSecurity, n.startLink, n.compareClocks,
-		n.publishWitness, n.startZooKeeper, n.openBroker,
+		n.publishWitness, n.claimLogDirs, n.startZooKeeper, n.openBroker,
 		n.openScrub, n.openHostMonitor, n.openReports, n.openBackups,
 		n.openServices, n.openConsole, n.openPrometheus, n.closeServicesFirst,
 	)
@@ -244,7 +244,10 @@ func (n *Node) awaitReady() {
 	}
 	n.time.Settle()
 	if n.broker != nil {
-		n.broker.Begin(n.markReady)
+		n.broker.Begin(func() {
+			n.recordOwner(n.broker.Catalog().ClusterID) // it writes only at the first start
+			n.markReady()
+		})
 		return
 	}
 	n.markReady()

@@ -48,6 +48,10 @@ func (osFS) Lock(name string) (io.Closer, error) {
 			break
 		}
 	}
+	// Kafka takes a POSIX lock, which flock ignores. A file system without such locks is no error.
+	if err == nil && errors.Is(unix.FcntlFlock(f.Fd(), unix.F_OFD_SETLK, &unix.Flock_t{Type: unix.F_WRLCK}), unix.EWOULDBLOCK) {
+		err = unix.EWOULDBLOCK
+	}
 	if err != nil {
 		_ = f.Close()
 		if errors.Is(err, unix.EWOULDBLOCK) {

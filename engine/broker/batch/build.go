@@ -116,13 +116,15 @@ func appendBytes(dst, p []byte) []byte {
 
 // Build appends the finished batch to dst and returns the extended slice. It returns ErrInvalid if
 // the batch has no records, and ErrTooLarge if its size overflows the length field.
-func (b *Builder) Build(dst []byte) ([]byte, error) {
+func (b *Builder) Build(dst []byte) ([]byte, error) { return b.build(dst, &encoder{}) }
+
+func (b *Builder) build(dst []byte, e *encoder) ([]byte, error) {
 	if b.count == 0 {
 		return dst, fmt.Errorf("%w: the batch has no records", ErrInvalid)
 	}
 	start := len(dst)
 	dst = append(dst, make([]byte, HeaderSize)...)
-	dst, err := compress(dst, b.opts.Codec, b.records)
+	dst, err := e.encode(dst, b.opts.Codec, b.records)
 	if err != nil {
 		return dst[:start], err
 	}
@@ -156,14 +158,24 @@ func (b *Builder) putHeader(out []byte) {
 // xerialBlockSize is snappy-java's block size, in uncompressed bytes.
 const xerialBlockSize = 32 << 10
 
-// compress appends the records to dst, compressed with codec.
-func compress(dst []byte, codec Codec, records []byte) ([]byte, error) {
+// encoder keeps the compressors whose creation costs more than compressing most batches.
+type encoder struct {
+	gzip *gzip.Writer
+	zstd *zstd.Encoder
+}
+
+// encode appends the records to dst, compressed with codec.
+func (e *encoder) encode(dst []byte, codec Codec, records []byte) ([]byte, error) {
 	w := bytes.NewBuffer(dst)
 	switch codec {
 	case None:
 		return append(dst, records...), nil
 	case Gzip:
-		z := gzip.NewWriter(w)
+		if e.gzip == nil {
+			e.gzip = gzip.NewWriter(w)
+		}
+		z := e.gzip
+		z.Reset(w)
 		_, err := z.Write(records)
 		if closeErr := z.Close(); err == nil {
 			err = closeErr
@@ -191,11 +203,14 @@ func compress(dst []byte, codec Codec, records []byte) ([]byte, error) {
 		}
 		return w.Bytes(), err
 	case Zstd:
-		z, err := newZstd()
-		if err != nil {
-			return dst, err
+		if e.zstd == nil {
+			z, err := newZstd()
+			if err != nil {
+				return dst, err
+			}
+			e.zstd = z
 		}
-		return z.EncodeAll(records, dst), nil
+		return e.zstd.EncodeAll(records, dst), nil
 	}
 	return dst, fmt.Errorf("%w: unknown codec %d", ErrCodec, codec)
 }

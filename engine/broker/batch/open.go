@@ -39,8 +39,10 @@ func (o *Opener) Records(h *Header, b []byte, bytesMax int) ([]byte, error) {
 	if len(b) < h.Size() {
 		return nil, fmt.Errorf("%w: only %d of %d bytes", ErrTruncated, len(b), h.Size())
 	}
-	compressed := b[HeaderSize:h.Size()]
-	codec := h.Attributes.Codec()
+	return o.decompress(h.Attributes.Codec(), b[HeaderSize:h.Size()], bytesMax)
+}
+
+func (o *Opener) decompress(codec Codec, compressed []byte, bytesMax int) ([]byte, error) {
 	if codec == None {
 		return compressed, nil
 	}

@@ -31,7 +31,7 @@ func TestCodecsAgreeWithFranzGo(t *testing.T) {
 		if err != nil || !bytes.Equal(got, plain) {
 			t.Errorf("%v from franz-go: %d bytes, %v", codec, len(got), err)
 		}
-		ours, err := compress(nil, codec, plain)
+		ours, err := new(encoder).encode(nil, codec, plain)
 		if err != nil {
 			t.Fatal(err)
 		}

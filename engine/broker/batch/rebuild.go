@@ -4,8 +4,6 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math"
-
-	"github.com/klauspost/compress/zstd"
 )
 
 // Rebuilder removes records from stored batches, for compaction. It preserves the offsets,
@@ -13,7 +11,7 @@ import (
 // encoder between calls and is not safe for concurrent use. The zero value is ready to use.
 type Rebuilder struct {
 	records []byte
-	zstd    *zstd.Encoder
+	encoder
 }
 
 // NoHorizon leaves a batch's delete horizon as it is.
@@ -61,7 +59,7 @@ func (b *Rebuilder) Rebuild(dst []byte, h *Header, records []byte, keep []bool, 
 	}
 	start := len(dst)
 	dst = append(dst, make([]byte, HeaderSize)...)
-	if dst, err = b.encode(dst, h.Attributes.Codec()); err != nil {
+	if dst, err = b.encode(dst, h.Attributes.Codec(), b.records); err != nil {
 		return dst[:start], err
 	}
 	if len(dst)-start > math.MaxInt32 {
@@ -71,18 +69,15 @@ func (b *Rebuilder) Rebuild(dst []byte, h *Header, records []byte, keep []bool, 
 	return dst, nil
 }
 
-func (b *Rebuilder) encode(dst []byte, codec Codec) ([]byte, error) {
-	if codec != Zstd {
-		return compress(dst, codec, b.records)
+// Recompress returns a new batch with the given header and decompressed records, and another codec.
+func (b *Rebuilder) Recompress(h Header, records []byte, codec Codec) ([]byte, error) {
+	out, err := b.encode(make([]byte, HeaderSize), codec, records)
+	if err != nil {
+		return nil, err
 	}
-	if b.zstd == nil { // creating an encoder costs more than compressing most batches
-		z, err := newZstd()
-		if err != nil {
-			return dst, err
-		}
-		b.zstd = z
-	}
-	return b.zstd.EncodeAll(b.records, dst), nil
+	h.Attributes = h.Attributes&^Attributes(h.Attributes.Codec()) | Attributes(codec)
+	h.put(out)
+	return out, nil
 }
 
 // walkRaw calls f for each record of a stored batch, with both the parsed record and its encoded

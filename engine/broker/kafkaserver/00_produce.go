@@ -20,8 +20,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Produce (0), versions 3 to 13, advertised from 0 (see table.go): appends one batch to each
-// partition in the request.
+// Produce (0), versions 0 to 13: appends one batch to each partition in the request. The message
+// sets of versions 0 to 2 are converted (produce_convert.go).
 //
 // The handler validates acks, the topic (by id from version 13 on), leadership, and every property
 // of the batch that needs no partition state (produce_check.go). The replica checks sequence
@@ -45,18 +45,19 @@ const logsClientID = "cairn-logs"
 
 // produce is the state of an in-flight Produce request. It is pooled together with its slices.
 type produce struct {
-	s       *Server
-	r       *request
-	req     *kmsg.ProduceRequest
-	snap    *catalog.Snapshot
-	acks    int16
-	left    atomic.Int32
-	failed  atomic.Bool
-	resp    kmsg.ProduceResponse
-	appends []*produceAppend
-	used    int
-	class   int // see produceClass
-	putBack func()
+	s         *Server
+	r         *request
+	req       *kmsg.ProduceRequest
+	snap      *catalog.Snapshot
+	acks      int16
+	left      atomic.Int32
+	failed    atomic.Bool
+	resp      kmsg.ProduceResponse
+	appends   []*produceAppend
+	used      int
+	class     int // see produceClass
+	putBack   func()
+	converted int // bytes; see produceAppend.convert
 
 	recent     bool            // snap was already refreshed once for this request (see catchUp)
 	waitCtx    context.Context //nolint:containedctx // bounds the waits of produce_wait.go; nil before the first
@@ -85,7 +86,7 @@ func (s *Server) takeProduce(r *request) *produce {
 		p.putBack = p.release
 	}
 	p.r, p.req, p.snap = r, req, s.deps.Catalog.Current()
-	p.acks = p.req.Acks
+	p.acks, p.converted = p.req.Acks, 0
 	return p
 }
 
@@ -218,7 +219,14 @@ func (p *produce) prepare() {
 				}
 				continue
 			}
+			if err := a.convertMessageSet(); err != nil {
+				a.fail(p.s.produceCode(err), err)
+				continue
+			}
 			transactional, err := p.s.checkProduced(a.Batch, topic, p.r.version, now, &a.Times)
+			if err == nil {
+				err = a.recompress()
+			}
 			if err == nil && topic.Settings.KeyIndex {
 				err = a.readKeys()
 			}

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// ListOffsets (2), versions 1 to 11: returns the offset for a timestamp. Negative timestamps are
+// ListOffsets (2), versions 0 to 11: returns the offset for a timestamp. Negative timestamps are
 // special:
 //
 //   - -1: the latest offset (the high watermark, or the last stable offset for read_committed)
@@ -82,6 +82,8 @@ func (s *Server) handle02ListOffsets(r *request) {
 			switch {
 			case names[partitionKey{topic: in.Topic, partition: p.Partition}]:
 				p.ErrorCode = kerr.InvalidRequest.Code
+			case topic != nil && r.version == 0:
+				p.OldStyleOffsets, p.ErrorCode = s.listOldOffsets(topic, in.Partitions[j])
 			case topic != nil:
 				p.ErrorCode = s.listOffset(r.version, req.IsolationLevel == 1, topic, &in.Partitions[j], &p)
 			}
@@ -148,6 +150,21 @@ func (s *Server) listOffset(version int16, committed bool, t *catalog.Topic, in 
 		out.Offset, out.Timestamp, out.LeaderEpoch = found.Offset, found.Timestamp, found.LeaderEpoch
 	}
 	return codeNone
+}
+
+// listOldOffsets serves version 0, which returns descending offsets from which a consumer misses nothing
+// after the timestamp. Kafka lists the starts of segments. cairn lists the exact offset, and the earliest.
+func (s *Server) listOldOffsets(t *catalog.Topic, in kmsg.ListOffsetsRequestTopicPartition) (offsets []int64, code int16) {
+	for _, in.Timestamp = range []int64{in.Timestamp, timestampLatest, timestampEarliest} {
+		out := kmsg.ListOffsetsResponseTopicPartition{Offset: -1}
+		if code := s.listOffset(0, false, t, &in, &out); code != codeNone {
+			return nil, code
+		}
+		if n := len(offsets); out.Offset >= 0 && n < int(in.MaxNumOffsets) && (n == 0 || out.Offset < offsets[n-1]) {
+			offsets = append(offsets, out.Offset)
+		}
+	}
+	return offsets, codeNone
 }
 
 // caughtUp reports whether the high watermark has reached the beginning of the leader's epoch.

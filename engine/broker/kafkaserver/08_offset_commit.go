@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// OffsetCommit (8), versions 2 to 10: commits offsets of a group.
+// OffsetCommit (8), versions 0 to 10: commits offsets of a group.
 //
 // Unknown topics and partitions get UNKNOWN_TOPIC_OR_PARTITION. Version 10 identifies topics by id,
 // and an unknown id gets UNKNOWN_TOPIC_ID. The remaining partitions go to the group coordinator,

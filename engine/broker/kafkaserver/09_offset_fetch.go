@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// OffsetFetch (9), versions 1 to 10: returns the committed offsets of one group or, from version 8
+// OffsetFetch (9), versions 0 to 10: returns the committed offsets of one group or, from version 8
 // on, of several.
 //
 //   - From version 2 on, a null topic list requests all offsets that the group has committed.

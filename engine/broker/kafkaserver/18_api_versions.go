@@ -78,7 +78,7 @@ func (s *Server) apiVersions(code int16) *kmsg.ApiVersionsResponse {
 	for i := range s.table {
 		a := &s.table[i]
 		key := kmsg.NewApiVersionsResponseApiKey()
-		key.ApiKey, key.MinVersion, key.MaxVersion = a.key, a.minAdvertised, a.max
+		key.ApiKey, key.MinVersion, key.MaxVersion = a.key, a.min, a.max
 		resp.ApiKeys = append(resp.ApiKeys, key)
 	}
 	return resp

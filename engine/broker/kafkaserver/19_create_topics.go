@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// CreateTopics (19), versions 2 to 7: creates topics.
+// CreateTopics (19), versions 0 to 7: creates topics.
 //
 // The controller validates each topic separately. The response is sent once the topics are in this
 // node's copy of the cluster metadata, so the client's next Metadata request finds them. From

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// DeleteTopics (20), versions 1 to 6: deletes topics by name or, from version 6 on, by id.
+// DeleteTopics (20), versions 0 to 6: deletes topics by name or, from version 6 on, by id.
 //
 // The response is sent once the topics are gone from the cluster metadata, so a topic of the same
 // name can be created immediately. With delete.topic.enable=false, versions below 3 get

@@ -82,7 +82,7 @@ func deletable(t *catalog.Topic) int16 {
 	switch {
 	case catalog.IsHidden(t.Name):
 		return kerr.InvalidTopicException.Code
-	case !t.Settings.Delete:
+	case t.Settings.Compact && !t.Settings.Delete:
 		return kerr.PolicyViolation.Code
 	}
 	return codeNone

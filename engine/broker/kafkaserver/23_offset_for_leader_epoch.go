@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// OffsetForLeaderEpoch (23), versions 2 to 4: returns the greatest leader epoch that does not
+// OffsetForLeaderEpoch (23), versions 0 to 4: returns the greatest leader epoch that does not
 // exceed the requested epoch, and its end offset. Both are -1 if there is no such epoch (KIP-101,
 // KIP-279). Consumers use it to detect log truncation (KIP-320). librdkafka uses only version 2.
 

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// WriteTxnMarkers (27), versions 1 and 2: writes commit or abort markers to partitions that this
+// WriteTxnMarkers (27), versions 0 to 2: writes commit or abort markers to partitions that this
 // node leads. Administrators use it to abort a hanging transaction (kafka-transactions.sh abort).
 // cairn's transaction coordinators do not use this API; they send their markers over cairn's own
 // inter-node protocol.

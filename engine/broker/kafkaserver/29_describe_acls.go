@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// DescribeAcls (29), versions 1 to 3: returns the ACLs that match a filter, grouped by resource.
+// DescribeAcls (29), versions 0 to 3: returns the ACLs that match a filter, grouped by resource.
 //
 // Without an authorizer the response is SECURITY_DISABLED rather than an empty list, as in Kafka.
 // User interfaces probe for that error, and MirrorMaker stops copying ACLs when it sees it.

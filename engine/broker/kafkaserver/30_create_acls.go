@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// CreateAcls (30), versions 1 to 3: adds ACLs. They are in effect on this node when the response is
+// CreateAcls (30), versions 0 to 3: adds ACLs. They are in effect on this node when the response is
 // sent. Without an authorizer, each ACL gets SECURITY_DISABLED.
 
 // Per-request limits. MirrorMaker sends all of a cluster's ACLs in one request.

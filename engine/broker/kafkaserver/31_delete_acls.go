@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// DeleteAcls (31), versions 1 to 3: deletes the ACLs that match the filters and returns them. They
+// DeleteAcls (31), versions 0 to 3: deletes the ACLs that match the filters and returns them. They
 // no longer apply on this node when the response is sent. Without an authorizer, each filter gets
 // SECURITY_DISABLED.
 

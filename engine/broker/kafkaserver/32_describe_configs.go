@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// DescribeConfigs (32), versions 1 to 4: returns the settings of topics, brokers and groups, with
+// DescribeConfigs (32), versions 0 to 4: returns the settings of topics, brokers and groups, with
 // the source of each value.
 //
 // Every topic setting is listed, including defaults, because Schema Registry and Connect fail

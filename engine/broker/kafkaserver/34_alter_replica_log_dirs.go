@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// AlterReplicaLogDirs (34), versions 1 and 2: assigns replicas on this node to log directories.
+// AlterReplicaLogDirs (34), versions 0 to 2: assigns replicas on this node to log directories.
 // Kafka's reassignment tool sends this request if the reassignment plan names log directories,
 // which the tool's generated plans do. The request succeeds for a replica that is already in the
 // requested directory. A replica that has not arrived on this node yet gets REPLICA_NOT_AVAILABLE,

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// DescribeLogDirs (35), versions 1 to 4: returns this node's log directories and the sizes of the
+// DescribeLogDirs (35), versions 0 to 4: returns this node's log directories and the sizes of the
 // requested partitions. A null list requests all partitions, and an empty list none. From version 4
 // on, it also returns the size of each directory's device (KIP-827). A failed directory is listed
 // with KAFKA_STORAGE_ERROR and no partitions.

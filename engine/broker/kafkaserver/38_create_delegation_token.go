@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// CreateDelegationToken (38), versions 1 to 3: creates a token with which applications authenticate
+// CreateDelegationToken (38), versions 0 to 3: creates a token with which applications authenticate
 // as the token's owner. Creating a token for another user requires the CREATE_TOKENS permission on
 // that user (KIP-373).
 

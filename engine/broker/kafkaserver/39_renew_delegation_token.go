@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// RenewDelegationToken (39), versions 1 and 2: extends a token's expiry time, up to the maximum
+// RenewDelegationToken (39), versions 0 to 2: extends a token's expiry time, up to the maximum
 // lifetime set at its creation. The token's owner and its renewers may do so.
 
 func handle39RenewDelegationToken(s *Server, r *request) {

@@ -2,7 +2,7 @@ package kafkaserver
 
 import "github.com/twmb/franz-go/pkg/kmsg"
 
-// ExpireDelegationToken (40), versions 1 and 2: makes a token expire after the given period, or
+// ExpireDelegationToken (40), versions 0 to 2: makes a token expire after the given period, or
 // immediately if the period is negative.
 
 func handle40ExpireDelegationToken(s *Server, r *request) {

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// DescribeDelegationToken (41), versions 1 to 3: returns the tokens of the given owners, or of all
+// DescribeDelegationToken (41), versions 0 to 3: returns the tokens of the given owners, or of all
 // owners. A client sees only its own tokens, those that it may renew, and those that ACLs allow it
 // to describe (DelegationTokenManager.filterToken).
 

@@ -69,6 +69,9 @@ func (s *Server) enforcedAuthorizer() *authorizer {
 	return s.authorizer
 }
 
+// EnforcesACLs reports whether the settings or the security policy enable the authorizer.
+func (s *Server) EnforcesACLs() bool { return s.enforcedAuthorizer() != nil }
+
 // managesACLs reports whether ACLs can be listed and changed. During the transition to a security
 // policy they can, although they are not enforced yet.
 func (s *Server) managesACLs() bool {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"cairn/engine/broker/wire"
+	"cairn/platform/observe"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -16,10 +17,16 @@ import (
 // errRefused marks a request that is rejected by closing the connection.
 var errRefused = errors.New("request refused")
 
+// clientLog holds what the server remembers of clients' errors.
+type clientLog struct {
+	logLimit observe.Seldom
+	refusals refusals
+}
+
 // notServed returns the error for an unsupported API or version.
 func (s *Server) notServed(route wire.Header) error {
 	if a := s.table.find(route.Key); a != nil {
-		return fmt.Errorf("%w: %s version %d; this node supports versions %d to %d", errNotServed, a.name, route.Version, a.min, a.max)
+		return fmt.Errorf("%w: %w", errNotServed, versionError{a, route.Version})
 	}
 	return fmt.Errorf("%w: %s (API key %d)", errNotServed, kmsg.NameForKey(route.Key), route.Key)
 }
@@ -32,6 +39,9 @@ func (s *Server) logClosed(c *conn, reason error) {
 // logRejected logs why a client's request was rejected, if the client was at fault: for example an
 // unsupported or malformed request, or a failed login. It logs nothing for other reasons.
 func (s *Server) logRejected(c *conn, what string, reason error) {
+	if v, ok := errors.AsType[versionError](reason); ok && v.plausible() {
+		s.refusals.add(s.deps.Clock.Now().Mono, RefusedClient{Address: c.clientAddr.String(), ClientID: shownOr(c.shownID.Load()), Request: v.Error(), isFetch: v.api.name == "Fetch"})
+	}
 	kind := "request"
 	args := []any{"reason", reason, "client", c.net.RemoteAddr()}
 	switch {

@@ -54,7 +54,7 @@ func TestHostileFrames(t *testing.T) {
 		"length 7":                   {0, 0, 0, 7, 0, 18, 0, 0, 0, 0, 0},
 		"length 2^31-1":              {0x7f, 0xff, 0xff, 0xff, 0, 18, 0, 0, 0, 0, 0, 0},
 		"length -1":                  {0xff, 0xff, 0xff, 0xff, 0, 18, 0, 0, 0, 0, 0, 0},
-		"length over the maximum":    append(binary.BigEndian.AppendUint32(nil, uint32(limits.Derive(1<<30).Kafka.FrameBytesMax+1)), make([]byte, 20)...),
+		"length over the maximum":    append(binary.BigEndian.AppendUint32(nil, uint32(limits.Derive(1<<30).Kafka.FrameBytesMax+1)), append([]byte{0, 3}, make([]byte, 18)...)...),
 		"HTTP":                       []byte("GET / HTTP/1.1\r\nHost: kafka\r\n\r\n"),
 		"TLS hello":                  {0x16, 0x03, 0x01, 0x02, 0x00, 0x01, 0x00, 0x01, 0xfc, 0x03, 0x03, 0, 0},
 		"cut frame":                  {0, 0, 0, 100, 0, 18, 0, 3, 0, 0, 0, 1, 0, 0},

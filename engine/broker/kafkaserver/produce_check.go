@@ -174,6 +174,8 @@ func (s *Server) produceCode(err error) int16 {
 		return kerr.NotLeaderForPartition.Code
 	case errors.Is(err, errCompression):
 		return kerr.UnsupportedCompressionType.Code
+	case errors.Is(err, errConversionMemory):
+		return kerr.RequestTimedOut.Code
 	case errors.Is(err, errSegment):
 		return kerr.RecordListTooLarge.Code
 	case errors.Is(err, errTimestamp):

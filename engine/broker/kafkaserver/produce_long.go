@@ -61,7 +61,9 @@ func (p *skipper) produce(version int16, allowed int) (resp *kmsg.ProduceRespons
 	// the client id, which has a 2-byte length even in flexible versions
 	p.skip(max(int(int16(p.uint(2))), 0))
 	p.tags()
-	p.skip(max(p.length(2), 0)) // the transactional id
+	if version >= batchVersion {
+		p.skip(max(p.length(2), 0)) // the transactional id
+	}
 	acks = int16(p.uint(2))
 	p.skip(4)
 	resp = kmsg.NewPtrProduceResponse()

@@ -70,13 +70,13 @@ type Server struct {
 	throttle   replica.Throttle // limits the data sent to out-of-sync followers
 	*decompression
 	unknownErrors errorLog
-	logLimit      observe.Seldom
-	slow          observe.Slow
-	authorizer    *authorizer // from this node's settings, or nil; see enforcedAuthorizer
-	principals    principals
-	caughtUp      catchUp
-	recent        policy.Recent // disconnected clients, for Clients
-	backups       backupPauses
+	clientLog
+	slow       observe.Slow
+	authorizer *authorizer // from this node's settings, or nil; see enforcedAuthorizer
+	principals principals
+	caughtUp   catchUp
+	recent     policy.Recent // disconnected clients, for Clients
+	backups    backupPauses
 	roles
 
 	ctx       context.Context

@@ -15,10 +15,6 @@ import (
 type api struct {
 	key  int16
 	name string // Kafka's name for the API, also used as the metric label
-	// minAdvertised is the lowest version that ApiVersions lists. It equals min except for Produce,
-	// because librdkafka disables compression if a broker does not list Produce version 0
-	// (KAFKA-18659).
-	minAdvertised int16
 	// min and max are the supported versions. Any other version closes the connection, as in Kafka.
 	min, max int16
 	// new returns an empty request to decode into. Each entry has its own constructor, because
@@ -96,8 +92,8 @@ func (t apiTable) check() error {
 		if i > 0 && t[i-1].key == a.key {
 			return fmt.Errorf("API table: duplicate key %d (%s)", a.key, a.name)
 		}
-		if a.minAdvertised > a.min || a.min > a.max || a.min < 0 {
-			return fmt.Errorf("API table: %s has an invalid version range: %d to %d, advertised from %d", a.name, a.min, a.max, a.minAdvertised)
+		if a.min > a.max || a.min < 0 {
+			return fmt.Errorf("API table: %s has an invalid version range: %d to %d", a.name, a.min, a.max)
 		}
 		req := a.new()
 		if req.Key() != a.key || req.MaxVersion() < a.max {

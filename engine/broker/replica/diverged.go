@@ -68,6 +68,7 @@ func (r *Replica) AckedIn(epoch int32) {
 // Deps.LeaderAcks has stored the epoch, they wait for their commit, or a power cut could hide their loss.
 func (s *shard) admitLeaderAcks(r *Replica, durable int64) int64 {
 	o, g := &r.own, &r.guard
+	o.written.moveAbandoned(durable, &o.parked) // their producers retry, so a truncation loses nothing
 	if len(o.written) == 0 || durable <= o.state.HighWatermark() || o.written[0].end > durable {
 		return durable
 	}

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"context"
 	"errors"
 	"slices"
 	"testing"
@@ -78,6 +79,19 @@ func TestTruncationOfRecordsWithAcks1IsReported(t *testing.T) {
 				g.r.AckedIn(epoch)
 			}
 		}
+	}
+}
+
+func TestAnAppendOfADisconnectedProducerIsNotAcknowledged(t *testing.T) {
+	g, reports := guarded(t)
+	g.r.Lead(9, partition.Membership{Replicas: []partition.Member{{Broker: 2, Epoch: 1}}, InSync: []int32{1, 2}}, func(int32, error) {})
+	ctx, cancel := context.WithCancel(t.Context())
+	acknowledged := false
+	g.r.Append(ctx, &AppendRequest{Batch: records(t, -1, 0, 2), Acks: 1, ExpectedEpoch: Any, Done: func(*AppendRequest) { acknowledged = true }})
+	cancel()
+	g.sched.RunFor(time.Second)
+	if err := g.r.shard.checkTruncation(g.r, &CopyRequest{Asked: g.r.View().Position()}, 4); err != nil || acknowledged || g.r.View().End != 5 {
+		t.Errorf("acknowledged: %t; %v: %+v", acknowledged, err, *reports)
 	}
 }
 

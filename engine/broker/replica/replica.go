@@ -95,6 +95,8 @@ type AppendRequest struct {
 
 	end      int64 // offset after the last record; acks=all completes when the high watermark reaches it
 	deadline time.Duration
+	// abandoned, if not nil, is closed when the producer can no longer get the result.
+	abandoned <-chan struct{}
 	// rejection is the result of shard.checkConditions.
 	rejection error
 }
@@ -202,6 +204,7 @@ func (r *Replica) View() *View { return r.view.Load() }
 // Append submits an append. It blocks while the partition's request queue is full, and is meant for
 // connection goroutines. The result, including any error, is delivered through a.Done.
 func (r *Replica) Append(ctx context.Context, a *AppendRequest) {
+	a.abandoned = ctx.Done()
 	if err := r.shard.inbox.Put(ctx, message{kind: msgAppend, replica: r, append: a}); err != nil {
 		a.finish(closedError(err))
 	}

@@ -15,8 +15,8 @@ type Config struct {
 	Log seglog.Config
 	// Durability says when a record counts as acknowledged (cairn.durability).
 	Durability partition.Durability
-	// InSyncMin is min.insync.replicas. Appends with acks=all are rejected if the ISR is smaller
-	// than this value or than partition.Membership.InSyncMin.
+	// InSyncMin lets a program demand a larger ISR for acks=all than partition.Membership.InSyncMin.
+	// A node leaves it at 0.
 	InSyncMin int
 	// BatchBytesMax is max.message.bytes: the maximum size of a batch, after compression.
 	BatchBytesMax int

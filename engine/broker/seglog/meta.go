@@ -48,7 +48,7 @@ func (d *Dir) readMeta() error {
 	node := strconv.Itoa(int(d.cfg.NodeID))
 	for _, key := range [...]string{"node.id", "broker.id"} {
 		if had := meta[key]; had != "" && had != node {
-			return fmt.Errorf("%w: meta.properties has node id %s, not %s", ErrForeign, had, node)
+			return fmt.Errorf("%w: meta.properties has node id %s, not %s; a node with a new ID needs an empty log directory", ErrForeign, had, node)
 		}
 	}
 	if text := meta["directory.id"]; text != "" {

@@ -6,7 +6,7 @@ import (
 )
 
 // suffixDirOrphan is the directory suffix of an orphaned log: the cluster metadata has dropped its
-// partition without this node seeing a request for that. Kafka and older releases treat such a
+// partition without this node seeing a request for that. Older releases treat such a
 // directory as a stray directory.
 const suffixDirOrphan = ".orphan" + suffixDirStray
 

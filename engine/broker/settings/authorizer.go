@@ -19,7 +19,7 @@ func authorizerOf(values map[string]string) (*acl.Config, error) {
 	if class == "" {
 		for _, name := range []string{"super.users", "allow.everyone.if.no.acl.found"} {
 			if values[name] != "" {
-				return nil, fmt.Errorf("%s has no effect without authorizer.class.name = %q", name, authorizers[0])
+				return nil, fmt.Errorf("%s has no effect without authorizer.class.name = %q: add that setting, or remove this one", name, authorizers[0])
 			}
 		}
 		return nil, nil

@@ -2,6 +2,7 @@ package settings
 
 import (
 	"cmp"
+	"errors"
 	"maps"
 	"strconv"
 	"strings"
@@ -52,30 +53,29 @@ func (s *Static) MinInSync() string { return cmp.Or(s.operator["min.insync.repli
 // RackAwareSelector is the only class that replica.selector.class supports (KIP-392).
 const RackAwareSelector = "org.apache.kafka.common.replica.RackAwareReplicaSelector"
 
-// CheckStatic validates the operator's broker settings, keyed by Kafka's names.
+// CheckStatic validates the operator's broker settings, keyed by Kafka's names. It reports all problems.
 func CheckStatic(values map[string]string) error {
+	var errs []error
 	for _, name := range sortedKeys(values) {
-		d, ok := brokerDefinitions[name]
-		if !ok && strings.HasPrefix(name, listenerPrefix) {
-			if err := checkListener(values, name); err != nil {
-				return err
-			}
-			continue
-		}
-		if !ok {
-			return &Invalid{Name: name, text: "Unknown broker config name: " + name}
-		}
-		if values[name] == Auto && mayBeAuto(name) {
-			continue
-		}
-		if _, err := d.accept(values[name]); err != nil {
-			return err
-		}
+		errs = append(errs, checkStatic(values, name))
 	}
-	if class := values["replica.selector.class"]; class != "" && class != RackAwareSelector {
-		return invalid("replica.selector.class", class, "it must be empty or "+RackAwareSelector)
+	return errors.Join(append(errs, CheckDurability(NewBroker(NewStatic(nil, values), nil, nil).Topic(nil)))...)
+}
+
+func checkStatic(values map[string]string, name string) error {
+	d, value := brokerDefinitions[name], values[name]
+	switch {
+	case d == nil && strings.HasPrefix(name, listenerPrefix):
+		return checkListener(values, name)
+	case d == nil:
+		return &Invalid{Name: name, text: "Unknown broker config name: " + name + "; correct it, or replace it if it belongs to a plug-in or to an image's start script"}
+	case value == Auto && mayBeAuto(name):
+		return nil
+	case name == "replica.selector.class" && value != "" && value != RackAwareSelector:
+		return invalid(name, value, "it must be empty or "+RackAwareSelector)
 	}
-	return CheckDurability(NewBroker(NewStatic(nil, values), nil, nil).Topic(nil))
+	_, err := d.accept(value)
+	return err
 }
 
 // mayBeAuto reports whether a setting accepts the value "auto".
@@ -220,8 +220,7 @@ func (b *Broker) InternalTopic(kind string, brokers int) (partitions, replicas i
 			overrides["min.insync.replicas"] = strconv.FormatInt(minimum, 10)
 		}
 	}
-	// If min.insync.replicas exceeds the topic's replication factor, every write to the topic would
-	// fail, as it does in Kafka. Derive the minimum from the replication factor instead.
+	// Older releases would reject every write to a topic with fewer replicas than the minimum.
 	if minimum > int64(replicas) {
 		overrides["min.insync.replicas"] = Auto
 	}

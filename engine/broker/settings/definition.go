@@ -88,9 +88,9 @@ var topicTable string
 var brokerTable string
 
 var (
-	topicDefinitions  = load(topicTable, cairnTopicTable, topicNotes, true)
+	topicDefinitions  = load(topicTable, cairnTopicTable+obsoleteTopicTable, topicNotes, true)
 	brokerDefinitions = load(brokerTable, cairnBrokerTable, brokerNotes, false)
-	topicNames        = slices.Sorted(maps.Keys(topicDefinitions))
+	topicNames        = slices.DeleteFunc(slices.Sorted(maps.Keys(topicDefinitions)), isObsoleteTopicSetting)
 	brokerNames       = slices.Sorted(maps.Keys(brokerDefinitions))
 )
 

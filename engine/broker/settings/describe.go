@@ -1,6 +1,9 @@
 package settings
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
 
 // Source says where a value comes from, numbered as in DescribeConfigsResponse.ConfigSource.
 type Source int8
@@ -40,7 +43,13 @@ type Entry struct {
 // is needed to resolve the value "auto".
 func (b *Broker) DescribeTopic(overrides map[string]string, replicas int, only []string) []Entry {
 	var entries []Entry
-	for _, name := range filter(topicNames, only) {
+	names := topicNames
+	for name := range overrides {
+		if isObsoleteTopicSetting(name) {
+			names = slices.Sorted(slices.Values(append([]string{name}, names...)))
+		}
+	}
+	for _, name := range filter(names, only) {
 		d := topicDefinitions[name]
 		e := Entry{Name: name, Source: SourceDefault, Type: d.Type, Doc: d.Doc, Effect: d.Effect}
 		text := d.format(b.topicValue(overrides, name))

@@ -165,7 +165,7 @@ func TestDefaultsReachTopics(t *testing.T) {
 				}
 				set := NewBroker(NewStatic(nil, map[string]string{synonym: value}), nil, nil).Topic(nil)
 				topic := NewBroker(NewStatic(nil, nil), nil, nil).Topic(map[string]string{name: as})
-				if !reflect.DeepEqual(set, topic) {
+				if b.Effect != NoEffect && !reflect.DeepEqual(set, topic) {
 					t.Errorf("%s=%s makes of a topic %+v, and %s=%s %+v", synonym, value, set, name, as, topic)
 				}
 				reached = reached || !reflect.DeepEqual(set, NewBroker(NewStatic(nil, nil), nil, nil).Topic(nil))

@@ -92,7 +92,7 @@ func endpointsOf(values map[string]string, setting string) (list []endpoint, err
 		name, protocol, _ := strings.Cut(pair, ":")
 		security[strings.ToUpper(strings.TrimSpace(name))] = strings.ToUpper(strings.TrimSpace(protocol))
 	}
-	controllers := split(strings.ToUpper(strings.ReplaceAll(values["controller.listener.names"], " ", "")))
+	controllers := controllersOf(values)
 	for _, text := range split(values[setting]) {
 		text = strings.TrimSpace(text)
 		m := endpointPattern.FindStringSubmatch(text)
@@ -124,6 +124,10 @@ func endpointsOf(values map[string]string, setting string) (list []endpoint, err
 		}
 	}
 	return list, nil
+}
+
+func controllersOf(values map[string]string) []string {
+	return split(strings.ToUpper(strings.ReplaceAll(values["controller.listener.names"], " ", "")))
 }
 
 // listenerPrefix starts the name of a per-listener setting, such as

@@ -18,7 +18,7 @@ func TestInvalidLikeKafka(t *testing.T) {
 	for _, c := range []struct{ name, value, want string }{
 		{"nope", "1", "Unknown topic config name: nope"},
 		{"segment.bytes", "x", "Invalid value x for configuration segment.bytes: Not a number of type INT"},
-		{"segment.bytes", "10", "Invalid value 10 for configuration segment.bytes: Value must be at least 1048576"},
+		{"segment.bytes", "10", "Invalid value 10 for configuration segment.bytes: Value must be at least 14"},
 		{"segment.bytes", "99999999999", "Invalid value 99999999999 for configuration segment.bytes: Not a number of type INT"},
 		{"cleanup.policy", "foo", "Invalid value foo for configuration cleanup.policy: String must be one of: compact, delete"},
 		{"cleanup.policy", "", ""},

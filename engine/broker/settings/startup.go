@@ -1,6 +1,7 @@
 package settings
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"path"
@@ -74,30 +75,30 @@ type resolver struct {
 }
 
 // Resolve validates all settings that can be checked without reading a file, and derives the
-// listeners and the authorizer.
+// listeners and the authorizer. The error names all problems, and comes with the valid listeners.
 func (s Startup) Resolve() (Resolved, error) {
 	k := &resolver{Startup: s}
 	number := strconv.Itoa(int(s.NodeID))
+	var obsolete []Unkept
+	k.Settings, obsolete = modernize(s.Settings)
 	k.declareSecure()
 	enforced := maps.Clone(k.Settings)
 	if !s.Strict {
 		delete(enforced, "listeners")
 	}
-	k.ignored = slices.DeleteFunc(UnkeptOf(enforced), func(u Unkept) bool {
+	k.ignored = slices.DeleteFunc(append(UnkeptOf(enforced), obsolete...), func(u Unkept) bool {
 		return (u.Name == "node.id" || u.Name == "broker.id") && (s.NodeID == 0 || k.Settings[u.Name] == number)
 	})
 	var authorizer *acl.Config
 	listeners, err := ListenersOf(k.Settings)
+	var problems error
 	if s.Strict {
-		if err := k.refuse(err); err != nil {
-			return Resolved{}, err
+		problems = k.refuse(err)
+		if err == nil {
+			problems = errors.Join(problems, k.listen(listeners))
 		}
-		if err := k.listen(listeners); err != nil {
-			return Resolved{}, err
-		}
-		if authorizer, err = authorizerOf(k.Settings); err != nil {
-			return Resolved{}, err
-		}
+		authorizer, err = authorizerOf(k.Settings)
+		problems = errors.Join(problems, err)
 	} else {
 		k.listenersWithoutEffect(listeners, err)
 		if name := "authorizer.class.name"; k.Settings[name] != "" {
@@ -105,19 +106,29 @@ func (s Startup) Resolve() (Resolved, error) {
 		}
 	}
 	k.completeSecure()
-	k.showEffective(number)
-	if err := CheckStatic(k.Settings); err != nil {
-		return Resolved{}, fmt.Errorf("kafka settings: %w", err)
+	if problems == nil { // or else the listeners may be incomplete
+		k.showEffective(number)
 	}
-	if _, err := LogDirsOf(k.Settings); err != nil {
-		return Resolved{}, err
-	}
-	for _, l := range k.listeners {
-		if err := l.check(k.Settings); err != nil {
-			return Resolved{}, fmt.Errorf("listener %s: %w", l.Name, err)
-		}
+	if err := errors.Join(problems, k.check()); err != nil {
+		return Resolved{Settings: k.Settings, Listeners: k.listeners}, err
 	}
 	return Resolved{Settings: k.Settings, Listeners: k.listeners, Authorizer: authorizer, Unkept: k.ignored}, nil
+}
+
+// check validates the settings' values, and removes the invalid listeners.
+func (k *resolver) check() error {
+	_, problems := LogDirsOf(k.Settings)
+	if err := CheckStatic(k.Settings); err != nil {
+		problems = errors.Join(problems, fmt.Errorf("kafka settings: %w", err))
+	}
+	k.listeners = slices.DeleteFunc(k.listeners, func(l ServedListener) bool {
+		err := l.check(k.Settings)
+		if err != nil {
+			problems = errors.Join(problems, fmt.Errorf("listener %s: %w", l.Name, err))
+		}
+		return err != nil
+	})
+	return problems
 }
 
 // check validates the listener's settings for TLS and for access tokens.

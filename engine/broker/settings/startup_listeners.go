@@ -23,7 +23,7 @@ func (k *resolver) refuse(listeners error) error {
 		}
 	}
 	if err := errors.Join(errs...); err != nil {
-		return fmt.Errorf("these [kafka] settings cannot be honoured; remove them if you do not need them: %w", err)
+		return fmt.Errorf("these Kafka settings cannot be honoured; remove them if you do not need them: %w", err)
 	}
 	return nil
 }

@@ -47,6 +47,7 @@ type Topic struct {
 	MinCleanableRatio   float64       // min.cleanable.dirty.ratio
 	LeaderThrottled     Throttled     // leader.replication.throttled.replicas
 	FollowerThrottled   Throttled     // follower.replication.throttled.replicas
+	Compression         string        // compression.type, if the topic itself sets it
 	minISR              int           // min.insync.replicas; 0 means auto
 	flushMessages       int64
 	flushInterval       int64
@@ -54,8 +55,8 @@ type Topic struct {
 	remoteStorageEnable bool
 }
 
-// MinInSyncReplicas returns the number of in-sync replicas that acks=all requires on a partition
-// with the given number of replicas.
+// MinInSyncReplicas returns min.insync.replicas for a partition with the given number of replicas.
+// Writes need only EffectiveMinISR.
 func (t *Topic) MinInSyncReplicas(replicas int) int {
 	if t.minISR == 0 {
 		return autoMinISR(replicas)
@@ -86,7 +87,7 @@ func (b *Broker) topic(overrides map[string]string) *Topic {
 	policy := get("cleanup.policy").list
 	t := &Topic{
 		Delete: slices.Contains(policy, "delete"), Compact: slices.Contains(policy, "compact"),
-		SegmentBytes: int32(get("segment.bytes").number), SegmentAge: ms("segment.ms"), SegmentJitter: ms("segment.jitter.ms"),
+		SegmentBytes: int32(max(get("segment.bytes").number, segmentBytesMin)), SegmentAge: ms("segment.ms"), SegmentJitter: ms("segment.jitter.ms"),
 		IndexBytes: int32(get("segment.index.bytes").number), IndexIntervalBytes: int32(get("index.interval.bytes").number),
 		RetentionBytes: get("retention.bytes").number, Retention: ms("retention.ms"),
 		MaxMessageBytes:    int32(get("max.message.bytes").number),
@@ -103,6 +104,7 @@ func (b *Broker) topic(overrides map[string]string) *Topic {
 		remoteStorageEnable: get("remote.storage.enable").truth,
 	}
 	t.Conditional, t.KeyIndex, t.Audit = get(appendSetting).text == "conditional", get(keyIndexSetting).truth, get(auditSetting).truth
+	t.Compression = strings.TrimSpace(overrides["compression.type"])
 	t.DeadLetters = get(DeadLettersEnable).truth
 	if get("message.timestamp.type").text == "LogAppendTime" {
 		t.TimestampType = LogAppendTime
@@ -114,7 +116,11 @@ func (b *Broker) topic(overrides map[string]string) *Topic {
 // override, the first equivalent broker setting (synonym) that has a value, or the default.
 func (b *Broker) topicValue(overrides map[string]string, name string) parsed {
 	d := topicDefinitions[name]
-	if v, ok := overrides[name]; ok {
+	v, ok := overrides[name]
+	if !ok && (name == "message.timestamp.before.max.ms" || name == "message.timestamp.after.max.ms") {
+		v, ok = overrides[timestampDifference]
+	}
+	if ok {
 		if v == Auto && mayBeAuto(name) {
 			return parsed{}
 		}

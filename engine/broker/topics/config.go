@@ -29,11 +29,8 @@ func (o *owner) configOf(t *catalog.Topic) *replica.Config {
 	log.Vital = t.Internal() // so that a full disk still accepts offset commits
 	log.TransactionState = t.Name == catalog.TransactionStateTopic
 	c := &replica.Config{
-		Log:        log,
-		Durability: partition.Flushed,
-		// min.insync.replicas=auto depends on the partition's replication factor, so it counts as 1
-		// here. The leader receives the effective value separately, in partition.Membership.
-		InSyncMin:          s.MinInSyncReplicas(1),
+		Log:                log,
+		Durability:         partition.Flushed,
 		BatchBytesMax:      int(s.MaxMessageBytes),
 		Compact:            s.Compact,
 		LogAppendTime:      s.TimestampType == settings.LogAppendTime,

@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// AppendProduceResponse appends a complete Produce response frame, versions 3 to 13, to dst. Its
+// AppendProduceResponse appends a complete Produce response frame, versions 0 to 13, to dst. Its
 // output equals AppendResponse's, but it avoids the reflection and per-partition allocations with
 // which kmsg checks whether tagged fields are set.
 func AppendProduceResponse(dst []byte, correlation int32, resp *kmsg.ProduceResponse) []byte {
@@ -27,7 +27,9 @@ func AppendProduceResponse(dst []byte, correlation int32, resp *kmsg.ProduceResp
 		}
 		e.noTags()
 	}
-	e.int32(resp.ThrottleMillis)
+	if e.version >= 1 {
+		e.int32(resp.ThrottleMillis)
+	}
 	switch {
 	case !e.flexible():
 	case len(resp.Brokers) == 0:
@@ -47,7 +49,9 @@ func (e *encoder) producePartition(p *kmsg.ProduceResponseTopicPartition) {
 	e.int32(p.Partition)
 	e.int16(p.ErrorCode)
 	e.int64(p.BaseOffset)
-	e.int64(p.LogAppendTime)
+	if e.version >= 2 {
+		e.int64(p.LogAppendTime)
+	}
 	if e.version >= 5 {
 		e.int64(p.LogStartOffset)
 	}

@@ -15,6 +15,14 @@ import (
 	"cairn/engine/ensemble/jute"
 )
 
+// AdvisedError has its own remedy, because it comes from a server to which cairn's flags do not apply.
+type AdvisedError struct {
+	Message, Remedy string
+}
+
+// Error implements error.
+func (e AdvisedError) Error() string { return e.Message }
+
 // Advice returns a suggested remedy to print after an error whose message does not include a
 // remedy. It returns "" if no remedy is known.
 func Advice(err error) string {
@@ -23,7 +31,10 @@ func Advice(err error) string {
 	}
 	foreign := (*tls.CertificateVerificationError)(nil)
 	var exit *ExitError
+	var advised AdvisedError
 	switch {
+	case errors.As(err, &advised):
+		return advised.Remedy
 	case errors.As(err, new(x509.HostnameError)):
 		return "The server's certificate does not cover the host that this command connected to. Use one of the hosts in the certificate, or configure the node to advertise this host."
 	case errors.As(err, &foreign):

@@ -188,7 +188,7 @@ func (n LocalSocket) Kafka(ctx context.Context, _, address string) (net.Conn, er
 	}
 	c, err := n.speak(ctx, "kafka", node.LocalKafka+strconv.FormatUint(number, 10))
 	if err != nil && number != 0 { // the client tries another broker only after this type of error
-		return nil, &net.OpError{Op: "dial", Net: name, Err: err}
+		return nil, &net.OpError{Op: "dial", Net: name, Err: fmt.Errorf("the node is unreachable, and `cairn doctor` shows why: %w", err)}
 	}
 	return c, err
 }

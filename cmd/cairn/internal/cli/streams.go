@@ -19,7 +19,7 @@ import (
 
 // pathFlags lists the flags that name a file or a directory and cannot stream, besides those whose
 // names end in -file or -dir.
-var pathFlags = []string{"ca", "centre-ca", "cert", "config", "data", "dir", "from-zookeeper", "identity", "journal", "root", "save-ca", "to-zookeeper", "zoo-cfg", "zookeeper-logs"}
+var pathFlags = []string{"ca", "centre-ca", "cert", "config", "data", "dir", "from-zookeeper", "identity", "journal", "kafka-config", "root", "save-ca", "server-properties", "to-zookeeper", "zoo-cfg", "zookeeper-logs"}
 
 // pathCommands lists the commands whose arguments name files or directories and cannot stream.
 var pathCommands = []string{"backup keygen", "cluster encryption new-key", "cluster update", "data move", "data take", "dump", "fleet update", "machine settings"}

@@ -95,7 +95,7 @@ func StallReason(ctx context.Context, client *kgo.Client, retryLog *RetryLogger,
 		}
 		need, _ := strconv.Atoi(TopicSetting(ctx, client, t.Topic, "min.insync.replicas")) // 0 if it is unknown
 		for _, p := range t.Partitions.Sorted() {
-			switch {
+			switch need := min(need, len(p.Replicas)); {
 			case p.Leader < 0 || errors.Is(p.Err, kerr.LeaderNotAvailable):
 				found = append(found, fmt.Sprintf("%s-%d has no leader", t.Topic, p.Partition))
 			case len(p.ISR) < need:

@@ -165,8 +165,7 @@ func Kafka(cfg *configs.Config) (*broker.Asked, error) {
 	}, err
 }
 
-// zooConfig configures the node from a zoo.cfg. Kafka is served only if kafka-listen is set
-// explicitly.
+// zooConfig configures the node from a zoo.cfg.
 func zooConfig(nc node.Config, cfg *configs.Config, log *slog.Logger) (node.Config, error) {
 	file, err := zoocfg.Load(zoocfg.Source{
 		File: cfg.ZooCfg, JVMFlags: []string{os.Getenv("SERVER_JVMFLAGS"), os.Getenv("JVMFLAGS")}, ReadFile: plaintext.ReadFile,
@@ -189,7 +188,7 @@ func zooConfig(nc node.Config, cfg *configs.Config, log *slog.Logger) (node.Conf
 	if cfg.Given("zookeeper-listen") {
 		nc.ZooKeeper.Listen = cfg.ZooKeeperListen
 	}
-	if cfg.Given("kafka-listen") {
+	if cfg.ServesKafkaBesideZooCfg() {
 		nc.Kafka, err = Kafka(cfg)
 	}
 	return nc, err

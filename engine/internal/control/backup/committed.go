@@ -48,6 +48,13 @@ func copyCommitted(r sourceRange, read rangeReader, write func(batches []byte) e
 	return read(r.stable, r.end, false, func(batches []byte, _ []transaction) error { return writeAny(keepCommitted(filter, batches)) })
 }
 
+// Committed returns the batches of a read_committed fetch as a backup stores them, up to the end offset.
+// It works in place.
+func Committed(c *kafkaread.Chunk, end int64) ([]byte, error) {
+	batches, err := batchesBelow(c.RecordBatches, end)
+	return keepCommitted(kafkaread.NewFilter(c.AbortedTransactions), batches), err
+}
+
 // keepCommitted removes from b the batches that the filter skips, and clears the producer of all
 // others. It works in place, and returns the remaining batches. b must hold complete batches whose
 // CRCs were verified.
@@ -122,6 +129,9 @@ func batchesBelow(b []byte, end int64) ([]byte, error) {
 		if err := batch.VerifyCRC(scan.Bytes()); err != nil {
 			return nil, fmt.Errorf("batch at offset %d: %w (%w)", scan.Header().BaseOffset, err, kerr.CorruptMessage)
 		}
+	}
+	if batch.IsMessageSet(b[scan.Position():]) { // a short one looks like a truncated batch
+		return nil, fmt.Errorf("%w (%w)", batch.ErrMagic, kerr.CorruptMessage)
 	}
 	if err := scan.Err(); err != nil {
 		return nil, fmt.Errorf("%w (%w)", err, kerr.CorruptMessage)

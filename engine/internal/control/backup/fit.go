@@ -67,17 +67,16 @@ func (c target) fit(t *archive.Topic) fittedTopic {
 	delete(f.settings, "follower.replication.throttled.replicas")
 	if wanted := c.settings.Topic(f.settings).MinInSyncReplicas(f.replicas); wanted > f.replicas {
 		f.settings[minInSync] = strconv.Itoa(f.replicas)
-		changed("%s is %d instead of %d", minInSync, f.replicas, wanted)
+		changed("%s is %d instead of %d, to match the replication factor", minInSync, f.replicas, wanted)
 	}
 	if c.keepExpired {
 		f.settings["retention.ms"] = "-1"
 	}
-	here := retentionOf(c.settings, f.settings)
-	for _, name := range retentionSettings {
-		_, set := f.settings[name]
-		if was, known := t.Retention[name]; known && !set && was != here[name] {
-			f.settings[name] = was
-			changed("%s=%s is now set on the topic, because this cluster's default is %s", name, was, here[name])
+	for _, here := range c.settings.DescribeTopic(f.settings, f.replicas, nil) {
+		_, set := f.settings[here.Name]
+		if was, known := t.Retention[here.Name]; known && !set && was != *here.Value {
+			f.settings[here.Name] = was
+			changed("%s=%s is now set on the topic, because this cluster's default is %s", here.Name, was, *here.Value)
 		}
 	}
 	return f

@@ -37,8 +37,8 @@ type plan struct {
 
 // makePlan fits a backup to a cluster. It fails if the cluster cannot hold the backup.
 func makePlan(m *archive.Manifest, s *catalog.Snapshot, bounds *limits.Limits, opts restoreOptions) (*plan, error) {
-	p := &plan{keepExpired: opts.keepExpired}
-	nodes := max(s.BrokerCount(), 1) // this node may still be registering
+	p := &plan{keepExpired: opts.keepExpired || opts.imports != nil} // an import shortens no retention
+	nodes := max(s.BrokerCount(), 1)                                 // this node may still be registering
 	current, _ := s.DefaultBrokerOverrides()
 	defaults, notes := fitBrokerDefaults(current, m.Header.BrokerDefaults, nodes)
 	if p.notes = notes; !maps.Equal(defaults, current) {
@@ -129,7 +129,7 @@ func (p *plan) checkSpace(ctx context.Context, b *brokers, recordBytes int64) er
 		}
 	}
 	if recordBytes > free/int64(replicas) {
-		return fmt.Errorf("the backup has %d MiB of records with a replication factor of at least %d, but the nodes have only %d MiB of free disk space in all",
+		return fmt.Errorf("there are %d MiB of records with a replication factor of at least %d, but the nodes have only %d MiB of free disk space in all",
 			recordBytes>>20, replicas, free>>20)
 	}
 	return nil

@@ -31,6 +31,7 @@ func TestTopicsAreFitted(t *testing.T) {
 		"defaults too high": {topic: archive.Topic{ReplicationFactor: 3, AutoReplication: true}, nodes: 2, static: values{"default.replication.factor": "3", minInSync: "3"}, replicas: 2, settings: values{minInSync: "2"}},
 		"throttles":         {topic: archive.Topic{ReplicationFactor: 1, Settings: values{"leader.replication.throttled.replicas": "0:7"}}, nodes: 1, replicas: 1},
 		"shorter retention": {topic: archive.Topic{ReplicationFactor: 1, Retention: usual}, nodes: 1, static: values{"log.retention.hours": "1"}, replicas: 1, settings: values{"retention.ms": "604800000"}},
+		"another codec":     {topic: archive.Topic{ReplicationFactor: 1, Retention: values{"compression.type": "producer"}}, nodes: 1, static: values{"compression.type": "gzip"}, replicas: 1, settings: values{"compression.type": "producer"}},
 		"keep expired":      {topic: archive.Topic{ReplicationFactor: 1, Settings: values{"retention.ms": "5"}, Retention: usual}, nodes: 1, keepExpired: true, replicas: 1, settings: values{"retention.ms": "-1"}},
 	} {
 		cluster := target{nodes: c.nodes, settings: settings.NewBroker(settings.NewStatic(nil, c.static), nil, nil), keepExpired: c.keepExpired}

@@ -155,6 +155,13 @@ func TestCorruptBatchesAreNotCopied(t *testing.T) {
 	}
 }
 
+func TestAShortOldMessageIsNotSkipped(t *testing.T) {
+	message := []byte{7: 2, 11: 23, 16: 1, 34: 'x'}
+	if _, err := batchesBelow(append(mustBuild(t, batch.NewOptions(), 2), message...), 3); err == nil {
+		t.Error("the message was skipped")
+	}
+}
+
 // Packed logs have no gaps, end at the end offset, and keep each record's offset.
 func TestPackedLogsHaveNoGaps(t *testing.T) {
 	for seed := range uint64(200) {

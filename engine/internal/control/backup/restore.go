@@ -23,14 +23,16 @@ type restoreOptions struct {
 	// keepExpired turns off retention by time in the restored topics. If a disk is nearly full, it
 	// also keeps the brokers from deleting their records to free space.
 	keepExpired bool
+	imports     *ImportOptions // nil unless the backup comes from Kafka
 }
 
 // restore is a restore in progress.
 type restore struct {
 	*Service
-	in     *archive.Reader
-	state  *ownstate.State
-	marker *marker
+	in      *archive.Reader
+	state   *ownstate.State
+	marker  *marker
+	imports *ImportOptions
 	// changed is true once the restore may have changed more than the marker.
 	changed bool
 	notes   []string
@@ -43,18 +45,23 @@ type restore struct {
 // restore restores a backup, and returns remarks for the operator.
 func (s *Service) restore(ctx context.Context, body io.Reader, opts restoreOptions) (notes []string, err error) {
 	defer limitGarbage()()
-	r := &restore{Service: s}
+	r := &restore{Service: s, imports: opts.imports}
 	if s.deps.Kafka != nil {
 		r.brokers = newBrokers(s.deps.Kafka)
 		defer r.brokers.close()
 	}
-	if err := r.check(ctx, body, opts); err != nil {
+	if err := errors.Join(r.checkProtection(), r.check(ctx, body, opts), r.checkImportedTree()); err != nil {
 		return nil, fmt.Errorf("%w; nothing was changed", err)
+	}
+	if r.imports != nil && r.imports.DryRun {
+		return r.notes, nil
 	}
 	if r.marker, err = claimMarker(ctx, s.deps.Store, catalog.RestorePath); err == nil {
 		err = r.run(ctx)
 	}
 	switch {
+	case err == nil && r.imports != nil:
+		return r.notes, r.compareImport(ctx)
 	case err == nil:
 		return r.notes, nil
 	case errors.Is(err, errSuperseded):
@@ -78,13 +85,15 @@ func (r *restore) check(ctx context.Context, body io.Reader, opts restoreOptions
 	if err := r.sync(ctx); err != nil {
 		return err
 	}
-	if err := r.deps.CheckRelease(ctx); err != nil {
+	if err := errors.Join(r.deps.CheckRelease(ctx), r.keepOwnUsers()); err != nil {
 		return err
 	}
 	if r.state, err = ownstate.Plan(m, r.deps.Store, r.cfg.Limits.ClientState.UsersMax, r.parts...); err != nil {
 		return err
 	}
-	r.notes = r.state.Notes
+	if r.imports == nil { // they are about the security policy, which Kafka lacks
+		r.notes = r.state.Notes
+	}
 	if r.brokers == nil {
 		if len(m.Topics) > 0 {
 			return errors.New("the backup has topics, but this node does not serve Kafka: send the backup to a node that does")
@@ -119,7 +128,7 @@ func errHasTopics(names []string) error {
 	if slices.Contains(names, api.SchemasTopic) {
 		advice = "; to delete " + api.SchemasTopic + ", first run `cairn schema delete` on each subject, and again with --permanent"
 	}
-	return fmt.Errorf("a full backup can only be restored into a cluster without topics, and this cluster has the %s: "+
+	return fmt.Errorf("a full restore needs a cluster without topics, and this cluster has the %s: "+
 		"use a new cluster, or pause the connectors and delete the topics with `cairn topic delete`%s", nameTopics(names), advice)
 }
 
@@ -130,8 +139,7 @@ func (r *restore) run(ctx context.Context) error {
 			return err
 		}
 	}
-	// The ensemble replaces the znodes atomically, and only after it has read and validated them.
-	if unchanged, err := r.deps.Spool.RestoreClients(r.in.Tree()); err != nil {
+	if unchanged, err := r.restoreZnodes(); err != nil {
 		r.changed = r.changed || !unchanged
 		return fmt.Errorf("restore the znodes: %w", err)
 	}
@@ -153,6 +161,15 @@ func (r *restore) run(ctx context.Context) error {
 	}
 	r.announce(ctx, r.brokers)
 	return nil
+}
+
+// restoreZnodes makes the ensemble replace the znodes atomically, after it has read and validated them.
+func (r *restore) restoreZnodes() (unchanged bool, err error) {
+	if r.imports != nil && r.imports.TreeBytes == 0 {
+		_, err = io.Copy(io.Discard, r.in.Tree())
+		return true, err
+	}
+	return r.deps.Spool.RestoreClients(r.in.Tree())
 }
 
 // clearTopics waits until every broker refuses clients, and deletes what an interrupted restore has
@@ -205,7 +222,7 @@ func (r *restore) restoreKafka(ctx context.Context) error {
 		}
 	}
 	r.noteExpired(l.oldest)
-	if hasSchemas(r.in.Manifest) {
+	if hasSchemas(r.in.Manifest) && r.imports == nil {
 		r.notes = append(r.notes, schemasNote)
 	}
 	return nil

@@ -70,6 +70,8 @@ type Kafka struct {
 	// connection to another node, and is nil on a standalone node.
 	Serve func(net.Conn)
 	Dial  func(node uint64) (net.Conn, error)
+	// Protection describes this node's broker.
+	Protection func() Protection
 }
 
 // Service runs full backups and restores, one at a time.
@@ -93,6 +95,7 @@ func (s *Service) Sections() []console.Section {
 	return []console.Section{
 		{Path: "/backup", StreamBytesMax: 1 << 10, Handler: guard("application/json", s.serveBackup)},
 		{Path: "/restore", StreamBytesMax: math.MaxInt64, Handler: guard("application/octet-stream", s.serveRestore)},
+		{Path: ImportRoute, StreamBytesMax: math.MaxInt64, Handler: guard("application/octet-stream", s.serveImport)},
 		{Path: "/restore/cancel", StreamBytesMax: 1 << 10, Handler: guard("application/json", s.serveCancel)},
 	}
 }

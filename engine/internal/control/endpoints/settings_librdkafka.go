@@ -33,9 +33,17 @@ func librdkafkaList(k kafkaSettings) []clientSetting {
 	return list
 }
 
+func librdkafkaRemarks(k kafkaSettings) string {
+	if !k.failsOver() {
+		return k.remarks("#")
+	}
+	return k.remarks("#") + "# socket.timeout.ms shortens the wait for a machine that has lost its power or its network.\n" +
+		"# For a producer, add enable.idempotence=true, so that a retry repeats no record.\n"
+}
+
 func librdkafkaSettings(k kafkaSettings) string {
 	var b strings.Builder
-	b.WriteString(k.remarks("#"))
+	b.WriteString(librdkafkaRemarks(k))
 	for _, s := range librdkafkaList(k) {
 		fmt.Fprintf(&b, "%s=%s\n", s.name, s.value)
 	}
@@ -49,7 +57,7 @@ func kcatSettings(k kafkaSettings) string {
 // confluentSettings returns a Python module for the package confluent-kafka.
 func confluentSettings(k kafkaSettings) string {
 	var b strings.Builder
-	b.WriteString(k.remarks("#"))
+	b.WriteString(librdkafkaRemarks(k))
 	if k.login() {
 		b.WriteString("import os\n\n")
 	}

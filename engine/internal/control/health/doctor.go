@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"cairn/engine/broker"
 	"cairn/engine/broker/controller"
 	"cairn/engine/doctor"
 	"cairn/engine/internal/control/metastore"
@@ -87,6 +88,9 @@ func (r *Reporter) collectFacts() *doctor.Facts {
 		f.Late, f.Long = held.Late, held.Long
 		f.Certificate, f.NeedsClock = b.CertificateEnds(), b.NeedsClock()
 		f.ListenerFailures, f.ListenerWarnings = b.ListenerProblems()
+		for _, c := range broker.ServerOf(b).RefusedClients() {
+			f.Network.Refused = append(f.Network.Refused, doctor.RefusedClient{Address: c.Address, ClientID: c.ClientID, Request: c.Request, Count: c.Count})
+		}
 	}
 	f.Witness = r.cfg.Witness
 	if d.Broker == nil {

@@ -104,6 +104,14 @@ func usesTLS(c settings.Config) bool { return strings.HasSuffix(c.String("securi
 
 // Client completes cfg from bootstrap.servers and the Settings, and returns its client.
 func Client(remote outbound.Remote, meter *traffic.Meter, cfg kafkaclient.Config) (*kafkaclient.Client, error) {
+	if err := Configure(remote, meter, &cfg); err != nil {
+		return nil, err
+	}
+	return kafkaclient.New(cfg), nil
+}
+
+// Configure sets the fields of cfg that say how to connect and to log in.
+func Configure(remote outbound.Remote, meter *traffic.Meter, cfg *kafkaclient.Config) error {
 	c := remote.Config
 	proxied := outbound.ProxyDialer(c, func(ctx context.Context, _, address string) (net.Conn, error) { return meter.Dial(ctx, address) })
 	dial := func(ctx context.Context, address string) (net.Conn, error) { return proxied(ctx, "tcp", address) }
@@ -112,7 +120,7 @@ func Client(remote outbound.Remote, meter *traffic.Meter, cfg kafkaclient.Config
 	if usesTLS(c) || c.Has(tokenURLSetting) {
 		var err error
 		if base, err = remote.ClientTLS(); err != nil {
-			return nil, err
+			return err
 		}
 	}
 	if usesTLS(c) {
@@ -141,7 +149,7 @@ func Client(remote outbound.Remote, meter *traffic.Meter, cfg kafkaclient.Config
 			return oauth.Auth{Token: token, Extensions: c.Prefixed(extensionsSetting)}, err
 		}), tokens.checkChallenge}
 	}
-	return kafkaclient.New(cfg), nil
+	return nil
 }
 
 // checked is a mechanism that checks each challenge before it responds.

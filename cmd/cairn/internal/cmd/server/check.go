@@ -43,7 +43,8 @@ func printCheck(out cli.Printer, cfg *configs.Config) error {
 // settings refer to, and changes nothing.
 func validate(cfg *configs.Config, nc node.Config) (node.Checked, error) {
 	if cfg.SecretFile != "" {
-		if _, err := joining.SecretIn(cfg.SecretFile); err != nil {
+		var err error
+		if nc.Secret, err = joining.SecretIn(cfg.SecretFile); err != nil {
 			return node.Checked{}, err
 		}
 	}

@@ -62,6 +62,8 @@ func StartCommand() *cobra.Command {
 	f.Int("expect", 0, "number of machines that must be present before they bootstrap a new cluster with --secret-file; if 0, the node waits to join an existing cluster instead; without a secret, 1 lets an unused node serve although a cluster lists its address")
 	f.Bool("lan", false, "listen on all network interfaces instead of loopback, except for listeners that have an explicitly configured address")
 	f.String("zoo-cfg", "", "path of an Apache ZooKeeper zoo.cfg; the node serves only ZooKeeper, as configured by that file")
+	f.String("server-properties", "", "path of an Apache Kafka server.properties, whose broker settings the node applies")
+	f.Bool("kafka-variables", false, "apply the KAFKA_* and KAFKA_CFG_* environment variables of Kafka's container images")
 	f.Bool("linearizable-reads", false, "make ZooKeeper reads linearizable: each read waits for a round trip between nodes and is never stale")
 	f.Bool("require-data", false, "refuse to start if the data directory contains no existing node data, for example because its disk is not mounted")
 	f.Bool("heed-settings", false, "apply the configured security settings, such as TLS and SASL, and refuse to start if one is unsupported; needed only if the data directory was created by cairn's first release, because such a node otherwise ignores these settings")
