@@ -132,6 +132,8 @@ func postStream(ctx context.Context, at *cli.ConsoleClient, path, kind string, b
 	switch {
 	case resp.StatusCode == http.StatusNotFound && strings.HasPrefix(path, "/api/"):
 		return nil, fmt.Errorf("%s does not support restoring a single topic: upgrade that node", at.At)
+	case resp.StatusCode == http.StatusNotFound && strings.HasPrefix(path, "/restore/import"):
+		return nil, fmt.Errorf("%s cannot import from Kafka: upgrade that node, or wait until it has joined its cluster", at.At)
 	case resp.StatusCode == http.StatusNotFound:
 		return nil, fmt.Errorf("%s does not support full backups: upgrade that node, or wait until it has joined its cluster", at.At)
 	case json.Unmarshal(text, &reply) == nil && reply.Error+reply.Message != "":

@@ -28,8 +28,9 @@ import (
 // RestoreCommand returns `cairn restore`.
 func RestoreCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use: "restore FILE | --from LOCATION | --from-zookeeper DIR | --cancel", Short: "Restore a backup, or import znodes from Apache ZooKeeper",
-		Args: cobra.MaximumNArgs(1),
+		Use:   "restore FILE | --from LOCATION | --from-kafka HOST:PORT | --from-zookeeper DIR | --cancel",
+		Short: "Restore a backup, or import from Apache Kafka or ZooKeeper",
+		Args:  cobra.MaximumNArgs(1),
 		Long: "Restore a full backup (from `cairn backup --all`) into a running cluster of any size that has no\n" +
 			"topics. This requires an admin or the node's Unix socket. The whole file is verified before\n" +
 			"anything changes. Kafka clients are refused until the restore has completed. If it is\n" +
@@ -40,6 +41,8 @@ func RestoreCommand() *cobra.Command {
 			"If objects are missing, altered or archived, the command names what is lost and changes nothing.\n" +
 			"With --skip-damaged, it restores the rest.\n\n" +
 			locationHelp + "\n\n" +
+			"With --from-kafka, a running Kafka is imported like a full backup: its topics with their settings\n" +
+			"and committed records, group offsets, ACLs and quotas. Stop its clients first. Kafka is only read.\n\n" +
 			"Any other backup, a ZooKeeper snapshot, or the data directory of a stopped ZooKeeper 3.8 or 3.9\n" +
 			"replaces the znodes as follows. The replacement is atomic across all nodes. Ephemeral znodes,\n" +
 			"sessions and /zookeeper/config are not imported.\n\n" +
@@ -52,11 +55,13 @@ func RestoreCommand() *cobra.Command {
 			"  cairn restore --from https://s3.example.com/backups/shop7 --identity backup.key\n" +
 			"  cairn restore --from /mnt/usb/cairn --identity backup.key --at 2h --topic orders --as orders-old\n" +
 			"  cairn restore /backup/tree.cairn\n  cairn restore --data /var/lib/cairn /backup/tree.cairn\n" +
+			"  cairn restore --from-kafka kafka-1:9092 --kafka-zookeeper zk-1:2181 --dry-run\n" +
 			"  cairn restore --from-zookeeper /var/lib/zookeeper --data /var/lib/cairn",
 	}
 	addBackupFlags(c)
 	addFullRestoreFlags(c)
 	addRunFlags(c)
+	addImportFlags(c)
 	data := c.Flags().String("data", "", "data directory of a stopped node to restore into")
 	from := c.Flags().String("from-zookeeper", "", "import the znodes from this dataDir of a stopped Apache ZooKeeper server")
 	logs := c.Flags().String("zookeeper-logs", "", "dataLogDir of the ZooKeeper server given by --from-zookeeper, if it differs from dataDir")
@@ -64,6 +69,9 @@ func RestoreCommand() *cobra.Command {
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if err := checkRunFlags(c, args); err != nil {
 			return err
+		}
+		if cli.FirstSet(c, importFlags...) != "" {
+			return importKafka(c, args)
 		}
 		if location, _ := c.Flags().GetString("from"); location != "" {
 			if err := restoreRun(c, location); err != nil {

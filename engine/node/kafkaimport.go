@@ -1,0 +1,28 @@
+package node
+
+import (
+	"context"
+	"slices"
+
+	"cairn/engine/broker"
+	"cairn/engine/internal/auth/policy"
+	"cairn/engine/internal/control/backup"
+	"cairn/engine/internal/servicekit/kafkaimport"
+)
+
+type (
+	// KafkaSource names a Kafka cluster to import.
+	KafkaSource = kafkaimport.Config
+	// KafkaImport turns a running Kafka cluster into a request to restore it.
+	KafkaImport = kafkaimport.Import
+)
+
+// PlanKafkaImport reads everything but the records of a Kafka cluster. The caller must close the result.
+func PlanKafkaImport(ctx context.Context, source KafkaSource) (*KafkaImport, error) {
+	return kafkaimport.Plan(ctx, source)
+}
+
+func (n *Node) protection() backup.Protection {
+	logins := slices.ContainsFunc(n.broker.Doors(), func(d broker.Door) bool { return d.Asks })
+	return backup.Protection{Logins: logins || n.policy.Get().Authentication == policy.Required, ACLs: broker.ServerOf(n.broker).EnforcesACLs()}
+}
