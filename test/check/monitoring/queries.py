@@ -66,6 +66,8 @@ def main(url, dashboard, tests):
     while True:
         try:
             rules = [rule for group in ask(url, "/api/v1/rules")["groups"] for rule in group["rules"]]
+            for name in (r["name"] for r in rules if r["type"] == "recording"):
+                left.setdefault(f"the recorded metric {name}", name)
             for metric in {m for q in [q for _, q in queries] + [r["query"] for r in rules] for m in metrics(q)}:
                 left.setdefault(f"the metric {metric}", metric)
             for what in [what for what, query in left.items() if query and ask(url, "/api/v1/query", query=query)["result"]]:
@@ -81,6 +83,7 @@ def main(url, dashboard, tests):
     with open(tests) as f:
         tested = f.read()
     missing += [f"{r['name']}: {r['lastError']}" for r in rules if r.get("lastError")]
+    rules = [r for r in rules if r["type"] == "alerting"]
     missing += [f"{r['name']} is not in the tests of the rules" for r in rules if f'alertname="{r["name"]}"' not in tested]
     print(f"{len(queries)} queries of the dashboard, {len(rules)} alerts")
     for what in missing:
