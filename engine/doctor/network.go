@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+
+	"cairn/engine/internal/plural"
 )
 
 const (
@@ -88,8 +90,8 @@ func (d *diagnosis) network(n Network) {
 	}
 	for _, c := range n.Refused {
 		d.addf(Bad, codeClientRefused, about(d.node, "client", c.Address),
-			"the Kafka client %q at %s was disconnected %d times, because it sends %s. Upgrade the client, or change the Kafka version in its settings",
-			c.ClientID, c.Address, c.Count, c.Request)
+			"the Kafka client %q at %s was disconnected %s, because it sends %s. Upgrade the client, or change the Kafka version in its settings",
+			c.ClientID, c.Address, plural.Count(c.Count, "time"), c.Request)
 	}
 	for _, l := range n.Links {
 		effect := "writes that need this link wait"

@@ -72,7 +72,10 @@ func (n *Node) claimLogDirs() error {
 		synced := make(chan error, 1)
 		n.ensemble.ReadIndex(func(_ uint64, err error) { synced <- err })
 		select {
-		case <-synced:
+		case err := <-synced:
+			if err != nil {
+				return err
+			}
 		case <-time.After(clusterIDWait):
 			return fmt.Errorf("start the other nodes first; without a quorum, this node must assume that %w", err)
 		}

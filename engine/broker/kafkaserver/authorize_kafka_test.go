@@ -33,6 +33,9 @@ func TestKafkaJudgesAlike(t *testing.T) {
 	versions := ask(r.admin, 3, &kmsg.ApiVersionsRequest{ClientSoftwareName: "cairn", ClientSoftwareVersion: "1"}, kmsg.NewPtrApiVersionsResponse())
 	r.activeAuthorizer = &activeAuthorizer{anna: r.as("anna"), only: r.only, serves: func(a *api) (from, to int16) {
 		for _, k := range versions.ApiKeys {
+			if k.ApiKey == kmsg.Produce.Int16() {
+				k.MinVersion = 3 // Kafka 4 advertises older versions, but does not serve them
+			}
 			if k.ApiKey == a.key {
 				return max(k.MinVersion, a.min), min(k.MaxVersion, a.max)
 			}

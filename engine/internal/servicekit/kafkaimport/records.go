@@ -129,8 +129,7 @@ func (c *copier) retry(ctx context.Context, attempt func() error) error {
 		case <-pace:
 			if err := c.write(nil); err != nil {
 				cancel()
-				<-done
-				return err
+				return errors.Join(err, <-done)
 			}
 		}
 	}
