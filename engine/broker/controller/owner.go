@@ -226,7 +226,7 @@ func (o *owner) lead(l catalog.Leadership) {
 		o.failAll(errNotController)
 		return
 	}
-	o.phase = reading
+	o.phase, o.facts.electedAt = reading, o.now
 }
 
 // readIndex requests a raft read index. When that completes, this node's metadata includes

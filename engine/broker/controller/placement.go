@@ -76,15 +76,16 @@ type site struct {
 }
 
 // sites returns the brokers on which a topic's replicas can be placed. Each gets a position in a
-// round-robin order that depends on the topic id. Brokers that are shutting down, are draining or
-// have no working log directory are omitted, if enough others remain for the replication factor.
+// round-robin order that depends on the topic id. Brokers that are shutting down, draining or
+// suspended, or have no working log directory, are omitted if enough others remain for the
+// replication factor.
 func sites(s *catalog.Snapshot, f *facts, topic catalog.UUID, factor int) []*site {
 	f.load.follow(s)
 	var good, all []*site
 	for b := range s.Brokers() {
 		at := &site{id: b.ID, rack: b.Rack, freeSpace: 11 - b.UsedTenths, capacity: b.Capacity, weight: weightMax, load: f.load.brokers[b.ID]}
 		all = append(all, at)
-		if !f.leaving.has(s, b.ID) && !s.Draining(b.ID) && (len(b.LogDirs) == 0 || slices.ContainsFunc(b.LogDirs, func(d catalog.LogDir) bool { return !d.Failed })) {
+		if !f.leaving.has(s, b.ID) && !s.Draining(b.ID) && !s.Suspended(b.ID) && (len(b.LogDirs) == 0 || slices.ContainsFunc(b.LogDirs, func(d catalog.LogDir) bool { return !d.Failed })) {
 			good = append(good, at)
 		}
 	}

@@ -134,6 +134,9 @@ func (t *topicCreation) step(w *work, f *facts, trial bool) (result *CreatedTopi
 	if err != nil {
 		return refused(err)
 	}
+	if f.awaitBrokers(w.now, t.req) {
+		return nil, false
+	}
 	replicas, auto, err := assignNew(w.now, f, t)
 	if err != nil {
 		return refused(err)
@@ -150,6 +153,22 @@ func (t *topicCreation) step(w *work, f *facts, trial bool) (result *CreatedTopi
 		return t.created(w.now.Topic(t.req.Name)), true
 	}
 	return t.continueWith(w, f, w.now.Topic(t.req.Name))
+}
+
+// awaitBrokers reports whether a new topic must wait for more brokers, and if so, schedules the
+// next attempt. When a cluster starts, its brokers register just after the controller's election.
+// A topic that is placed before then would get too few replicas, or be refused.
+func (f *facts) awaitBrokers(s *catalog.Snapshot, req NewTopic) bool {
+	deadline := f.electedAt + electionGrace
+	if f.now >= deadline {
+		return false
+	}
+	members := len(f.nodes(s))
+	if s.BrokerCount() >= min(members, max(int(req.ReplicationFactor), settings.AutoReplication(members))) {
+		return false
+	}
+	f.comparing.resumeAt(f.now, deadline)
+	return true
 }
 
 // made reports whether the given topic was created by this request, in an earlier metadata
@@ -368,6 +387,10 @@ func (e *ensuring) step(w *work, f *facts) outcome {
 	if e.creation == nil {
 		e.creation = &topicCreation{req: NewTopic{Name: e.name, Partitions: -1, ReplicationFactor: -1}}
 		if catalog.IsInternal(e.name) {
+			if t == nil && f.awaitBrokers(w.now, e.creation.req) {
+				e.creation = nil // its settings depend on the number of brokers
+				return again
+			}
 			e.creation = internalCreation(w.now, e.name)
 		}
 	}

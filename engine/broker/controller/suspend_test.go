@@ -2,6 +2,7 @@ package controller
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -70,4 +71,15 @@ func TestAnOlderReleasePreventsSuspensions(t *testing.T) {
 	r.do("register 3")
 	r.complain(1, false)
 	r.wantSuspended(t, 1, false)
+}
+
+func TestASuspendedBrokerGetsNoNewReplicas(t *testing.T) {
+	r := newComparingSite("assign=1,2,3")
+	r.complain(1, false)
+	for factor, want := range map[int]bool{3: false, 4: true} {
+		all := sites(r.catalog.Current(), &facts{}, catalog.ZeroUUID, factor)
+		if got := slices.ContainsFunc(all, func(at *site) bool { return at.id == 1 }); got != want {
+			t.Errorf("replication factor %d: broker 1 is a candidate: %t", factor, got)
+		}
+	}
 }

@@ -98,6 +98,8 @@ type facts struct {
 	absent absences
 	// reachedAt is the result of Deps.ReachedAt when this node became the controller.
 	reachedAt time.Duration
+	// electedAt is when this node became the controller.
+	electedAt time.Duration
 	// presence says since when this controller has seen each registered broker. The removed
 	// function reports whether a broker's node has been permanently removed from the cluster.
 	presence map[int32]presence
