@@ -239,7 +239,7 @@ func (a *Auditor) publish(ctx context.Context, client *kgo.Client, jobs []*job) 
 	row := catalog.RulesOf(CheckpointTopic)
 	_, err := localtopic.Ensure(ctx, client, CheckpointTopic, row.Partitions, row.Settings)
 	if err == nil {
-		err = client.ProduceSync(ctx, all...).FirstErr()
+		err = localtopic.Produce(ctx, client, all...)
 	}
 	for _, j := range jobs {
 		j.unpublished = err

@@ -8,10 +8,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kgo"
-
-	"cairn/engine/api/backoff"
 	"cairn/engine/internal/servicekit/localtopic"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // Headers of a dead letter. Kafka Connect uses the same names, except for the last.
@@ -58,20 +57,13 @@ func (e *Env) DeadLetter(ctx context.Context, d DeadLetter) error {
 	if err == nil {
 		r := DeadLetterRecord(e.Name, d.Record, reason, bytesMax)
 		r.Topic, r.Timestamp = topic, e.Clock.Now().Wall
-		err = produceOne(ctx, client, r)
+		err = localtopic.Produce(ctx, client, r)
 	}
 	if err != nil {
 		return fmt.Errorf("write a dead letter to topic %s: %w", topic, err)
 	}
 	e.Meters.DeadLetters.Add(1)
 	return nil
-}
-
-// produceOne is like ProduceSync, which ignores the context once the record has been sent.
-func produceOne(ctx context.Context, client *kgo.Client, r *kgo.Record) error {
-	return backoff.Await(ctx, func(done func(error)) {
-		client.Produce(ctx, r, func(_ *kgo.Record, err error) { done(err) })
-	})
 }
 
 func (e *Env) openDeadLetters(ctx context.Context, topic, reason string) (*kgo.Client, int, error) {

@@ -166,8 +166,9 @@ func write(ctx context.Context, client *kgo.Client, name string, file resource.F
 	}
 	produce := func(partition int32, key string, value []byte) {
 		if r := (&kgo.Record{Partition: partition, Key: []byte(key), Value: value, Timestamp: time.UnixMilli(m.Uploaded)}); err == nil {
-			err = client.ProduceSync(ctx, r).FirstErr()
-			offset = r.Offset
+			if err = localtopic.Produce(ctx, client, r); err == nil {
+				offset = r.Offset
+			}
 		}
 	}
 	sum := sha256.New()
