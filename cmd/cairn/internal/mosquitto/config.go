@@ -19,6 +19,8 @@ type config struct {
 	unnamed     listener // the default listener, which the options port and bind_address describe
 	named       []*listener
 	sections    []*section
+	plugins     []*plugin
+	uses        []pluginUse
 }
 
 // section is the lines of one bridge.
@@ -53,6 +55,8 @@ func (c *config) parse(file string, content []byte, main bool) {
 			current = new(listener)
 			c.set(&current.options, l)
 			c.named = append(c.named, current)
+		case kind == ofPlugin:
+			c.parsePlugin(l, current)
 		case l.key == "connection":
 			bridge = &section{line: l}
 			c.sections = append(c.sections, bridge)
@@ -77,7 +81,7 @@ func (c *config) parse(file string, content []byte, main bool) {
 func (c *config) checkValue(l line) bool {
 	_, notNumber := strconv.ParseUint(l.word(), 10, 16)
 	switch {
-	case l.value == "" && kindOf(l.key) != ofServer:
+	case l.value == "" && kindOf(l.key) != ofServer && !strings.Contains(l.key, "_opt_"):
 		c.block(l.Place, "%s has no value", l.key)
 	case slices.Contains(switches, l.key) && !slices.Contains([]string{"true", "false", "1", "0"}, l.word()):
 		c.block(l.Place, "%s is %.40q, want true or false", l.key, l.word())
@@ -145,8 +149,8 @@ func (c *config) reportUnknown(l line) {
 	lower := strings.ToLower(key)
 	suspect := slices.ContainsFunc([]string{"acl", "anonymous", "password", "plugin", "include"}, func(word string) bool { return strings.Contains(lower, word) })
 	if suspect || spelling.Closest(lower, guardedOptions, 3) != "" {
-		c.block(l.Place, "%.40q is not an option of Mosquitto 2.0 followed by a space, and may restrict clients: correct the line; %s", key, acceptAdvice)
+		c.block(l.Place, "%.40q is not an option of Mosquitto that cairn knows, followed by a space, and may restrict clients: correct the line; %s", key, acceptAdvice)
 		return
 	}
-	c.note(l.Place, "%.40q is not an option of Mosquitto 2.0", key)
+	c.note(l.Place, "%.40q is not an option of Mosquitto that cairn knows", key)
 }

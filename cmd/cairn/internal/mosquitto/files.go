@@ -110,7 +110,8 @@ func (s *Setup) readNamed(l line) (file string, content []byte, ok bool) {
 
 // locate finds the path that a line names. Mosquitto resolves a relative path in its own working
 // directory, which is unknown, so the main file's and the current one are tried. A path from a
-// container or from another machine is looked for below the main file's directory.
+// container or from another machine is looked for below the main file's directory, and then in
+// the directories beside it, where a container's other volumes usually are.
 func (s *Setup) locate(l line) (string, error) {
 	name := l.value
 	if len(name) > 2 && name[0] == '"' && name[len(name)-1] == '"' {
@@ -128,9 +129,18 @@ func (s *Setup) locate(l line) (string, error) {
 		return name, nil
 	}
 	parts := strings.FieldsFunc(name, func(r rune) bool { return r == '/' || r == '\\' })
+	var below, besideDir []string
 	for i := range parts {
-		moved := filepath.Join(s.dir, filepath.Join(parts[i:]...))
-		if _, err := os.Stat(moved); err == nil && !slices.Contains(parts[i:], "..") {
+		if slices.Contains(parts[i:], "..") {
+			continue
+		}
+		below = append(below, filepath.Join(s.dir, filepath.Join(parts[i:]...)))
+		if i < len(parts)-1 { // a name alone would find /etc/passwd from /etc/mosquitto
+			besideDir = append(besideDir, filepath.Join(s.dir, "..", filepath.Join(parts[i:]...)))
+		}
+	}
+	for _, moved := range slices.Concat(below, besideDir) {
+		if _, err := os.Stat(moved); err == nil {
 			s.note(l.Place, "%s: %s does not exist, so %s is read instead", l.key, name, moved)
 			return moved, nil
 		}
@@ -138,7 +148,7 @@ func (s *Setup) locate(l line) (string, error) {
 	if strings.Contains(name, " #") {
 		return "", fmt.Errorf("%q does not exist; a comment must have a line of its own", name)
 	}
-	return "", fmt.Errorf("%q does not exist", name)
+	return "", fmt.Errorf("%q does not exist; if it is a path in a container, copy it to %s", name, s.dir)
 }
 
 // filesIn returns the paths of a directory's files with one of the extensions, in Mosquitto's order.

@@ -55,17 +55,21 @@ func (l *listener) restriction() line {
 	return cmp.Or(l.options["mount_point"], l.options["psk_hint"])
 }
 
+// accessOf combines a listener's own lines with those for all listeners.
 func (c *config) accessOf(l *listener) accessLines {
-	if !c.perListener {
-		l = &c.global
+	get := func(key string) line { return cmp.Or(l.options[key], c.global.options[key]) }
+	anonymous := cmp.Or(l.options["listener_allow_anonymous"], get("allow_anonymous"))
+	if slices.ContainsFunc(c.plugins, func(p *plugin) bool { return p.key != "plugin" }) { // only 2.1 has such lines
+		anonymous = cmp.Or(anonymous, line{key: "allow_anonymous", value: "false"})
 	}
-	return accessLines{l.options["password_file"], l.options["acl_file"], l.options["allow_anonymous"], l.options["plugin"]}
+	return accessLines{get("password_file"), get("acl_file"), anonymous, get("plugin")}
 }
 
 // chooseListeners decides whose access lines are imported, because cairn has one set for all its
 // listeners. It prefers the listeners without a restriction, and then those on the network: what a
 // client may do only with a certificate, or only on the machine itself, must not become public.
 func (c *config) chooseListeners(port int) accessLines {
+	c.applyPlugins()
 	all := c.named
 	if len(all) == 0 || c.unnamed.place() != (Place{}) {
 		all = slices.Insert(all, 0, &c.unnamed)
@@ -134,7 +138,11 @@ func (c *config) reportListener(l *listener, chosen accessLines) {
 			if option.word() == "websockets" {
 				c.note(option.Place, "protocol: every MQTT port accepts WebSocket, but web pages on other hosts need the setting mqtt-origins")
 			}
-		case "bind_address", "require_certificate", restriction.key:
+		case "password_file", "acl_file":
+			if all := c.global.options[key]; isChosen && all.isSet() && all.value != option.value {
+				c.block(option.Place, "%s is already set for all listeners in line %d of %s", key, all.Line, all.File)
+			}
+		case "bind_address", "listener_allow_anonymous", "require_certificate", restriction.key:
 		default:
 			if kindOf(key) == ofListener {
 				c.note(option.Place, "%s: %s", key, reasonFor(key))

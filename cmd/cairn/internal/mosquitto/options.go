@@ -14,6 +14,7 @@ const (
 	ofListener
 	ofAccess // of a listener with per_listener_settings, and otherwise of all
 	ofBridge
+	ofPlugin
 	restricting // of the server, and cannot be left out without widening a right
 )
 
@@ -32,9 +33,10 @@ var optionsByKind = map[optionKind][]string{
 		persistent_client_expiration pid_file psk_file queue_qos0_messages retain_available retry_interval set_tcp_nodelay sys_interval
 		upgrade_outgoing_qos user websockets_headers_size websockets_log_level`),
 	ofListener: strings.Fields(`bind_address bind_interface cafile capath certfile ciphers ciphers_tls1.3 crlfile dhparamfile http_dir
-		keyfile listener max_connections max_qos max_topic_alias mount_point port protocol psk_hint require_certificate socket_domain
+		keyfile listener listener_allow_anonymous max_connections max_qos max_topic_alias mount_point port protocol psk_hint require_certificate socket_domain
 		tls_engine tls_engine_kpass_sha1 tls_keyform tls_version use_identity_as_username use_subject_as_username use_username_as_clientid`),
-	ofAccess: {"acl_file", "allow_anonymous", "password_file", "plugin"},
+	ofAccess: {"acl_file", "allow_anonymous", "password_file"},
+	ofPlugin: {"global_plugin", "plugin", "plugin_load", "plugin_use"},
 	ofBridge: strings.Fields(`address bridge_alpn bridge_attempt_unsubscribe bridge_bind_address bridge_cafile bridge_capath
 		bridge_certfile bridge_identity bridge_insecure bridge_keyfile bridge_max_packet_size bridge_outgoing_retain
 		bridge_protocol_version bridge_psk bridge_require_ocsp bridge_tls_version cleansession connection idle_timeout keepalive_interval
@@ -44,7 +46,7 @@ var optionsByKind = map[optionKind][]string{
 }
 
 // switches are the options with true or false whose values the import uses.
-var switches = strings.Fields(`allow_anonymous bridge_insecure bridge_outgoing_retain cleansession notifications notifications_local_only
+var switches = strings.Fields(`allow_anonymous bridge_insecure bridge_outgoing_retain cleansession listener_allow_anonymous notifications notifications_local_only
 	per_listener_settings require_certificate try_private use_identity_as_username use_subject_as_username use_username_as_clientid`)
 
 // guardedOptions are those whose misspelling blocks the import.
@@ -53,7 +55,7 @@ var guardedOptions = strings.Fields(`acl_file allow_anonymous clientid_prefixes 
 
 func kindOf(key string) optionKind {
 	if strings.HasPrefix(key, "auth_opt_") || strings.HasPrefix(key, "plugin_opt_") {
-		return ofServer
+		return ofPlugin
 	}
 	for kind, keys := range optionsByKind {
 		if slices.Contains(keys, key) {

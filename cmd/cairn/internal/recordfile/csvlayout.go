@@ -53,8 +53,9 @@ func detectDialect(head []byte, o CSVOptions, endLine int) (d dialect, skipped i
 }
 
 // sample returns the first rows. It splits a line with a stray quote, such as a title, at every
-// delimiter. Reading the whole file reports that error, if the line is part of the table.
+// delimiter.
 func (d dialect) sample(head []byte, count int) (rows []row) {
+	d.strict = true
 	for len(rows) < count {
 		err := d.rows(bytes.NewReader(head), func(r row) error {
 			if rows = append(rows, r); len(rows) == count {

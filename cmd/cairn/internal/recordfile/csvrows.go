@@ -8,6 +8,7 @@ import (
 	"io"
 	"strings"
 	"unicode"
+	"unicode/utf8"
 )
 
 // rowBytesMax is the maximum size of a CSV row. It is below TextBytesMax because the parser needs
@@ -46,6 +47,8 @@ type dialect struct {
 	delimiter rune
 	firstLine int // the lines before this one are skipped without being parsed
 	endLine   int // unless it is 0, the table ends before this line
+	// strict refuses a quote within an unquoted cell, which is a sign of a wrong delimiter.
+	strict bool
 }
 
 // rows calls yield for every row that is not blank. It removes the white space around cells, unless
@@ -65,7 +68,7 @@ func (d dialect) rows(text io.Reader, yield func(row) error) error {
 	}
 	w := &window{r: buffered, line: d.firstLine, bytesMax: rowBytesMax}
 	parser := csv.NewReader(w)
-	parser.Comma, parser.FieldsPerRecord = d.delimiter, -1
+	parser.Comma, parser.FieldsPerRecord, parser.LazyQuotes = d.delimiter, -1, !d.strict
 	parser.TrimLeadingSpace = !unicode.IsSpace(d.delimiter) // it would also trim such delimiters
 	for blank := false; ; {
 		cells, err := parser.Read()
@@ -76,7 +79,9 @@ func (d dialect) rows(text io.Reader, yield func(row) error) error {
 		} else if err != nil {
 			return d.explain(err, w)
 		}
-		d.trim(cells, parser, w)
+		if !d.trim(cells, parser, w) {
+			return d.explain(&csv.ParseError{Err: csv.ErrQuote}, w)
+		}
 		w.consume(parser.InputOffset())
 		if blank = r.width() == 0; blank {
 			continue
@@ -88,11 +93,12 @@ func (d dialect) rows(text io.Reader, yield func(row) error) error {
 }
 
 // trim removes the white space around the unquoted cells of the row that the parser has just read.
-func (d dialect) trim(cells []string, parser *csv.Reader, w *window) {
+// It returns false for a malformed quoted cell, in which LazyQuotes would swallow the next rows.
+func (d dialect) trim(cells []string, parser *csv.Reader, w *window) bool {
 	text, textLine := w.pending, w.line
 	for i, cell := range cells {
 		trimmed := strings.TrimSpace(cell)
-		if len(trimmed) == len(cell) {
+		if len(trimmed) == len(cell) && i < len(cells)-1 && !strings.Contains(cell, `"`) {
 			continue
 		}
 		line, column := parser.FieldPos(i)
@@ -101,7 +107,22 @@ func (d dialect) trim(cells []string, parser *csv.Reader, w *window) {
 		}
 		if column > len(text) || text[column-1] != '"' {
 			cells[i] = trimmed
+		} else if !d.closes(text[column:]) {
+			return false
 		}
+	}
+	return true
+}
+
+// closes reports whether the first single quote in the text of a quoted cell ends that cell.
+func (d dialect) closes(text []byte) bool {
+	for {
+		_, rest, found := bytes.Cut(text, []byte(`"`))
+		if next, _ := utf8.DecodeRune(rest); next != '"' {
+			rest = bytes.TrimPrefix(rest, []byte("\r"))
+			return found && (next == d.delimiter || len(rest) == 0 || rest[0] == '\n')
+		}
+		text = rest[1:]
 	}
 }
 
