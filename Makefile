@@ -42,6 +42,10 @@ help: ## List the targets
 run: build ## Build and start a single node in ./cairn-data (ARGS="…" adds flags)
 	./bin/cairn start $(ARGS)
 
+.PHONY: demo
+demo: build ## Build, and run three nodes with simulated sensors; kill one to see that nothing is lost
+	./bin/cairn demo
+
 .PHONY: build
 build: ## Build bin/cairn, a static binary for this machine
 	$(BUILD) -o bin/cairn ./cmd/cairn

@@ -123,7 +123,7 @@ var pure = []string{
 	"cairn/engine/internal/services/audit", "cairn/engine/internal/storage/bitflip", "cairn/engine/internal/storage/damage", "cairn/engine/internal/storage/hold", "cairn/engine/internal/plural", "cairn/engine/internal/auth/policy",
 	"cairn/engine/broker/internal/delays",
 	"cairn/engine/internal/services/notify/alert", "cairn/engine/internal/services/notify/outbox", "cairn/engine/internal/feature", "cairn/engine/internal/control/clustertime/agreement",
-	"cairn/engine/internal/services/mqtt/topic", "cairn/engine/internal/services/mqtt/packet", "cairn/engine/internal/services/mqtt/state", "cairn/engine/internal/services/mqtt/hub",
+	"cairn/internal/mqtt/topic", "cairn/engine/internal/services/mqtt/packet", "cairn/engine/internal/services/mqtt/state", "cairn/engine/internal/services/mqtt/hub",
 	"cairn/engine/internal/servicekit/logline", "cairn/engine/internal/services/connect/transform/steps", "cairn/engine/internal/services/connect/transform/onnx",
 	"cairn/engine/api/quantity", "cairn/cmd/cairn/internal/recordfile", "cairn/engine/api", "cairn/engine/api/recordfmt",
 	"cairn/engine/api/schemafmt", "cairn/engine/api/spelling", "cairn/engine/api/periodquery", "cairn/engine/api/summaryfmt", "cairn/engine/internal/services/kafkaapi/summary", "cairn/engine/api/stephelp",

@@ -13,7 +13,7 @@ var layers = [][]string{
 	{"configs"},
 	{"engine/node"},
 	{"engine/internal/services"},
-	{"engine/internal/servicekit"},
+	{"engine/internal/servicekit", "internal/loss"},
 	{"engine/internal/control", "engine/doctor", "engine/formation", "engine/lobby", "engine/rollout"},
 	// The scrub is the one part of storage that works on running replicas.
 	{"engine/broker", "engine/ensemble", "engine/console", "engine/link", "engine/datadir", "engine/internal/storage/scrub"},

@@ -48,13 +48,13 @@ func TestOneAddressForAllProtocols(t *testing.T) {
 func TestInvalidAddresses(t *testing.T) {
 	t.Parallel()
 	for line, want := range map[string]string{
-		"topic list --address=":                        "want one HOST",
-		"topic list --address :1":                      "want one HOST",
-		"topic list --address a.invalid,b.invalid":     "want one HOST",
-		"topic list --address a.invalid:1,b.invalid:1": "want one HOST",
-		"topic list --address a.invalid:65536":         "want one HOST",
-		"topic list --address ftp://a.invalid":         "want one HOST",
-		"zk ls / --address a.invalid/chroot":           "want one HOST",
+		"topic list --address=":                        "want HOST",
+		"topic list --address :1":                      "want HOST",
+		"topic list --address a.invalid,,b.invalid":    "want HOST",
+		"topic list --address a.invalid:1,:1":          "want HOST",
+		"topic list --address a.invalid:65536":         "want HOST",
+		"topic list --address ftp://a.invalid":         "want HOST",
+		"zk ls / --address a.invalid/chroot":           "want HOST",
 		"logs t --address http://anna:horse@a.invalid": "must not contain credentials",
 		"logs t --address https://a.invalid":           "also use --ca",
 		"logs t --address a.invalid:9092":              "has the port of Kafka, but this command uses HTTP",

@@ -18,6 +18,9 @@ import (
 // TestMain keeps the developer's own current context away from the tests.
 func TestMain(m *testing.M) {
 	os.Setenv("CAIRN_CONTEXT", contexts.None)
+	if len(os.Args) > 1 && !strings.HasPrefix(os.Args[1], "-") { // a test has started this binary as cairn
+		main()
+	}
 	os.Exit(m.Run())
 }
 
@@ -70,7 +73,7 @@ func TestContextPrecedence(t *testing.T) {
 	for _, c := range []struct{ env, line, want string }{
 		{"", "topic list", plant + " anna plant ca.pem"},
 		{"", "zk ls /", "a.invalid:2181,b.invalid:2181 anna plant ca.pem"},
-		{"", "user create bert --password-file other", "a.invalid:9600 anna plant ca.pem"},
+		{"", "user create bert --password-file other", "a.invalid:9600,b.invalid:9600 anna plant ca.pem"},
 		{"", "topic list --user bert", plant + " bert ca.pem"},
 		{"", "topic list --password-file mine --ca other.pem", plant + " anna mine other.pem"},
 		{"", "topic list -b x.invalid", "x.invalid:9092"},
@@ -83,9 +86,9 @@ func TestContextPrecedence(t *testing.T) {
 		{"", "logs t --address https://x.invalid:443 --context plant", "x.invalid:443 anna plant ca.pem"},
 		{"", "topic list --address x.invalid:1 --context plant", "x.invalid:1 anna plant ca.pem"},
 		{"", "cluster status --address x.invalid --context cloud", "x.invalid:9600"},
-		{"", "cluster invite --address x.invalid", "a.invalid:9600 anna plant ca.pem"},
-		{"", "backup --to f", "a.invalid:9600 anna plant ca.pem"},
-		{"", "cluster secret", "a.invalid:9600 anna plant ca.pem"},
+		{"", "cluster invite --address x.invalid", "a.invalid:9600,b.invalid:9600 anna plant ca.pem"},
+		{"", "backup --to f", "a.invalid:9600,b.invalid:9600 anna plant ca.pem"},
+		{"", "cluster secret", "a.invalid:9600,b.invalid:9600 anna plant ca.pem"},
 		{"", "topic produce t", plant + " anna plant ca.pem"},
 		{"CAIRN_BOOTSTRAP=y.invalid CAIRN_CONTEXT=cloud", "topic list --address x.invalid", "x.invalid:9092"},
 		{"", "join", "127.0.0.1:9600"},
@@ -116,8 +119,8 @@ func TestContextsKeepSecrets(t *testing.T) {
 	file, password := filepath.Join(dir, "contexts.json"), filepath.Join(dir, "passwords", "plant")
 	expect(t, "", "context set ../x --host a.invalid", cli.ExitUsage, "invalid context name")
 	expect(t, "", "context set x --host a.invalid:9092", cli.ExitUsage, "without ports")
-	expect(t, "", "context set x --host a[1].invalid", cli.ExitUsage, "want hosts")
-	expect(t, "", "context set x --host :1", cli.ExitUsage, "want hosts")
+	expect(t, "", "context set x --host a[1].invalid", cli.ExitUsage, "want ")
+	expect(t, "", "context set x --host :1", cli.ExitUsage, "want ")
 	expect(t, "", "context set x --user anna", cli.ExitUsage, "needs an address")
 	expect(t, "correct horse\n", "context set plant --host a.invalid --user anna --save-password --use", cli.ExitOK, "")
 	shown := expect(t, "", "context show --json", cli.ExitOK, `"user":"anna"`).out + expect(t, "", "context ls", cli.ExitOK, "plant").out

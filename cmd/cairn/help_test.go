@@ -70,7 +70,7 @@ func TestHelp(t *testing.T) {
 			}
 		}
 		for _, sub := range c.Commands() {
-			if !strings.Contains(page, "\n  "+sub.Name()+"  ") {
+			if strings.Contains(page, "\n  "+sub.Name()+"  ") == sub.Hidden {
 				t.Errorf("%s does not list %s", c.CommandPath(), sub.Name())
 			}
 		}

@@ -20,6 +20,7 @@ import (
 	"cairn/cmd/cairn/internal/cmd/connect"
 	"cairn/cmd/cairn/internal/cmd/contextcmd"
 	"cairn/cmd/cairn/internal/cmd/data"
+	"cairn/cmd/cairn/internal/cmd/demo"
 	"cairn/cmd/cairn/internal/cmd/fleet"
 	"cairn/cmd/cairn/internal/cmd/group"
 	"cairn/cmd/cairn/internal/cmd/health"
@@ -57,7 +58,7 @@ func rootCommand() *cobra.Command {
 		return cli.Section{Title: title, Commands: commands}
 	}
 	root := cli.NewRoot(
-		section("Run a node", server.StartCommand(), cluster.StatusCommand(), health.DoctorCommand(), health.SupportBundleCommand(), notify.Command()),
+		section("Run a node", server.StartCommand(), demo.Command(), cluster.StatusCommand(), health.DoctorCommand(), health.AcknowledgeCommand(), health.SupportBundleCommand(), notify.Command()),
 		section("Write and read data", records.ProduceCommand(schemas), records.ConsumeCommand(schemas, node.CompileJQ), records.GetCommand(schemas), summarize.Command(), schema.Command(), records.LogsCommand(), mqtt.Command(), zk.Command()),
 		section("Manage Kafka", topics, group.Command(), broker.Command(), transaction.Command()),
 		section("Collect, process and forward records", connect.Command(), transform.Command(), transform.ModelCommand()),

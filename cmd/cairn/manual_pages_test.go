@@ -194,7 +194,7 @@ func flagsOf(c *cobra.Command) (all []*pflag.Flag) {
 
 var (
 	addressFlags = []string{"address", "bootstrap", "http", "servers"}
-	loginFlags   = []string{"context", "user", "password-file", "ca", "ca-password-file", "cert", "cert-password-file"}
+	loginFlags   = []string{"context", "data", "user", "password-file", "ca", "ca-password-file", "cert", "cert-password-file"}
 )
 
 // connectionFlags returns the most common definition of each flag for an address or a login.
@@ -284,7 +284,7 @@ func commandsPage() string {
 // walk visits the commands that do something, in alphabetical order.
 func walk(root *cobra.Command, visit func(*cobra.Command)) {
 	cli.Walk(root, func(c *cobra.Command) {
-		if !cli.IsGroup(c) {
+		if !cli.IsGroup(c) && !c.Hidden {
 			visit(c)
 		}
 	})

@@ -15,7 +15,7 @@ func TestConfirmationsAndKafkaErrors(t *testing.T) {
 	kafka := " at " + s.address("bootstrap") + ".\n"
 	for _, c := range [][2]string{
 		{"topic create t", "cairn: create topic t: Topic 't' already exists (TOPIC_ALREADY_EXISTS)\n"},
-		{"topic alter t --config retention.ms=1d", "Changed 1 setting of topic t" + kafka},
+		{"topic alter t --config retention.ms=8d", "Changed 1 setting of topic t" + kafka},
 		{"group alter g --config consumer.session.timeout.ms=50s", "Changed 1 setting of group g" + kafka},
 		{"group delete g", "Deleted group g" + kafka},
 		{"topic delete t v", "Deleted topic t" + kafka + "cairn: delete topic v: The topic or partition does not exist (UNKNOWN_TOPIC_OR_PARTITION)\n"},

@@ -76,6 +76,7 @@ func TestRecordsAndAdministration(t *testing.T) {
 	for name, test := range map[string]func(*testing.T, *testNode){
 		"keys": testKeysAndTombstones, "files": testFiles, "export": testExportAndImport, "positions": testPositions,
 		"gaps": testEndsWithoutRecords, "trim": testTrimAsks, "habits": testHabits,
+		"loss": testLossIsCounted, "questions": testOnlyAPersonIsAsked, "ambiguous": testAmbiguousPositions, "markers": testAGroupPassesMarkers,
 		"period": testConsumeAPeriod, "jq": testConsumeJQ, "CSV": testConsumeCSV,
 		"settings": testSettings, "transactions": testTransactions, "znode ACLs": testZnodeACLs,
 	} {
@@ -237,10 +238,10 @@ func testTrimAsks(t *testing.T, s *testNode) {
 		keyboard.WriteString(typed)
 		return run(append([]string{"topic", "trim", "trimmed", "-b", s.at["kafka"].String()}, flags...), terminal, &out, &out), out.String()
 	}
-	if code, out := trim("\n"); code != cli.ExitFailed || !strings.Contains(out, "Delete all records of trimmed-0 (offsets 0 to 2)?") {
+	if code, out := trim("\n"); code != cli.ExitFailed || !strings.Contains(out, "up to 3 records\nDelete all records of this partition?") {
 		t.Errorf("declined: exit %d, %s", code, out)
 	}
-	if code, out := trim("", "--before", "1"); code != cli.ExitOK || out != "trimmed-0 now starts at offset 1.\n" {
+	if code, out := trim("", "--before", "1"); code != cli.ExitOK || !strings.HasSuffix(out, ": 1 record\ntrimmed-0 now starts at offset 1.\n") {
 		t.Errorf("with --before: exit %d, %s", code, out)
 	}
 	s.exactly(t, "consume trimmed -e", "b\nc\n")

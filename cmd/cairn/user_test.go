@@ -73,7 +73,7 @@ func TestUsers(t *testing.T) {
 		{"topic list --user anna --password-file " + file + login, cli.ExitFailed, "rejected the login of anna"},
 		{"topic list --user anna" + login, cli.ExitUsage, "use --password-file"},
 		{"topic list" + login, cli.ExitFailed, "use --user if it requires authentication"},
-		{"topic list --user anna --password-file " + other + " --bootstrap " + s.at["kafka"].String(), cli.ExitUsage, "omit --user"},
+		{"topic list --user anna --password-file " + other + " --bootstrap " + s.at["kafka"].String(), cli.ExitOK, ""},
 	} {
 		if got := cairn("", strings.Fields(step.line)...); got.code != step.code || !strings.Contains(got.out+got.errs, step.says) {
 			t.Errorf("%s: %d\n%s%s\nwant %d, %q", step.line, got.code, got.out, got.errs, step.code, step.says)
@@ -115,8 +115,8 @@ func TestWhatIsMissingIsNamed(t *testing.T) {
 		{"topic list" + login + as, cli.ExitUnready, "use --ca with the cluster's CA certificate"},
 		{"topic list" + login, cli.ExitFailed, "use --user if it requires authentication, and --ca if it uses TLS"},
 		{"topic list" + login + " --ca " + ca, cli.ExitFailed, "use --user if it requires authentication"},
-		{"topic list" + open + " --ca " + ca, cli.ExitFailed, "omit --ca"},
-		{"topic list" + open + as + " --ca " + ca, cli.ExitFailed, "omit --ca"},
+		{"topic list" + open + " --ca " + ca, cli.ExitOK, ""},
+		{"topic list" + open + as + " --ca " + ca, cli.ExitOK, ""},
 		{"topic list" + login + as + " --ca " + own, cli.ExitUnready, "`cairn cluster ca`"},
 		{"user certificate anna --to " + own, cli.ExitFailed, "choose another file with --to"},
 		{"zk ls /" + zoo + " --ca " + ca + " --cert " + own, cli.ExitOK, "zookeeper"},

@@ -62,7 +62,19 @@ type Finding struct {
 	Subject string `json:"subject" doc:"What the finding is about, such as cluster, node/2 or connector/cloud."`
 	Effect  string `json:"effect,omitempty" doc:"What has happened to records of a connector."`
 	Records Int64  `json:"records,omitempty" doc:"The number of those records, if it is known."`
+	Remedy  Remedy `json:"remedy,omitzero" required:"false"`
 }
+
+// Remedy says what to do about a finding.
+type Remedy struct {
+	Page    string `json:"page,omitempty" doc:"The page of the web console that shows or corrects the cause, such as /connectors/cloud."`
+	Command string `json:"command,omitempty" doc:"The command that takes the action, or else shows the details, quoted for a POSIX shell."`
+	Action  string `json:"action,omitempty" doc:"acknowledge, resume or restart."`
+	Path    string `json:"path,omitempty" doc:"A POST request without a body to this path below /api/v1 takes the action."`
+}
+
+// Acknowledge is the Remedy.Action that clears a finding about something that has already happened.
+const Acknowledge = "acknowledge"
 
 // NodeDrain is the progress of a drain.
 type NodeDrain struct {

@@ -58,6 +58,8 @@ type Config struct {
 	// LoginRequired, if not nil, is called for each request. If it returns true, every client must
 	// log in, even a client on this machine and even if no user exists.
 	LoginRequired func() bool
+	// Data, unless it is empty, is the value for DataHeader.
+	Data string
 	// Refused, if not nil, is called for each failed password login.
 	Refused func()
 	// Trusted disables authentication: every client is treated as an admin who connects from the

@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"net/url"
 	"time"
 
 	"cairn/engine/access"
@@ -42,6 +43,10 @@ func newGuard(cfg *Config) *guard {
 // hides whether a password was hashed, which would reveal that the user exists.
 const throttledDelay = 100 * time.Millisecond
 
+// DataHeader tells a client on loopback that must log in where the node's data directory is, so
+// that the node's owner can use its Unix socket instead. The path is percent-encoded.
+const DataHeader = "Cairn-Data"
+
 // protect wraps a route's handler so that only authorized requests reach it.
 func (g *guard) protect(s *Section, h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -50,6 +55,9 @@ func (g *guard) protect(s *Section, h http.Handler) http.Handler {
 			switch no.Status {
 			case http.StatusUnauthorized:
 				w.Header().Set("WWW-Authenticate", `Basic realm="cairn", charset="UTF-8"`)
+				if g.Data != "" && addressOf(r).IsLoopback() && r.Header.Get("X-Forwarded-For")+r.Header.Get("Forwarded") == "" {
+					w.Header().Set(DataHeader, url.PathEscape(g.Data))
+				}
 			case http.StatusTooManyRequests:
 				w.Header().Set("Retry-After", "5")
 			}
@@ -136,7 +144,7 @@ func (g *guard) authenticate(r *http.Request, from netip.Addr, claim Claim, byCe
 				return *who, nil
 			}
 		}
-		return access.Client{}, &Refusal{http.StatusUnauthorized, "this needs a login: pass --user to the cairn command. Or run the command on the node's machine as root or as a member of the group cairn, without --http or CAIRN_HTTP, so that it uses the Unix socket"}
+		return access.Client{}, &Refusal{http.StatusUnauthorized, "this needs a login: pass --user to the cairn command. Or run the command on the node's machine as the node's user, as root or as a member of the group cairn, with --data DIRECTORY instead of an address, so that it uses the Unix socket"}
 	}
 	return g.checkPassword(r, from, claim)
 }

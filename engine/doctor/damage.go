@@ -3,7 +3,6 @@ package doctor
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"cairn/engine/internal/storage/damage"
 )
@@ -71,14 +70,6 @@ func DescribeDamage(r damage.Report) string {
 		return fmt.Sprintf("corruption in %s is being repaired", where)
 	}
 	return fmt.Sprintf("corruption in %s: %s", where, r.Detail)
-}
-
-// shellWord prevents a topic name that begins with a dash from being parsed as a flag.
-func shellWord(topic string) string {
-	if strings.HasPrefix(topic, "-") {
-		return "-- " + topic
-	}
-	return topic
 }
 
 // Aliases for the JSON types of /scrub. The command line needs them because it cannot import the

@@ -5,6 +5,7 @@
 package doctor
 
 import (
+	"cairn/engine/api"
 	"cmp"
 	"fmt"
 	"maps"
@@ -41,6 +42,8 @@ type Finding struct {
 	// number, or 0 if it is unknown.
 	Effect  string `json:"effect,omitempty"`
 	Records int64  `json:"records,omitempty"`
+	// Remedy has only the action that the source of the finding knows. WithRemedy adds the rest.
+	Remedy api.Remedy `json:"remedy,omitzero"`
 	// BadAfter, unless it is zero, is how long a note may last before an Escalator makes it bad.
 	BadAfter time.Duration `json:"-"`
 }

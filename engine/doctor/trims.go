@@ -11,15 +11,15 @@ import (
 
 const (
 	// For lack of disk space, records were deleted from all replicas before their retention
-	// expired. `cairn cluster acknowledge-trims` clears this; otherwise it lasts seven days.
+	// expired. `cairn acknowledge` clears this; otherwise it lasts seven days.
 	// Grade: bad.
 	codeRecordsDeletedEarly Code = "records-deleted-early"
 	// Retention has deleted records whose timestamps had expired before they were written, usually
-	// because the producer's clock is wrong. `cairn cluster acknowledge-trims` clears this; otherwise
+	// because the producer's clock is wrong. `cairn acknowledge` clears this; otherwise
 	// it lasts seven days. Grade: bad.
 	codeRecordsArrivedExpired Code = "records-arrived-expired"
 	// For lack of disk space, a node has deleted its copy of records that other replicas keep.
-	// `cairn cluster acknowledge-trims` clears this; otherwise it lasts seven days. Grade: bad.
+	// `cairn acknowledge` clears this; otherwise it lasts seven days. Grade: bad.
 	codeReplicaTrimmed Code = "replica-trimmed"
 	// Replicas lack old records that they deleted for disk space. They are copied again once there
 	// is enough space. It is bad after a day. Grade: note or bad.
@@ -34,13 +34,15 @@ const (
 	codeRetentionDiffers Code = "retention-differs"
 )
 
-const acknowledgeTrims = "run `cairn cluster acknowledge-trims`"
-
 // trims reports the nodes that are short of space for logs, and what that has cost. The facts are in
 // the cluster metadata, so every node reports them, also about offline nodes.
 func (d *diagnosis) trims(s *catalog.Snapshot, now time.Time) {
 	for t := range s.AllTrims() {
+		first := len(d.found)
 		d.earlyDeletions(t.Broker, t.Deleted.At(now))
+		for i := first; i < len(d.found); i++ {
+			d.found[i] = Acknowledgeable(d.found[i], "trims")
+		}
 		var lacking []string
 		for topic := range s.Topics() {
 			for _, p := range topic.Partitions {
@@ -80,25 +82,25 @@ func (d *diagnosis) earlyDeletions(node int32, deleted catalog.EarlyDeletions) {
 	switch {
 	case deleted.Lost > 0:
 		d.found = append(d.found, Finding{Grade: Bad, Code: codeRecordsDeletedEarly, Subject: about(node), Effect: "dropped", Records: deleted.Lost, Text: fmt.Sprintf(
-			"node %d was short of disk space and has deleted up to %s early that no other replica has (last at %s; topics %s): add space or shorten the retention, then %s",
-			node, plural.Count(deleted.Lost, "record"), when, topics, acknowledgeTrims)})
+			"node %d was short of disk space and has deleted up to %s early that no other replica has (last at %s; topics %s): add space or shorten the retention",
+			node, plural.Count(deleted.Lost, "record"), when, topics)})
 	case deleted.Offsets > 0:
 		d.addf(Bad, codeReplicaTrimmed, about(node),
-			"node %d was short of disk space and has deleted its copy of up to %s early, which other replicas keep (last at %s; topics %s): free some space on its disk, then %s",
-			node, plural.Count(deleted.Offsets, "record"), when, topics, acknowledgeTrims)
+			"node %d was short of disk space and has deleted its copy of up to %s early, which other replicas keep (last at %s; topics %s): free some space on its disk",
+			node, plural.Count(deleted.Offsets, "record"), when, topics)
 	}
 	if deleted.Backdated > 0 {
-		text := fmt.Sprintf("node %d has deleted up to %s that arrived with timestamps older than retention.ms (topics %s): "+
-			"correct the producer's clock, set message.timestamp.type=LogAppendTime, or raise retention.ms, then %s",
-			node, plural.Count(deleted.Backdated, "record"), strings.Join(deleted.BackdatedTopics, ", "), acknowledgeTrims)
+		text := fmt.Sprintf("node %d has deleted up to %s that arrived with timestamps older than retention.ms is now (topics %s): "+
+			"that is expected if the retention was shortened after an import; otherwise correct the producer's clock, set message.timestamp.type=LogAppendTime, or raise retention.ms",
+			node, plural.Count(deleted.Backdated, "record"), strings.Join(deleted.BackdatedTopics, ", "))
 		d.found = append(d.found, Finding{
 			Grade: Bad, Code: codeRecordsArrivedExpired, Subject: about(node), Effect: "dropped", Records: deleted.Backdated, Text: text,
 		})
 	}
 	if len(deleted.Kept) > 0 {
 		d.addf(Bad, codeTrimmedLogKept, about(node),
-			"node %d has set aside records that clients can no longer read, because the leader had deleted the records after them for disk space: read them with `cairn dump` before the node needs their space, delete %s, then %s",
-			node, strings.Join(deleted.Kept, ", "), acknowledgeTrims)
+			"node %d has set aside records that clients can no longer read, because the leader had deleted the records after them for disk space: read them with `cairn dump` before the node needs their space, and delete %s",
+			node, strings.Join(deleted.Kept, ", "))
 	}
 }
 

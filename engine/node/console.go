@@ -1,6 +1,7 @@
 package node
 
 import (
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -111,6 +112,9 @@ func (n *Node) serveHTTP(address string, sections []console.Section) (*console.C
 func (n *Node) openHTTP(address string, sections []console.Section) (*console.Console, error) {
 	cfg := n.httpConfig(address, sections)
 	n.accounts.EnableTLS(&cfg)
+	if n.deps.Socket != nil {
+		cfg.Data, _ = filepath.Abs(n.cfg.Data) // without it, the owner needs --data
+	}
 	cfg.Closed, cfg.LoginRequired = n.cfg.HTTPLogin, func() bool { return n.policy.Get().Active() }
 	cfg.Refused = n.deps.Observer.Metrics.Counter("cairn_http_logins_refused_total").Inc
 	cfg.Passwords = access.NewPasswords(n.accounts.Users, func() time.Duration { return n.deps.Clock.Now().Mono })

@@ -26,3 +26,6 @@ func hideInput(f *os.File) (restore func() error, _ error) {
 	silent := was&^windows.ENABLE_ECHO_INPUT | windows.ENABLE_LINE_INPUT | windows.ENABLE_PROCESSED_INPUT
 	return func() error { return windows.SetConsoleMode(console, was) }, windows.SetConsoleMode(console, silent)
 }
+
+// Typed returns false, because a command on Windows cannot tell a person from a batch file.
+func Typed(*os.File) bool { return false }

@@ -141,7 +141,7 @@ var durationUnits = map[string]time.Duration{".ms": time.Millisecond, ".seconds"
 func setting(name, value string) (n int64, applies bool, err error) {
 	words := strings.FieldsFunc(name, func(r rune) bool { return r == '.' || r == '_' })
 	if unit, ok := durationUnits[path.Ext(name)]; ok {
-		d, err := Duration(value)
+		d, err := LongDuration(value)
 		switch {
 		case err != nil:
 			return 0, true, err
@@ -181,7 +181,7 @@ func Time(text string, now time.Time) (time.Time, error) {
 		return time.UnixMilli(int64(n)), nil
 	}
 	ago := strings.Trim(strings.TrimPrefix(strings.TrimLeft(strings.TrimSuffix(text, " ago"), " "), "-"), " ")
-	if d, err := Duration(ago); err == nil && d >= 0 && ago != "0" && ago[0] != '+' {
+	if d, err := LongDuration(ago); err == nil && d >= 0 && ago != "0" && ago[0] != '+' {
 		return now.Add(-d), nil
 	}
 	text = strings.Replace(text, " ", "T", 1)

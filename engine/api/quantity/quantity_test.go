@@ -56,7 +56,7 @@ func TestWithoutUnit(t *testing.T) {
 
 func TestHint(t *testing.T) {
 	for _, c := range [][3]string{
-		{"retention.ms", "7D", errDuration.Error()}, {"retention.ms", "300000d", ErrTooLarge.Error()}, {"retention.ms", "500us", "want a multiple of 1ms"},
+		{"retention.ms", "7D", errLongDuration.Error()}, {"retention.ms", "300000d", ErrTooLarge.Error()}, {"retention.ms", "500us", "want a multiple of 1ms"},
 		{"retention.bytes", "5M", errSize.Error()}, {"retention.bytes", "99999999TiB", ErrTooLarge.Error()},
 		{"retention.ms", "1s", "the Kafka protocol has no units, so use 1000"},
 		{"retention.ms", "abc", ""}, {"retention.ms", "1.5", ""}, {"retention.ms", "", ""}, {"min.insync.replicas", "2x", ""},

@@ -40,6 +40,7 @@ type = "jq"
 expr = 'select(.ok) | {sensor, celsius: ((.fahrenheit - 32) / 1.8)}'
 `, []Setting{
 		{"expr", "expression; each result becomes a record; it can read $key, $headers and $time"},
+		{"key_filter", "use only this key, or the keys that match an MQTT filter such as tele/+/SENSOR"},
 		{"key", "expression on each result, for its key"},
 		{"time", "expression on each result, for its timestamp; a number is milliseconds by default"},
 		timeUnit, timeFormat,

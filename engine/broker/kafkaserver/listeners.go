@@ -73,7 +73,7 @@ func (s *Server) openListeners() {
 		if lc.TLS != nil {
 			cfg.Handshake = overTLS(lc.TLS.Config())
 		} else {
-			cfg.Handshake = s.detectTLS()
+			cfg.Handshake = s.detectTLS(&l.config)
 		}
 		cfg.Handshake, cfg.HandshakeTimeout = s.caughtUp.before(s.limitConnectionRate(cfg.Handshake)), loginTime
 		l.door = door.New(cfg, func(g *door.Guest) { s.serveAccepted(l, g) })

@@ -8,7 +8,9 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"os"
 	"sync/atomic"
+	"time"
 
 	"cairn/engine/access"
 	"cairn/engine/broker/catalog"
@@ -25,6 +27,10 @@ import (
 //     its certificate, or anonymous if it presented none.
 //  3. Every request is checked against the current policy, and ApplyPolicy closes the connections
 //     that a new policy forbids.
+//
+// Without a policy, an open listener takes the first two steps once the cluster has users, so that
+// the login that the HTTP port then requires works here too. As on that port, a remote client can
+// log in only over TLS.
 
 // policyState is the state of a connection with respect to the security policy. Except for its atomic
 // field, only the reader goroutine changes it.
@@ -47,21 +53,29 @@ type replayed struct {
 	first byte
 }
 
-// detectTLS returns the handshake of a listener without TLS. While the cluster has no policy, the
-// handshake does nothing.
-func (s *Server) detectTLS() door.Handshake {
+// offersLogin reports whether a listener without TLS accepts TLS and logins. Without a policy, a
+// listener does not if it has its own authentication, or if ACLs restrict its anonymous clients.
+func (s *Server) offersLogin(cfg *ListenerConfig) bool {
+	open := cfg.Login == nil && cfg.TLS == nil && s.enforcedAuthorizer() == nil
+	return s.deps.Policy.Get().Exists() || (open && s.deps.Users != nil && s.deps.Users.Any())
+}
+
+// detectTLS returns the handshake of a listener without TLS.
+func (s *Server) detectTLS(cfg *ListenerConfig) door.Handshake {
 	var secure door.Handshake
 	if s.deps.PolicyTLS != nil {
 		secure = overTLS(s.deps.PolicyTLS.Config())
 	}
 	return func(ctx context.Context, c net.Conn) (net.Conn, *x509.Certificate, error) {
-		if !s.deps.Policy.Get().Exists() {
+		if !s.offersLogin(cfg) {
 			return c, nil, nil
 		}
 		first, err := door.FirstByte(ctx, c)
 		switch {
 		case errors.Is(err, io.EOF): // for example, a load balancer's health check
 			return c, nil, nil
+		case errors.Is(err, os.ErrDeadlineExceeded) && !s.deps.Policy.Get().Exists(): // a plaintext client may be idle
+			return c, nil, c.SetReadDeadline(time.Time{})
 		case err != nil:
 			return nil, nil, err
 		case first == door.TLSFirst && secure != nil: // no valid frame length starts with this byte
@@ -96,7 +110,8 @@ func (c *conn) admit(g *door.Guest) bool {
 	if c.requiresSASL() && l.certificate == nil {
 		return true
 	}
-	l.undecided = l.certificate != nil || l.who.Load() == nil && p.Exists()
+	mayLogIn := p.Exists() || ((encrypted || c.clientAddr.IsLoopback()) && c.server.offersLogin(cfg))
+	l.undecided = l.certificate != nil || (l.who.Load() == nil && mayLogIn)
 	return c.mustAuthenticate() || g.Known()
 }
 

@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"slices"
 	"sync/atomic"
@@ -60,7 +61,8 @@ func NewPlaces(bounds limits.ZooKeeper) *door.Places {
 // function, which is not called until the listener is started.
 func NewDoor(cfg door.Config, bounds limits.ZooKeeper, o *observe.Observer, server func() *Server) *door.Door {
 	return newDoor(cfg, bounds, o, server, func(ctx context.Context, s *Server, c net.Conn) (net.Conn, error) {
-		if s.deps.TLS == nil || !s.cfg.Unified && !s.deps.Policy.Get().Exists() {
+		// With users, the HTTP port requires TLS of remote clients, and one login must fit all ports.
+		if unified := s.cfg.Unified || s.deps.Policy.Get().Exists() || s.members.Load(); s.deps.TLS == nil || !unified {
 			return c, nil
 		}
 		return detectTLS(ctx, c, s.tls)
@@ -113,6 +115,9 @@ var errDisplaced = errors.New("closed before its handshake completed, to make sp
 // plaintext request starts with a zero byte, and a four-letter word with a letter.
 func detectTLS(ctx context.Context, c net.Conn, cfg *tls.Config) (net.Conn, error) {
 	first, err := door.FirstByte(ctx, c)
+	if errors.Is(err, io.EOF) { // a health check is no failed login
+		return c, nil
+	}
 	if err != nil {
 		return nil, err
 	}

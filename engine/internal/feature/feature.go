@@ -52,6 +52,8 @@ var (
 	HeldReplicas = define("held-replicas")
 	// Suspension means that a broker and its controller act on catalog.Suspension.
 	Suspension = define("suspension")
+	// StepKeys means that a jq step can have the setting key_filter.
+	StepKeys = define("step-keys")
 )
 
 // Feature is a format or a protocol that older releases do not support.

@@ -59,7 +59,7 @@ func TestJQFilterWarnsAboutFieldsAndComparisons(t *testing.T) {
 	}
 	tail := h.stream(topic + "/tail?last=5&" + filter)
 	defer tail.close()
-	for _, want := range []string{fmt.Sprint(w), "&{[] []}"} {
+	for _, want := range []string{fmt.Sprint(w), "&{[] [] }"} {
 		if event := (kafkaapi.TailEvent{}); !tail.next(&event) || fmt.Sprint(event.JQWarnings) != want {
 			t.Fatalf("the tail warns of %v, want %s", event.JQWarnings, want)
 		}

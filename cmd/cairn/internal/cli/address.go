@@ -19,7 +19,7 @@ import (
 	"cairn/engine/node"
 )
 
-// --address names one node, whichever protocol a command uses. It becomes the value of that
+// --address lists nodes, whichever protocol a command uses. It becomes the value of that
 // protocol's flag, so the rules in target.go apply to it:
 //
 //   - HOST stands for the protocol's default port.
@@ -28,7 +28,7 @@ import (
 //     own protocol. Behind NAT or a tunnel, that port may lead to another cluster, so the command
 //     uses it only on the same host, and only if it reports the same cluster ID.
 
-const addressHelp = "node to connect to: a host, or the URL of its web console if it does not use the default ports"
+const addressHelp = "comma-separated nodes, of which the first available one is used: hosts, or the URLs of their web consoles if they do not use the default ports"
 
 // nodeAddress is a parsed --address.
 type nodeAddress struct {
@@ -40,9 +40,6 @@ type nodeAddress struct {
 
 func parseAddress(text string) (nodeAddress, error) {
 	a := nodeAddress{text: text}
-	if strings.Contains(text, "@") { // do not repeat a password
-		return a, Usage("--address must not contain credentials: use --user")
-	}
 	rest, isURL := strings.TrimSpace(text), strings.Contains(text, "://")
 	if ip, err := netip.ParseAddr(rest); err == nil {
 		a.host = ip.String()
@@ -59,7 +56,7 @@ func parseAddress(text string) (nodeAddress, error) {
 	number, badPort := strconv.ParseUint(cmp.Or(a.port, "1"), 10, 16)
 	if err != nil || a.host == "" || notIP != nil && strings.ContainsAny(a.host, ",;:[]%") || badPort != nil || number == 0 ||
 		u.Scheme != "http" && !a.https || !isURL && strings.ContainsAny(strings.TrimSuffix(text, "/"), "/?#") {
-		return a, Usage("--address %q, want one HOST, HOST:PORT, or URL such as http://node-1.lan:9600", text)
+		return a, Usage("--address %q, want HOST, HOST:PORT, or a URL such as http://node-1.lan:9600, with commas between several nodes", text)
 	}
 	if a.port != "" {
 		a.port = strconv.FormatUint(number, 10)
@@ -73,6 +70,52 @@ func parseAddress(text string) (nodeAddress, error) {
 		a.protocol = "http"
 	}
 	return a, nil
+}
+
+// parseAddresses parses a comma-separated list, which is never empty.
+func parseAddresses(text string) (nodes []nodeAddress, _ error) {
+	if strings.Contains(text, "@") { // do not repeat a password
+		return nil, Usage("--address must not contain credentials: use --user")
+	}
+	items := strings.Split(strings.Trim(text, ", "), ",")
+	for _, item := range items {
+		a, err := parseAddress(item)
+		if err != nil {
+			return nil, err
+		}
+		nodes = append(nodes, a)
+	}
+	return nodes, nil
+}
+
+// withPort returns host:port, by default with the port of a flag's protocol.
+func (a nodeAddress) withPort(flag string) string {
+	return net.JoinHostPort(a.host, cmp.Or(a.port, DefaultPorts[flag]))
+}
+
+// ContextOf returns the addresses that a context stores for a value of --address, and whether they
+// require TLS. With a URL, it stores only the HTTP addresses, from which commands learn the others.
+func ContextOf(text string) (settings contexts.Context, https bool, _ error) {
+	nodes, err := parseAddresses(text)
+	if err != nil {
+		return nil, false, err
+	}
+	settings = contexts.Context{}
+	for _, a := range nodes {
+		if a.port != "" && a.protocol != "http" {
+			return nil, false, Usage("--address or --host %q, want hosts without ports, or the URLs of web consoles; give other ports with --bootstrap, --http and --servers", text)
+		}
+		https = https || a.https
+		for flag := range DefaultPorts {
+			settings[flag] = strings.TrimPrefix(settings[flag]+","+a.withPort(flag), ",")
+		}
+	}
+	if slices.ContainsFunc(nodes, func(a nodeAddress) bool { return a.port != "" }) {
+		settings["bootstrap"], settings["servers"] = "", ""
+	} else {
+		settings["http"] = nodes[0].withPort("http") // see HTTPNodes
+	}
+	return settings, https, nil
 }
 
 // WithoutAddress makes a command refuse --address, because it is about this machine's node.
@@ -90,7 +133,7 @@ func hasAddress(c *cobra.Command) bool {
 func OwnAddressFlag(c *cobra.Command) string {
 	for ; c != nil; c = c.Parent() {
 		for _, flag := range []string{"http", "bootstrap", "servers"} {
-			if c.PersistentFlags().Lookup(flag) != nil {
+			if f := c.PersistentFlags().Lookup(flag); f != nil && !f.Hidden {
 				return flag
 			}
 		}
@@ -113,34 +156,58 @@ func applyAddress(c *cobra.Command) error {
 	if other := cmp.Or(FirstSet(c, contexts.AddressFlags...), FirstSet(c, "node")); other != "" {
 		return Usage("--address cannot be combined with --%s", other)
 	}
-	a, err := parseAddress(f.Value.String())
+	nodes, err := parseAddresses(f.Value.String())
 	if err != nil {
 		return err
 	}
 	if c.Flags().Changed("secret-file") && c.Flags().Lookup("node") != nil { // the join secret identifies the cluster
+		a := nodes[0]
 		if a.protocol != "" || a.port == "" {
 			return c.Flags().Set("node", a.host)
 		}
 		return c.Flags().Set("node", net.JoinHostPort(a.host, a.port))
 	}
-	if ca, _ := c.Flags().GetString("ca"); a.https && ca == "" {
-		return Usage("--address %s requires TLS: also use --ca with the cluster's CA certificate", a.text)
-	}
-	address := net.JoinHostPort(a.host, cmp.Or(a.port, DefaultPorts[flag]))
-	switch a.protocol {
-	case "":
-		if flag != "http" && a.port != "" {
+	return useNodes(c, flag, nodes)
+}
+
+// useNodes sets an address flag to the nodes' addresses for its protocol.
+func useNodes(c *cobra.Command, flag string, nodes []nodeAddress) error {
+	var direct, consoles []string
+	for _, a := range nodes {
+		if ca, _ := c.Flags().GetString("ca"); a.https && ca == "" {
+			return Usage("--address %s requires TLS: also use --ca with the cluster's CA certificate", a.text)
+		}
+		address := a.withPort(flag)
+		switch a.protocol {
+		case "", flag:
+			direct = append(direct, address)
+		case "http":
+			consoles = append(consoles, address)
+		default:
+			return Usage("--address %s has the port of %s, but this command uses %s: omit the port, or use --%s", a.text, ProtocolNames[a.protocol], ProtocolNames[flag], flag)
+		}
+		if a.protocol == "" && flag != "http" && a.port != "" {
 			targetOf(c.Context()).advice = fmt.Sprintf("This command took %s for a %s port. If it is the HTTP port, use --address http://%s.", a.port, ProtocolNames[flag], address)
 		}
-	case flag:
-	case "http":
-		if address, err = a.discover(c, flag); err != nil {
+	}
+	if len(consoles) > 0 {
+		if address, err := discoverAtAny(c, flag, consoles); err == nil {
+			direct = slices.Insert(direct, 0, address)
+		} else if len(direct) == 0 {
 			return err
 		}
-	default:
-		return Usage("--address %s has the port of %s, but this command uses %s: omit the port, or use --%s", a.text, ProtocolNames[a.protocol], ProtocolNames[flag], flag)
 	}
-	return c.Flags().Set(flag, address)
+	return c.Flags().Set(flag, strings.Join(direct, ","))
+}
+
+// discoverAtAny calls discover for the first available one of several HTTP addresses.
+func discoverAtAny(c *cobra.Command, flag string, consoles []string) (string, error) {
+	at, err := consoleAt(c, strings.Join(consoles, ","))
+	if err != nil {
+		return "", err
+	}
+	host, port, _ := net.SplitHostPort(at.At)
+	return nodeAddress{text: at.Base, host: host, port: port}.discover(c, flag)
 }
 
 // discover returns the address at which the node with this HTTP address serves a flag's protocol.

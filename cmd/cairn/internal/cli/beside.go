@@ -28,8 +28,8 @@ func ConsoleBesideKafka(c *cobra.Command, flag string) (*ConsoleClient, error) {
 	} else if socket != "" {
 		return socket.Console(), nil
 	}
-	if a, err := parseAddress(ConnectionFlag(c, "address").Value.String()); err == nil && a.protocol == "http" {
-		return consoleAt(c, net.JoinHostPort(a.host, a.port)) // applyAddress has compared the clusters
+	if nodes, _, err := ContextOf(ConnectionFlag(c, "address").Value.String()); err == nil && nodes["bootstrap"] == "" {
+		return consoleAt(c, nodes["http"]) // applyAddress has compared the clusters
 	}
 	kafka, err := Kafka(c) // for its error
 	if err != nil {
@@ -55,17 +55,23 @@ func ConsoleBesideKafka(c *cobra.Command, flag string) (*ConsoleClient, error) {
 func httpCandidates(c *cobra.Command) (addresses []string, presumed bool) {
 	if name := targetOf(c.Context()).context; name != "" {
 		if _, settings, err := LoadContext(name); err == nil && settings["http"] != "" {
-			return []string{settings["http"]}, true
+			return HTTPNodes(settings), true
 		}
-	} else if given, ok := AddressGiven(c, "http"); ok && !ConnectionFlag(c, "bootstrap").Changed {
+	} else if given, ok := AddressGiven(c, "http"); ok && (c.Flags().Changed("http") || !ConnectionFlag(c, "bootstrap").Changed) {
 		return []string{given.text}, true
 	}
-	presumed = true
-	for _, server := range (givenAddress{flag: "bootstrap", text: ConnectionFlag(c, "bootstrap").Value.String()}).list() {
+	return besideBrokers(ConnectionFlag(c, "bootstrap").Value.String())
+}
+
+// besideBrokers returns the default HTTP addresses of the bootstrap servers' hosts, and whether all
+// those servers have Kafka's default port.
+func besideBrokers(bootstrap string) (addresses []string, usual bool) {
+	usual = true
+	for _, server := range (givenAddress{flag: "bootstrap", text: bootstrap}).list() {
 		host, port, _ := net.SplitHostPort(server)
-		addresses, presumed = append(addresses, net.JoinHostPort(host, DefaultPorts["http"])), presumed && port == DefaultPorts["bootstrap"]
+		addresses, usual = append(addresses, net.JoinHostPort(host, DefaultPorts["http"])), usual && port == DefaultPorts["bootstrap"]
 	}
-	return slices.Compact(addresses), presumed
+	return slices.Compact(addresses), usual
 }
 
 // consoleAt returns a client for an HTTP address, with the command's login.

@@ -24,6 +24,7 @@ func probeCommand(c *cobra.Command, at givenAddress, loginFlags []string) (*cobr
 		return nil, err
 	}
 	probe := &cobra.Command{}
+	probe.SetErr(c.ErrOrStderr())
 	for _, flag := range loginFlags {
 		probe.PersistentFlags().AddFlag(ConnectionFlag(c, flag))
 	}

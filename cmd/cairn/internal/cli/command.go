@@ -55,6 +55,7 @@ func NewRoot(sections ...Section) *cobra.Command {
 	}
 	Group(root)
 	Walk(root, checkArgs)
+	Walk(root, completeConnectionFlags)
 	acceptHabits(root)
 	return root
 }
@@ -63,6 +64,9 @@ func NewRoot(sections ...Section) *cobra.Command {
 func SelectCluster(c *cobra.Command) error {
 	if IsGroup(c) {
 		return nil
+	}
+	if err := applyData(c); err != nil {
+		return err
 	}
 	if err := applyContext(c); err != nil {
 		return err

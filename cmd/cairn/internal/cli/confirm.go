@@ -15,9 +15,11 @@ type target struct {
 	// These are set before the command runs.
 	context string // name of the context that has supplied the address, or ""
 	advice  string // what to say if the address is unreachable
+	data    string // the value of --data
 
-	mu      sync.Mutex // protects address
+	mu      sync.Mutex // protects the fields below
 	address string     // "" for the socket of this machine's node
+	node    string     // the HTTP address that selectNode has chosen
 }
 
 type targetKey struct{}
@@ -42,6 +44,18 @@ func ConnectsTo(c *cobra.Command, address string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.address = address
+}
+
+func (t *target) selected() string {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.node
+}
+
+func (t *target) use(node string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.node, t.address = node, node
 }
 
 // String completes a sentence such as "Deleted topic t".

@@ -4,22 +4,24 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
+	"net/url"
 	"os"
 	"slices"
 	"strings"
 	"time"
+
+	"cairn/configs"
+	"cairn/engine/api/backoff"
+	"cairn/platform/discovery"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"cairn/configs"
-	"cairn/engine/api/backoff"
-	"cairn/platform/discovery"
 )
 
 // DialTime is the timeout for connecting to a server.
@@ -47,7 +49,7 @@ func AddBootstrap(c *cobra.Command) {
 // AddHTTP adds the --http flag and the login flags to a command and its subcommands.
 func AddHTTP(c *cobra.Command) {
 	v := NewServers("CAIRN_HTTP", "9600", false)
-	c.PersistentFlags().Var(v, "http", "host:port of the HTTP API of the node to connect to [env: CAIRN_HTTP]")
+	c.PersistentFlags().Var(v, "http", "HTTP API of the nodes, as a comma-separated list of host:port [env: CAIRN_HTTP]")
 	AddLogin(c)
 }
 
@@ -215,7 +217,29 @@ func Unreachable(what, address, flag string, err error) error {
 	if errors.As(err, &dial) {
 		reason = dial
 	}
-	return &ExitError{ExitUnready, fmt.Errorf("cannot reach %s at %s (%w); start a node with `cairn start`, check a running node with `cairn doctor`, or set another address with %s", what, address, reason, flag)}
+	if request, ok := errors.AsType[*url.Error](err); ok && request.Op != "Get" && mayHaveArrived(err) {
+		return &ExitError{ExitUnready, fmt.Errorf("%s at %s did not respond (%w); the request may have taken effect, so check that before you repeat it", what, address, reason)}
+	}
+	return &ExitError{ExitUnready, fmt.Errorf("cannot reach %s at %s (%w); %s, or set another address with --address or %s", what, address, reason, StartAdvice(address), flag)}
+}
+
+// mayHaveArrived reports whether a request has failed after its connection was established.
+func mayHaveArrived(err error) bool {
+	return !isDialError(err) && (errors.Is(err, io.EOF) || errors.Is(err, errConnectionReset) || errors.Is(err, context.DeadlineExceeded))
+}
+
+// StartAdvice says what to do if no node accepts connections at a list of addresses.
+func StartAdvice(addresses string) string {
+	if slices.ContainsFunc(strings.Split(addresses, ","), isRemote) {
+		return "check that the node runs with --lan (lan = true in cairn.toml), without which it accepts only clients on its own machine"
+	}
+	return "start a node with `cairn start`"
+}
+
+// isRemote reports whether an address is a host:port other than loopback.
+func isRemote(address string) bool {
+	host, _, err := net.SplitHostPort(address)
+	return err == nil && !IsLoopback(host)
 }
 
 // DefaultPorts are the default ports of the address flags.

@@ -81,15 +81,14 @@ func applyContext(c *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	if err := applyAddresses(c, name, settings); err != nil {
-		return err
-	}
 	applyUnless(c, settings, contexts.TrustFlags, flag.Changed, "ca")
 	applyUnless(c, settings, contexts.IdentityFlags, flag.Changed, "user", "cert")
 	if loginFile(c) == store.PasswordPath(name) {
-		return store.CheckPassword(name)
+		if err := store.CheckPassword(name); err != nil {
+			return err
+		}
 	}
-	return nil
+	return applyAddresses(c, name, settings)
 }
 
 // ImplicitContext returns the name of the context for a command without --context, or "".
@@ -154,19 +153,45 @@ func applyAddresses(c *cobra.Command, name string, settings contexts.Context) er
 	if !c.Flags().Changed(OwnAddressFlag(c)) {
 		targetOf(c.Context()).context = name
 	}
+	consoles := HTTPNodes(settings)
+	if len(consoles) > 1 && IsAboutOneMachine(c) {
+		consoles = consoles[:1]
+	}
 	for _, flag := range contexts.AddressFlags {
-		f := ConnectionFlag(c, flag)
+		f, address := ConnectionFlag(c, flag), settings[flag]
+		if flag == "http" {
+			address = strings.Join(consoles, ",")
+		}
+		optional := flag == "bootstrap" && (c.Name() == "doctor" || c.Flags().Changed("proof"))
+		if f == nil || f.Hidden || f.Changed || (address == "" && optional) {
+			continue
+		}
+		var err error
 		switch {
-		case f == nil || f.Changed:
-		case settings[flag] != "":
-			if err := c.Flags().Set(flag, settings[flag]); err != nil {
-				return Usage("context %s: %w", name, err)
-			}
-		case flag != "bootstrap" || c.Name() != "doctor" && !c.Flags().Changed("proof"): // these do not need Kafka
+		case address != "":
+		case len(consoles) == 0:
 			return Usage("context %s has no address for this command: add it with `cairn context set %[1]s --%s HOST`, or use --context %s", name, flag, contexts.None)
+		default:
+			if address, err = discoverAtAny(c, flag, consoles); err != nil {
+				return fmt.Errorf("context %s: %w", name, err)
+			}
+		}
+		if err := c.Flags().Set(flag, address); err != nil {
+			return Usage("context %s: %w", name, err)
 		}
 	}
 	return nil
+}
+
+// HTTPNodes returns a context's HTTP addresses. For a list of hosts, a context stores only the first
+// one, because earlier releases accept no more. The others are those of its bootstrap servers.
+func HTTPNodes(settings contexts.Context) []string {
+	stored := givenAddress{flag: "http", text: settings["http"]}.list()
+	beside, usual := besideBrokers(settings["bootstrap"])
+	if len(stored) == 1 && usual && slices.Index(beside, stored[0]) == 0 {
+		return beside
+	}
+	return stored
 }
 
 // applyUnless sets a group of flags from a context, unless one of the overriding flags or its

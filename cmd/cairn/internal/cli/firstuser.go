@@ -1,24 +1,23 @@
 package cli
 
 import (
-	"errors"
 	"fmt"
 	"net/http"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/spf13/cobra"
-
 	"cairn/engine/api"
 	"cairn/platform/terminal"
+
+	"github.com/spf13/cobra"
 )
 
 // ConfirmFirstUser is WarnFirstUser for a command that is about to create a user. On a terminal, it
 // asks whether to go on. Scripts only get the warning.
 func ConfirmFirstUser(c *cobra.Command) error {
 	if WarnFirstUser(c, nil) && terminal.Is(c.InOrStdin()) && !Confirm(c, "Create the first user?") {
-		return errors.New("nothing was changed")
+		return ErrDeclined
 	}
 	return nil
 }

@@ -113,7 +113,7 @@ type longDuration struct{ pflag.Value }
 
 // Set implements pflag.Value.
 func (l longDuration) Set(text string) error {
-	d, err := quantity.Duration(text)
+	d, err := quantity.LongDuration(text)
 	if err != nil {
 		return err
 	}

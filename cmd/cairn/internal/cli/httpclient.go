@@ -12,12 +12,13 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
-	"github.com/spf13/cobra"
-
 	"cairn/engine/api/client"
+
+	"github.com/spf13/cobra"
 )
 
 // ConsoleClient is a client for a node's HTTP API, over TCP or over the node's unix socket.
@@ -68,7 +69,21 @@ func ConsoleOf(c *cobra.Command) (*ConsoleClient, error) {
 	if n != "" {
 		return n.Console(), nil
 	}
-	address, _ := c.Flags().GetString("http")
+	text, _ := c.Flags().GetString("http")
+	addresses := strings.Split(text, ",")
+	if len(addresses) > 1 && IsAboutOneMachine(c) {
+		return nil, Usage("%s acts on one machine: name only that one with --address", c.CommandPath())
+	}
+	at, err := newConsoleClient(c, addresses)
+	if err != nil || len(addresses) == 1 {
+		return at, err
+	}
+	return selectNode(c, at, addresses), nil
+}
+
+// newConsoleClient returns a client for the first address, with a login that is safe for all.
+func newConsoleClient(c *cobra.Command, addresses []string) (*ConsoleClient, error) {
+	address := addresses[0]
 	if config, ok := c.Context().Value(tlsKey{}).(*tls.Config); ok {
 		return &ConsoleClient{Client: secureClient(config), Base: "https://" + address, At: address}, nil
 	}
@@ -80,8 +95,12 @@ func ConsoleOf(c *cobra.Command) (*ConsoleClient, error) {
 	if secure != nil {
 		at.Client, at.Base = secureClient(secure), "https://"+address
 	}
+	exposes := func(address string) bool {
+		host, _, _ := net.SplitHostPort(address)
+		return !IsLoopback(host)
+	}
 	at.Login, err = loginOf(c)
-	if host, _, _ := net.SplitHostPort(address); err == nil && at.Login.User != "" && secure == nil && !IsLoopback(host) {
+	if err == nil && at.Login.User != "" && secure == nil && slices.ContainsFunc(addresses, exposes) {
 		return nil, Usage("--user %s: the password would be sent unencrypted; use --ca with the cluster's CA certificate to enable TLS", at.Login.User)
 	}
 	return at, err

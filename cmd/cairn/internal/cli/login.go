@@ -114,7 +114,7 @@ func loginRefused(c *cobra.Command, addresses string, err error) error {
 	case errors.Is(err, kerr.SaslAuthenticationFailed):
 		return fmt.Errorf("Kafka at %s rejected the login of %s: wrong user name or password", addresses, user)
 	case errors.Is(err, kerr.IllegalSaslState):
-		return Usage("Kafka at %s does not use authentication: omit --user", addresses)
+		return Usage("Kafka at %s does not use authentication on this connection: omit --user, or add --ca if the cluster has users", addresses)
 	case !errors.Is(err, io.EOF):
 		return nil
 	case certificateNote(c.Context()).Load(): // certificateAdvice names the cause

@@ -6,23 +6,27 @@ import (
 	"io"
 	"net"
 	"os"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
-	"github.com/spf13/cobra"
-
 	"cairn/platform/plaintext"
 	"cairn/platform/terminal"
+
+	"github.com/spf13/cobra"
 )
 
-// AddFromFile adds the flag --from-file, whose values are for Settings.
+// AddFromFile adds the flags of Settings, and returns the values of --from-file.
 func AddFromFile(c *cobra.Command) *[]string {
+	c.Flags().StringArray("config", nil, "the same as an argument KEY=VALUE; can be repeated")
 	return c.Flags().StringArray("from-file", nil, "KEY=FILE: read a setting, such as a password or a PEM certificate, from a local file, or from standard input if FILE is -; can be repeated")
 }
 
 // Settings returns the settings of KEY=VALUE arguments and --from-file flags. Its errors
 // quote no value, because that may be a secret.
 func Settings(c *cobra.Command, args, files []string) (map[string]string, error) {
+	flagged, _ := c.Flags().GetStringArray("config")
+	args = slices.Concat(args, flagged)
 	settings, stdinUsed := map[string]string{}, false
 	for i, arg := range append(args[:len(args):len(args)], files...) {
 		key, value, ok := strings.Cut(arg, "=")

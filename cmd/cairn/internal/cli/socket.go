@@ -6,19 +6,20 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"net/url"
 	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
 	"time"
 
-	"github.com/spf13/cobra"
-
 	"cairn/configs"
 	"cairn/engine/console"
 	"cairn/engine/node"
 	"cairn/platform/host"
 	"cairn/platform/unixsocket"
+
+	"github.com/spf13/cobra"
 )
 
 // LocalSocket is the path of the unix socket of this machine's node. Clients on the socket need no
@@ -34,17 +35,42 @@ const localTimeout = 2 * time.Second
 //
 //   - The node's TCP ports require a login.
 //   - Nothing listens at the default TCP address.
-//   - CAIRN_DATA selects the node, so the default TCP address may belong to a different node.
+//   - --data or CAIRN_DATA selects the node, so the default TCP address may belong to another one.
 func findLocalSocket(c *cobra.Command, flag string) LocalSocket {
 	if RequiresTCP(c, flag) {
 		return ""
 	}
 	n, is := LocalNode(c.Context())
 	usual, _ := c.Flags().GetString(flag)
-	if selected := selectedSocket(); n == "" && selected != "" && (flag != "http" || !awaitsCluster(c.Context(), usual)) {
+	if selected := selectedSocket(c.Context()); n == "" && selected != "" && (flag != "http" || !awaitsCluster(c.Context(), usual)) {
 		return selected // the command reports that this node is unreachable
 	}
-	if n == "" || !is.Login && os.Getenv("CAIRN_DATA") == "" && listens(usual) {
+	if n == "" {
+		return ownSocket(c.Context(), "127.0.0.1:"+DefaultPorts["http"], givenAddress{flag: flag, text: usual})
+	}
+	if !is.Login && SelectedData(c.Context()) == "" && listens(usual) {
+		return ""
+	}
+	return n
+}
+
+// ownSocket returns the socket of a node that this user has started in any data directory, if that
+// node requires a login at an HTTP address. Any local program could send the response, so the socket
+// must belong to the user, and its node must confirm that it serves the wanted address.
+func ownSocket(ctx context.Context, address string, wanted givenAddress) LocalSocket {
+	probe, cancel := context.WithTimeout(ctx, localTimeout)
+	defer cancel()
+	resp, err := (&ConsoleClient{Client: Web, Base: "http://" + address}).Do(probe, http.MethodGet, "/listeners", nil, nil)
+	if err != nil {
+		return ""
+	}
+	_ = resp.Body.Close() // only the header is needed
+	data, _ := url.PathUnescape(resp.Header.Get(console.DataHeader))
+	n := LocalSocket(unixsocket.Paths(data)[0])
+	if info, err := os.Stat(string(n)); data == "" || err != nil || int(host.InodeOf(info).UID) != os.Geteuid() {
+		return ""
+	}
+	if cluster := n.cluster(ctx); cluster == nil || !cluster.serves(ctx, thisMachine(), wanted) {
 		return ""
 	}
 	return n
@@ -65,16 +91,19 @@ func hasCredentials(c *cobra.Command) bool {
 // selectedSocket returns the socket in CAIRN_DATA, if the variable rules out the machine's default
 // node. The installed service's directory does not, and neither does an empty one: the container
 // image sets the variable also when it runs as a client. A user who may not open the socket has only
-// the default address to reach that node.
-func selectedSocket() LocalSocket {
-	data := os.Getenv("CAIRN_DATA")
+// the default address to reach that node. The flag --data has only the first exception.
+func selectedSocket(ctx context.Context) LocalSocket {
+	data := SelectedData(ctx)
 	if data == "" || isServiceData(data, string(host.This)) {
 		return ""
+	}
+	path := unixsocket.Paths(data)[0]
+	if targetOf(ctx).data != "" {
+		return LocalSocket(path)
 	}
 	if entries, err := os.ReadDir(data); err == nil && len(entries) == 0 {
 		return ""
 	}
-	path := unixsocket.Paths(data)[0]
 	if writeDenied(path) {
 		return ""
 	}
@@ -93,17 +122,17 @@ func awaitsCluster(ctx context.Context, address string) bool {
 // that socket. The socket is "" if this process cannot open it. If the node responds late, as while
 // it starts, the status is empty.
 func LocalNode(ctx context.Context) (n LocalSocket, is node.Nearby) {
-	data, err := DataDir("", string(host.This))
+	data, err := DataDir(SelectedData(ctx), string(host.This))
 	if err != nil {
 		return "", is
 	}
 	paths := unixsocket.Paths(data)
-	if selectedSocket() != "" {
+	if selectedSocket(ctx) != "" {
 		paths = paths[:1] // the service is another node
 	}
 	for _, path := range paths {
 		n := LocalSocket(path)
-		if !n.trusted() {
+		if !n.trusted(ctx) {
 			continue
 		}
 		if err := n.ask(ctx, &is); err == nil || errors.Is(err, context.DeadlineExceeded) {
@@ -126,13 +155,13 @@ func listens(address string) bool {
 // trusted reports whether it is safe to send a password to the socket. The default data directory,
 // ./cairn-data, is relative to the working directory, where another user could have planted a
 // socket. So a socket in that location must be owned by the current user or by root.
-func (n LocalSocket) trusted() bool {
+func (n LocalSocket) trusted(ctx context.Context) bool {
 	info, err := os.Stat(string(n))
 	if err != nil {
 		return false
 	}
 	usual, err := filepath.Abs(configs.Defaults().Data)
-	if err != nil || filepath.Dir(string(n)) != usual || os.Getenv("CAIRN_DATA") != "" {
+	if err != nil || filepath.Dir(string(n)) != usual || SelectedData(ctx) != "" {
 		return err == nil
 	}
 	owner := host.InodeOf(info).UID

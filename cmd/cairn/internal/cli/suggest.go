@@ -6,8 +6,6 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
-
-	"cairn/cmd/cairn/internal/contexts"
 )
 
 const (
@@ -82,8 +80,7 @@ func similarCommands(c *cobra.Command, word string) (paths []string) {
 // flagHint returns what a user may have meant by an unknown flag, or "".
 func flagHint(c *cobra.Command, unknown *pflag.NotExistError) string {
 	name := unknown.GetSpecifiedName()
-	isAddress := name == "b" || slices.Contains(contexts.AddressFlags, string(normalizeFlag(nil, name))) ||
-		slices.Contains([]string{"host", "node", "server", "url"}, name)
+	isAddress := slices.Contains([]string{"b", "host", "node", "server", "url"}, name)
 	if f := ConnectionFlag(c, "address"); isAddress && f != nil && !f.Hidden && c.Flags().Lookup("address") == f {
 		flag := OwnAddressFlag(c)
 		return "this command uses " + ProtocolNames[flag] + ": give the node's host with --address, or a host and port with --" + flag

@@ -8,7 +8,7 @@ import (
 
 // onNode lists the commands, groups and flags that work on the files or the kernel of a node's machine.
 var onNode = []string{
-	"start", "data", "probe", "tune", "kubernetes", "cluster recover", "cluster rejoin", "join --data", "restore --data",
+	"start", "demo", "data", "probe", "tune", "kubernetes", "cluster recover", "cluster rejoin", "join --data", "restore --data",
 }
 
 // CheckSystem refuses a command that cannot run on an operating system, which is a value of GOOS.

@@ -7,11 +7,12 @@ import (
 	"net"
 	"os"
 	"slices"
-
-	"github.com/spf13/cobra"
+	"strings"
 
 	"cairn/cmd/cairn/internal/contexts"
 	"cairn/configs"
+
+	"github.com/spf13/cobra"
 )
 
 // An address for the command's own protocol always decides where it connects. Without one, the
@@ -38,7 +39,7 @@ func AddressGiven(c *cobra.Command, flag string) (givenAddress, bool) {
 		return givenAddress{flag, f.Value.String(), "--" + flag}, true
 	}
 	text := os.Getenv(VariableOf(flag))
-	return givenAddress{flag, text, VariableOf(flag)}, text != ""
+	return givenAddress{flag, text, VariableOf(flag)}, text != "" && targetOf(c.Context()).data == ""
 }
 
 // list returns each host:port, or nothing if the address is invalid.
@@ -78,13 +79,13 @@ func CheckTarget(c *cobra.Command, flag string, socket LocalSocket) error {
 		return nil
 	}
 	others := otherAddresses(c)
-	bypassesData := socket == "" && hasCredentials(c) && selectedSocket() != ""
+	bypassesData := socket == "" && hasCredentials(c) && selectedSocket(c.Context()) != ""
 	if len(others) == 0 && !bypassesData || c.Context().Value(checkedTarget(flag)) != nil {
 		return nil
 	}
 	t := describeTarget(c, flag, socket)
 	if bypassesData && t.cluster == nil {
-		return t.refusal("CAIRN_DATA", os.Getenv("CAIRN_DATA"))
+		return t.refusal("--data or CAIRN_DATA", SelectedData(c.Context()))
 	}
 	for _, other := range others {
 		if !t.belongsTo(c, other) {
@@ -152,9 +153,10 @@ func (t defaultTarget) belongsTo(c *cobra.Command, other givenAddress) bool {
 
 func (t defaultTarget) refusal(source, value string) error {
 	flag, code := t.address.flag, ExitUsage
-	if t.cluster == nil && (t.socket != "" || !listens(t.address.text)) {
+	wrongFlag := slices.Contains(contexts.AddressFlags, strings.TrimPrefix(source, "--"))
+	if !wrongFlag && t.cluster == nil && (t.socket != "" || !listens(t.address.text)) {
 		code = ExitUnready
 	}
 	return &ExitError{code, fmt.Errorf("%s is %s, but this command uses %s, and %w: "+
-		"give the cluster's %[3]s address with --%[5]s or %s", source, value, ProtocolNames[flag], ErrOtherCluster, flag, VariableOf(flag))}
+		"give the cluster's %[3]s address with --%[5]s or %s, or its hosts with --address", source, value, ProtocolNames[flag], ErrOtherCluster, flag, VariableOf(flag))}
 }

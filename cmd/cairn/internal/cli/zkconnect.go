@@ -5,17 +5,19 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"io"
 	"net"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/go-zookeeper/zk"
-	"github.com/spf13/cobra"
-
 	"cairn/configs"
 	"cairn/engine/node"
+
+	"github.com/go-zookeeper/zk"
+	"github.com/spf13/cobra"
 )
 
 // Znodes is a ZooKeeper connection that supports a chroot, as in the connect string
@@ -51,6 +53,10 @@ func ZooKeeper(c *cobra.Command) (*Znodes, error) {
 	if err != nil {
 		return nil, err
 	}
+	if len(addresses) > 1 {
+		i, _ := firstToSucceed(c.Context(), len(addresses), probeZooKeeper(dial, addresses))
+		addresses = slices.Concat(addresses[max(i, 0):], addresses[:max(i, 0)])
+	}
 	refused, last := make(chan error, 1), new(atomic.Pointer[error])
 	connect := func(network, address string, _ time.Duration) (net.Conn, error) {
 		to, err := dial(c.Context(), network, address)
@@ -64,7 +70,7 @@ func ZooKeeper(c *cobra.Command) (*Znodes, error) {
 		}
 		return &saslConn{Conn: to, login: who, encrypted: encrypted, must: c.Flags().Changed("user"), refused: refused}, nil
 	}
-	conn, events, err := zk.Connect(addresses, 10*time.Second, zk.WithLogInfo(false), zk.WithDialer(connect), zk.WithLogger(silent{}), zk.WithHostProvider(&rotation{}))
+	conn, events, err := zk.Connect(addresses, 10*time.Second, zk.WithLogInfo(false), zk.WithDialer(connect), zk.WithLogger(silent{}), zk.WithHostProvider(&rotation{servers: addresses}))
 	if err != nil {
 		return nil, fmt.Errorf("connect to ZooKeeper at %s: %w", text, err)
 	}
@@ -97,6 +103,27 @@ func ZooKeeper(c *cobra.Command) (*Znodes, error) {
 	}
 }
 
+// probeZooKeeper checks that a server does not hang. The client library would wait for it longer
+// than a command does, but moves on at once if a server closes the connection.
+func probeZooKeeper(dial dialFunc, addresses []string) func(context.Context, int) error {
+	return func(ctx context.Context, i int) error {
+		ctx, cancel := context.WithTimeout(ctx, DialTime)
+		defer cancel()
+		conn, err := dial(ctx, "tcp", addresses[i])
+		if err != nil {
+			return err
+		}
+		context.AfterFunc(ctx, func() { _ = conn.Close() })    // ends the read
+		if _, err = io.WriteString(conn, "srvr"); err == nil { // ZooKeeper enables this command by default
+			_, err = io.CopyN(io.Discard, conn, 1)
+		}
+		if errors.Is(err, io.EOF) {
+			return nil
+		}
+		return err
+	}
+}
+
 // errorRecorder records the read error that ended a connection. The client library reconnects
 // without reporting it.
 type errorRecorder struct {
@@ -126,11 +153,11 @@ type rotation struct {
 	current, last int
 }
 
-// Init implements zk.HostProvider.
-func (r *rotation) Init(servers []string) error {
+// Init implements zk.HostProvider. It keeps its own order of the servers, which the library shuffles.
+func (r *rotation) Init([]string) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.servers, r.current, r.last = servers, -1, -1
+	r.current, r.last = -1, -1
 	return nil
 }
 

@@ -3,15 +3,18 @@ package kafkaops
 import (
 	"context"
 	"strings"
+	"time"
+
+	"cairn/cmd/cairn/internal/cli"
+	"cairn/engine/api/backoff"
+	"cairn/engine/api/kafkaadmin"
+	"cairn/engine/api/quantity"
+	"cairn/engine/api/retry"
+	"cairn/internal/loss"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"cairn/cmd/cairn/internal/cli"
-	"cairn/engine/api/kafkaadmin"
-	"cairn/engine/api/quantity"
-	"cairn/engine/api/retry"
 )
 
 // settingFlags are the flags --config and --unset.
@@ -69,6 +72,57 @@ func SettingValue(s kafkaadmin.Setting) string {
 		return ""
 	}
 	return *s.Value
+}
+
+// ConfirmSettings validates a change of topic or broker settings, and then calls cli.ConfirmLoss.
+func ConfirmSettings(c *cobra.Command, client *kgo.Client, kind kmsg.ConfigResourceType, name string, changes map[string]*string) error {
+	ctx := c.Context()
+	if err := retry.Do(ctx, func() error { return kafkaadmin.AlterSettings(ctx, client, kind, name, changes, true) }); err != nil {
+		return Named(err)
+	}
+	all := loss.OfSettings(ctx, client, kind, name, changes, time.Now())
+	loss.AddGroups(ctx, client, all)
+	if len(all) == 1 && !all[0].Loses() {
+		cli.Note(c, "%s", all[0])
+	}
+	return cli.ConfirmLoss(c, all...)
+}
+
+// RetentionOf returns a topic's retention in words, or "" if the user may not read it.
+func RetentionOf(ctx context.Context, client *kgo.Client, topic string) (words string) {
+	// A broker may not know a new topic yet.
+	for attempt := 0; words == "" && attempt < 3 && backoff.Sleep(ctx, time.Duration(attempt)*50*time.Millisecond); attempt++ {
+		words = loss.RetentionOf(ctx, client, topic)[topic]
+	}
+	return words
+}
+
+// AcceptAssignments lets a command with --config take its settings as arguments too, as the commands
+// for connectors do. The first argument is always a name, unless the command needs none.
+func AcceptAssignments(c *cobra.Command) *cobra.Command {
+	check, run := c.Args, c.RunE
+	split := func(args []string) (names, settings []string) {
+		for i, arg := range args {
+			if strings.Contains(arg, "=") && (i > 0 || check(c, nil) == nil) {
+				settings = append(settings, arg)
+			} else {
+				names = append(names, arg)
+			}
+		}
+		return names, settings
+	}
+	c.Args = func(c *cobra.Command, args []string) error {
+		names, settings := split(args)
+		for _, setting := range settings {
+			_ = c.Flags().Set("config", setting) // it accepts any string
+		}
+		return check(c, names)
+	}
+	c.RunE = func(c *cobra.Command, args []string) error {
+		names, _ := split(args)
+		return run(c, names)
+	}
+	return c
 }
 
 // AlterSettings changes settings of one resource atomically. A nil value resets a setting.

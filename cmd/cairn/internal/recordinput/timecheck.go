@@ -10,13 +10,14 @@ import (
 	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
-
 	"cairn/cmd/cairn/internal/cli"
 	"cairn/cmd/cairn/internal/kafkaops"
 	"cairn/cmd/cairn/internal/recordfile"
+	"cairn/engine/api/quantity"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 const (
@@ -153,13 +154,4 @@ func (t *TimeCheck) command(setting string) string {
 
 func formatTime(millis int64) string { return time.UnixMilli(millis).UTC().Format(time.RFC3339) }
 
-func formatMillis(n int64) string {
-	const hourMillis = dayMillis / 24
-	switch {
-	case n > 0 && n%dayMillis == 0:
-		return cli.Count(n/dayMillis, "day")
-	case n > 0 && n%hourMillis == 0:
-		return cli.Count(n/hourMillis, "hour")
-	}
-	return fmt.Sprintf("%d ms", n)
-}
+func formatMillis(n int64) string { return quantity.Words(time.Duration(n) * time.Millisecond) }

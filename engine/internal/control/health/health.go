@@ -11,6 +11,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"slices"
 	"time"
 
 	"cairn/engine/access"
@@ -134,7 +135,13 @@ func (r *Reporter) ClockSynchronised() bool { return r.deps.ClockSynchronised() 
 
 // Sections returns the routes /healthz, /readyz and /doctor.
 func (r *Reporter) Sections() []console.Section {
-	diagnose := func(*http.Request) doctor.Report { return doctor.Report{Findings: r.Diagnose(r.Facts())} }
+	diagnose := func(*http.Request) doctor.Report {
+		findings := slices.Clone(r.Diagnose(r.Facts())) // the watchers keep the original
+		for i, f := range findings {
+			findings[i] = doctor.WithRemedy(f)
+		}
+		return doctor.Report{Findings: findings}
+	}
 	return []console.Section{
 		{Path: "/healthz", For: console.Everybody, Title: "liveness: 200 while the node works, 503 if it must be restarted", Handler: httpjson.Probe(r.deps.Failed)},
 		{Path: "/readyz", For: console.Everybody, Title: "readiness: 200 while the node can serve clients, 503 otherwise", Handler: http.HandlerFunc(r.serveReady)},

@@ -33,6 +33,8 @@ type Omitted struct {
 	Undecided Failures
 	// Undecoded are written, but with the stored bytes of a key or value that names a schema.
 	Undecoded Failures
+	// Conversion is that of the Predicate's Warnings.
+	Conversion string
 }
 
 // Run writes the matching records, one partition after another. It waits for the Exporter in the middle
@@ -56,7 +58,7 @@ func (x *Export) Run(ctx context.Context, e Exporter) (omitted Omitted, err erro
 		if x.Predicate == nil {
 			err = rd.scanMatching(ctx, &r, &x.Filter, write)
 		} else {
-			err = x.scanInPages(ctx, rd, r, &omitted.Undecided, write)
+			err = x.scanInPages(ctx, rd, r, &omitted, write)
 		}
 		if err != nil {
 			return omitted, err
@@ -69,9 +71,9 @@ func (x *Export) Run(ctx context.Context, e Exporter) (omitted Omitted, err erro
 }
 
 // scanInPages visits the matching records of a range. The Predicate does not run during a visit.
-func (x *Export) scanInPages(ctx context.Context, rd *Reader, r Range, undecided *Failures, visit matchVisitor) error {
+func (x *Export) scanInPages(ctx context.Context, rd *Reader, r Range, omitted *Omitted, visit matchVisitor) error {
 	for page := (Page{Rest: []Range{r}}); len(page.Rest) > 0; {
-		_, err := x.Predicate(ctx, func(test Test) (err error) {
+		warnings, err := x.Predicate(ctx, func(test Test) (err error) {
 			rd.test = test
 			page, err = rd.Page(ctx, Query{Ranges: page.Rest, Limit: math.MaxInt, Filter: x.Filter, Budget: DefaultBudget}) // its bytes limit a page
 			return err
@@ -82,7 +84,10 @@ func (x *Export) scanInPages(ctx context.Context, rd *Reader, r Range, undecided
 		if err != nil {
 			return err
 		}
-		undecided.merge(page.Failures)
+		omitted.Undecided.merge(page.Failures)
+		if warnings != nil && warnings.Conversion != "" {
+			omitted.Conversion = warnings.Conversion
+		}
 	}
 	return nil
 }

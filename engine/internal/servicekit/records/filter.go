@@ -6,6 +6,7 @@ import (
 	"unicode/utf8"
 
 	"cairn/engine/api/kafkaread"
+	"cairn/internal/selection"
 )
 
 // Filter selects records by their contents. The zero value matches every record. It is not safe for
@@ -17,6 +18,8 @@ type Filter struct {
 	MatchCase bool
 	// Key must equal the record's Key or PlainKey, unless it is nil.
 	Key []byte
+	// Keys must match one of those two.
+	Keys selection.Key
 	// Period must include the record's timestamp, unless it is nil.
 	Period *kafkaread.Period
 	// Where must return true for the record, unless it is nil.
@@ -34,7 +37,7 @@ func (f *Filter) Match(r *Record) bool {
 		return false
 	case r.Unreadable != "":
 		return true
-	case f.Key != nil && !f.matchesKey(r), f.Where != nil && !f.Where(r):
+	case f.Key != nil && !f.matchesKey(r), !f.Keys.Match(r.Key) && !f.Keys.Match(r.PlainKey()), f.Where != nil && !f.Where(r):
 		return false
 	case f.Text == "" || f.contains(r.Value) || f.contains(r.Key):
 		return true
@@ -53,7 +56,7 @@ func (f *Filter) matchesKey(r *Record) bool {
 
 // selective reports whether the filter can reject a record.
 func (f *Filter) selective() bool {
-	return f.Text != "" || f.Key != nil || f.Period != nil || f.Where != nil
+	return f.Text != "" || f.Key != nil || f.Keys.IsSet() || f.Period != nil || f.Where != nil
 }
 
 // foldBytes is how much of a value is case-folded at a time.

@@ -21,6 +21,8 @@ type Warnings struct {
 	MissingFields []string
 	// Comparisons describe where a string was compared with a number.
 	Comparisons []string
+	// Conversion is set if the condition has given a new value, which has no effect.
+	Conversion string
 }
 
 // Test evaluates a Predicate on records of one partition, in the order of their offsets. It returns

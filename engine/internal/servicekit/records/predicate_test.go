@@ -63,7 +63,7 @@ func TestExportVisitsRecordsOnlyWhileThePredicateRests(t *testing.T) {
 		return nil, f(func(list []Record) ([]Verdict, error) { return slices.Repeat([]Verdict{{Match: true}}, len(list)), nil })
 	}
 	rd := readerOf(numberedLog(count, 500, func(int64) int64 { return 0 }))
-	err := (&Export{Predicate: all}).scanInPages(t.Context(), rd, Range{0, 0, count}, new(Failures), func(r *Record, _ bool) error {
+	err := (&Export{Predicate: all}).scanInPages(t.Context(), rd, Range{0, 0, count}, new(Omitted), func(r *Record, _ bool) error {
 		if running || r.Offset != next {
 			t.Fatalf("offset %d instead of %d, running=%v", r.Offset, next, running)
 		}

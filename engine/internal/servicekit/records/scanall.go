@@ -1,6 +1,7 @@
 package records
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -93,7 +94,7 @@ func (w *Warnings) merged(next *Warnings) *Warnings {
 	case next == nil:
 		return w
 	}
-	both := Warnings{Comparisons: w.Comparisons} // later ones mostly repeat them with other values
+	both := Warnings{Conversion: cmp.Or(w.Conversion, next.Conversion), Comparisons: w.Comparisons} // later ones mostly repeat them with other values
 	if len(both.Comparisons) == 0 {
 		both.Comparisons = next.Comparisons
 	}

@@ -190,10 +190,7 @@ func (c *connector) incidentFindings(responses map[int32]peerResponse) (list []t
 			books[c.slot(node)] = books[c.slot(node)].Merged(t.Incidents)
 		}
 	}
-	command := "cairn connect acknowledge " + c.name
-	if c.keepsTopics() { // a transform's creator need not be an admin
-		command = "cairn transform acknowledge " + c.name
-	}
+	command := "cairn acknowledge " + subject(c.name, 0, "")
 	for _, slot := range slices.Sorted(maps.Keys(books)) {
 		for _, f := range books[slot].Findings(c.incidents[slot].marks, command) {
 			if f.Subject = subject(c.name, slot, ""); slot != 0 && len(books) > 1 {

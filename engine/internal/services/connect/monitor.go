@@ -1,6 +1,7 @@
 package connect
 
 import (
+	"cairn/engine/api"
 	"cmp"
 	"context"
 	"fmt"
@@ -164,10 +165,24 @@ func forDoctor(found []task.Finding) (list []doctor.Finding) {
 		}
 		list = append(list, doctor.Finding{
 			Grade: grade, Text: f.Text, Code: doctor.Code(f.Code), Subject: f.Subject,
-			Effect: string(f.Effect), Records: f.Records, BadAfter: f.BadAfter,
+			Effect: string(f.Effect), Records: f.Records, BadAfter: f.BadAfter, Remedy: remedyOf(f),
 		})
 	}
 	return list
+}
+
+// remedyOf offers no button for a restored connector: its original may still run elsewhere.
+func remedyOf(f task.Finding) api.Remedy {
+	name, _, _ := strings.Cut(strings.TrimPrefix(f.Subject, "connector/"), "/")
+	switch {
+	case f.Effect != "":
+		return doctor.Action(api.Acknowledge, "connectors", name)
+	case f.Code == codePaused:
+		return doctor.Action("resume", "connectors", name)
+	case f.Code == codeFailed:
+		return doctor.Action("restart", "connectors", name)
+	}
+	return api.Remedy{}
 }
 
 // explainsPause reports whether a finding already says why a connector does not run.

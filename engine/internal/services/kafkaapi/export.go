@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"cairn/engine/api/recordfmt"
-	"cairn/engine/api/timefield"
 	"cairn/engine/internal/plural"
 	"cairn/engine/internal/servicekit/api"
 	"cairn/engine/internal/servicekit/records"
@@ -25,7 +24,6 @@ type exportInput struct {
 	Fields     []string `query:"fields" maxItems:"100" doc:"Fields of JSON values that get CSV columns of their own, separated by commas, such as temperature,position.x. A backslash escapes a comma or a dot in a name."`
 	AllFields  bool     `query:"all_fields" doc:"Give every field of the JSON values a CSV column. This reads the records twice, and fails with status 422 at more than 2,000 fields."`
 	HeaderOnly bool     `query:"header_only" doc:"Return only the header row of the CSV file."`
-	TimeZone   string   `query:"time_zone" maxLength:"100" doc:"The zone of the CSV column time: a name such as Europe/Vienna, or an offset such as +01:00. Default: UTC."`
 	Decimal    string   `query:"decimal" enum:"point,comma" default:"point" doc:"With comma, the CSV columns of fields have decimal commas, and semicolons separate the cells."`
 
 	SkipUnreadable bool `query:"skip_unreadable" doc:"Leave out records that are too large and batches that cannot be decoded, instead of failing. A Warning header or trailer counts them."`
@@ -38,8 +36,8 @@ func (in *exportInput) csvOptions() (o recordfmt.CSVOptions, err error) {
 	switch {
 	case in.Format != "csv" && len(in.Fields) > 0:
 		return o, api.Invalid("fields needs format=csv")
-	case in.Format != "csv" && (in.AllFields || in.HeaderOnly || in.TimeZone != "" || o.DecimalComma):
-		return o, api.Invalid("all_fields, header_only, time_zone and decimal need format=csv")
+	case in.Format != "csv" && (in.AllFields || in.HeaderOnly || o.DecimalComma):
+		return o, api.Invalid("all_fields, header_only and decimal need format=csv")
 	case in.AllFields && len(in.Fields) > 0:
 		return o, api.Invalid("all_fields cannot be combined with fields")
 	case in.AllFields:
@@ -53,11 +51,9 @@ func (in *exportInput) csvOptions() (o recordfmt.CSVOptions, err error) {
 		o.Fields = append(o.Fields, field)
 	}
 	if in.TimeZone != "" {
-		if o.Zone, err = timefield.LoadZone(in.TimeZone); err != nil {
-			return o, api.Invalid("time_zone %v", err)
-		}
+		o.Zone, err = parseZone(in.TimeZone)
 	}
-	return o, nil
+	return o, err
 }
 
 func (s *shared) exportRecords(ctx context.Context, in *exportInput, out *api.Download) error {
@@ -65,7 +61,7 @@ func (s *shared) exportRecords(ctx context.Context, in *exportInput, out *api.Do
 	if err != nil {
 		return err
 	}
-	selection, err := in.selection(in.Partitions, s.clock.Now().Wall)
+	selection, err := in.parse(ctx, in.Partitions, s.clock.Now().Wall)
 	if err != nil {
 		return err
 	}
@@ -108,6 +104,10 @@ func (in *exportInput) write(ctx context.Context, export *records.Export, option
 			return api.Errorf(http.StatusUnprocessableEntity, "too_many_fields", "%v; name the fields that you need, select fewer records, or export JSON Lines", err)
 		case err != nil:
 			return err
+		}
+		if note := omitted.Conversion; note != "" && !slices.Contains(sent, note) { // it omits nothing, so strict allows it
+			warn(ctx, []string{note})
+			sent = append(sent, note)
 		}
 		return report(in.omissionNotes(omitted)...)
 	}

@@ -3,17 +3,20 @@ package kafkaapi
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kgo"
-
 	v1 "cairn/engine/api"
+	"cairn/engine/internal/plural"
 	"cairn/engine/internal/servicekit/api"
 	"cairn/engine/internal/servicekit/logline"
 	"cairn/engine/internal/servicekit/records"
+	"cairn/internal/selection"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 func logRoutes(t *api.Table, s *shared) {
@@ -66,7 +69,10 @@ type LogFilter struct {
 	Severity   string   `query:"severity" doc:"Only this severity and worse: emerg, alert, crit, err, warning, notice, info or debug."`
 	Search     string   `query:"search" maxLength:"1000" doc:"Only entries with this text in their value."`
 	MatchCase  bool     `query:"match_case" doc:"Distinguish upper and lower case in the search."`
-	FromTime   string   `query:"from_time" doc:"The time at which to start: milliseconds since the epoch, RFC 3339, or a duration before now such as -15m."`
+	FromTime   string   `query:"from_time" doc:"The time at which to start: a date, a time such as 2026-12-22T06:00, RFC 3339, milliseconds since the epoch, or a duration before now such as -15m."`
+	TimeZone   string   `query:"time_zone" maxLength:"100" doc:"The zone of times without an offset: a name such as Europe/Vienna, or an offset such as +01:00. Default: UTC."`
+	KeyFilter  string   `query:"key_filter" doc:"Only records whose key matches this MQTT filter, such as tele/+/SENSOR, or equals this text."`
+	JQ         string   `query:"jq" maxLength:"2000" doc:"Only entries with a JSON value for which this jq expression gives a result other than false and null."`
 	Truncate   int32    `query:"truncate" minimum:"0" doc:"Cut values and header values to this many bytes. Default: do not cut."`
 }
 
@@ -87,11 +93,12 @@ func (f *LogFilter) open(ctx context.Context, client *kgo.Client, toTime string,
 		}
 		byHeaders.Level = &level
 	}
-	if s.selection, err = (&RecordBounds{FromTime: f.FromTime, ToTime: toTime}).selection(f.Partitions, now); err != nil {
+	if s.selection, err = (&RecordBounds{FromTime: f.FromTime, ToTime: toTime, TimeZone: f.TimeZone}).parse(ctx, f.Partitions, now); err != nil {
 		return s, err
 	}
 	// The journal's entries keep their own times, so the start time alone is a period too.
 	s.filter.Period, s.selection = s.selection.Period(), s.selection.WithoutTimes()
+	s.filter.Keys = selection.ParseKey(f.KeyFilter)
 	if !byHeaders.Empty() || f.Search != "" {
 		text := &records.Filter{Text: f.Search, MatchCase: f.MatchCase}
 		s.filter.Where = func(r *records.Record) bool {
@@ -125,13 +132,24 @@ func (s *shared) readLogs(ctx context.Context, client *kgo.Client, in *readLogsI
 	}
 	times = cmp.Or(times, (*period)(q.Filter.Period))
 	q.Filter = times.narrow(q.Filter)
-	page, _, err := s.page(ctx, search.topic, nil, q)
+	predicate, err := s.predicate(ctx, &RecordFilter{TopicPath: in.TopicPath, JQ: in.JQ})
+	if err != nil {
+		return out, err
+	}
+	page, _, err := s.page(ctx, search.topic, predicate, q)
 	out.Items, out.Remaining, out.ScannedRecords = logEntriesOf(page.Records), api.Int64(records.Count(page.Rest)), api.Int64(page.ScannedRecords)
-	out.Incomplete = search.topic.Incomplete()
+	out.Incomplete = cmp.Or(search.topic.Incomplete(), failureNote(page.Failures))
 	if len(page.Rest) > 0 {
 		out.Next = times.cursor(search.topic, page.Rest)
 	}
 	return out, err
+}
+
+func failureNote(f records.Failures) string {
+	if f.Count == 0 {
+		return ""
+	}
+	return fmt.Sprintf("the jq filter has failed on %s, first at offset %d of partition %d: %.300s", plural.Count(f.Count, "record"), f.Offset, f.Partition, f.Reason)
 }
 
 // endsOf returns an empty range at the end of each range.
@@ -163,13 +181,16 @@ func (s *shared) tailLogs(ctx context.Context, in *tailLogsInput, out *api.Strea
 		return recordsProblem(err)
 	}
 	tail := records.Tail{Topic: search.topic, Readers: s.readers, Positions: endsOf(ranges), AllPartitions: len(in.Partitions) == 0, Filter: search.filter, BytesMax: int(in.Truncate)}
+	if tail.Predicate, err = s.predicate(ctx, &RecordFilter{TopicPath: in.TopicPath, JQ: in.JQ}); err != nil {
+		return err
+	}
 	if in.FromTime != "" && in.Last == 0 && in.After == "" {
 		if err := rewindToPeriod(ctx, &tail, ranges); err != nil {
 			return err
 		}
 	}
 	return follow(ctx, s, &tail, ranges, in.After, in.Last, out, func(list []records.Record) v1.LogTailEvent {
-		return v1.LogTailEvent{Entries: logEntriesOf(list), Next: search.topic.Cursor(tail.Positions), Incomplete: tail.Incomplete}
+		return v1.LogTailEvent{Entries: logEntriesOf(list), Next: search.topic.Cursor(tail.Positions), Incomplete: cmp.Or(tail.Incomplete, failureNote(tail.Failures))}
 	})
 }
 

@@ -66,7 +66,7 @@ type readInput struct {
 }
 
 func (s *shared) readRecords(ctx context.Context, client *kgo.Client, in *readInput) (RecordPage, error) {
-	selection, err := in.selection(in.Partitions, s.clock.Now().Wall)
+	selection, err := in.parse(ctx, in.Partitions, s.clock.Now().Wall)
 	if err != nil {
 		return RecordPage{}, err
 	}

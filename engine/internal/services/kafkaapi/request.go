@@ -66,7 +66,7 @@ func idempotent(r api.Route) bool {
 	case http.MethodPut, http.MethodPatch:
 		return true
 	}
-	return slices.Contains([]string{"createACLs", "deleteACL", "deleteQuota", "trimTopic", "acknowledgeGroup"}, r.ID)
+	return slices.Contains([]string{"createACLs", "deleteACL", "deleteQuota", "trimTopic", "previewLoss", "acknowledgeGroup"}, r.ID)
 }
 
 // failed adds to an error what was attempted. It returns nil for nil.

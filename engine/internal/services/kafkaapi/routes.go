@@ -57,7 +57,7 @@ func open(cfg service.Config, env *service.Env) (service.Service, error) {
 }
 
 func (s *shared) addRoutes(t *api.Table) {
-	topicRoutes(t)
+	topicRoutes(t, s)
 	recordRoutes(t, s)
 	groupRoutes(t, s)
 	transactionRoutes(t)
@@ -69,7 +69,7 @@ func routesOf(tag string) func(id, method, path, summary, description string) ap
 	return api.Route{Tag: tag, Access: api.Kafka}.With
 }
 
-func topicRoutes(t *api.Table) {
+func topicRoutes(t *api.Table, s *shared) {
 	route := routesOf("Topics")
 	handle(t, route("listTopics", "GET", "/topics", "List topics", "Lists the topics that the caller may describe, by name."), listTopics)
 	create := route("createTopic", "POST", "/topics", "Create a topic", "")
@@ -84,6 +84,7 @@ func topicRoutes(t *api.Table) {
 	handle(t, route("setReplicationFactor", "PUT", "/topics/{topic}/replication-factor", "Change the replication factor",
 		"Returns once the reassignment has started. The topic's description marks the replicas that are still being added or removed."), setReplicationFactor)
 	handle(t, route("trimTopic", "POST", "/topics/{topic}/trim", "Delete the oldest records", ""), trimTopic)
+	handle(t, route("previewLoss", "POST", "/loss-previews", "Count the records that a deletion or a change of settings would lose", "Changes nothing."), s.previewLoss)
 }
 
 func recordRoutes(t *api.Table, s *shared) {

@@ -3,19 +3,22 @@ package kafkaapi
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"strconv"
 	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
-
 	"cairn/engine/api/kafkaadmin"
 	"cairn/engine/api/quantity"
+	"cairn/engine/api/timefield"
 	"cairn/engine/internal/servicekit/api"
 	"cairn/engine/internal/servicekit/records"
+	"cairn/internal/selection"
 	"cairn/platform/lazy"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // RecordFilter holds the parameters that select records by partition and contents.
@@ -25,6 +28,7 @@ type RecordFilter struct {
 	Search     string  `query:"search" maxLength:"1000" doc:"Only records with this text in their key, value or headers."`
 	MatchCase  bool    `query:"match_case" doc:"Distinguish upper and lower case in the search."`
 	Key        string  `query:"key" doc:"Only records with exactly this key."`
+	KeyFilter  string  `query:"key_filter" doc:"Only records whose key matches this MQTT filter, such as tele/+/SENSOR, or equals this text."`
 	JQ         string  `query:"jq" maxLength:"2000" doc:"Only records for which this jq expression gives a result other than false and null, such as .temperature > 80. A record on which it fails does not match."`
 	Decode     bool    `query:"decode" doc:"Convert keys and values that name a schema to JSON. Filters and fields then apply to that JSON. An export in jsonl keeps the stored bytes."`
 	Isolation  string  `query:"isolation" enum:"read_uncommitted,read_committed" default:"read_uncommitted" doc:"read_committed skips aborted transactions, and stops at open ones."`
@@ -32,7 +36,7 @@ type RecordFilter struct {
 }
 
 func (f *RecordFilter) filter() records.Filter {
-	filter := records.Filter{Text: f.Search, MatchCase: f.MatchCase}
+	filter := records.Filter{Text: f.Search, MatchCase: f.MatchCase, Keys: selection.ParseKey(f.KeyFilter)}
 	if f.Key != "" {
 		filter.Key = []byte(f.Key)
 	}
@@ -78,6 +82,7 @@ func failuresOf(f records.Failures) *FilterFailures {
 type FilterWarnings struct {
 	MissingFields []string `json:"missing_fields,omitempty" doc:"Fields that the filter reads, but that are missing or null in every record that it has seen for this response."`
 	Comparisons   []string `json:"comparisons,omitempty" doc:"A message for each comparison of a string with a number."`
+	Conversion    string   `json:"conversion,omitempty" doc:"A message if the filter gives a new value, which has no effect."`
 }
 
 // open opens the topic, and checks that the caller may read it. Without the check, a caller who may
@@ -106,16 +111,60 @@ func (s *shared) open(ctx context.Context, client *kgo.Client, f *RecordFilter) 
 type RecordBounds struct {
 	FromOffset *int64 `query:"from_offset" minimum:"0" doc:"The first offset to read, in each selected partition."`
 	ToOffset   *int64 `query:"to_offset" minimum:"0" doc:"The offset before which to stop. Default: the end."`
-	FromTime   string `query:"from_time" doc:"The time at which to start: milliseconds since the epoch, RFC 3339, or a duration before now such as -15m."`
+	FromTime   string `query:"from_time" doc:"The time at which to start: a date, a time such as 2026-12-22T06:00, RFC 3339, milliseconds since the epoch, or a duration before now such as -15m."`
 	ToTime     string `query:"to_time" doc:"The time before which to stop, in the same forms."`
+	TimeZone   string `query:"time_zone" maxLength:"100" doc:"The zone of times without an offset, and of a CSV file: a name such as Europe/Vienna, or an offset such as +01:00. Default: UTC."`
 }
 
-func (b *RecordBounds) selection(partitions []int32, now time.Time) (s records.Selection, err error) {
+// parse also warns about a number that was probably not meant as milliseconds.
+func (b *RecordBounds) parse(ctx context.Context, partitions []int32, now time.Time) (s records.Selection, err error) {
 	s = records.Selection{Partitions: partitions, FromOffset: b.FromOffset, ToOffset: b.ToOffset}
-	if s.FromTime, err = parseTime("from_time", b.FromTime, now); err == nil {
-		s.ToTime, err = parseTime("to_time", b.ToTime, now)
+	zone, err := parseZone(b.TimeZone)
+	if err == nil {
+		s.FromTime, err = parseBound("from_time", b.FromTime, now.In(zone))
 	}
+	if err == nil {
+		s.ToTime, err = parseBound("to_time", b.ToTime, now.In(zone))
+	}
+	warn(ctx, numberNotes(now, b.FromTime, b.ToTime))
 	return s, err
+}
+
+func parseZone(name string) (*time.Location, error) {
+	if name == "" {
+		return time.UTC, nil
+	}
+	zone, err := timefield.LoadZone(name)
+	if err != nil { // an unescaped + in a URL becomes a space
+		zone, err = timefield.LoadZone(strings.ReplaceAll(name, " ", "+"))
+	}
+	if err != nil {
+		return nil, invalidParameter("time_zone", "%v", err)
+	}
+	return zone, nil
+}
+
+// parseBound parses from_time or to_time, in the zone of now. It returns nil for an open end.
+func parseBound(name, text string, now time.Time) (*int64, error) {
+	if millis, err := parseTime(name, text, now); err == nil {
+		return millis, nil
+	}
+	switch p, ok := selection.Parse(text, now); {
+	case ok && p.Kind == selection.AtTime:
+		return &p.Millis, nil
+	case p.Kind == selection.AtStart && name == "from_time", p.Kind == selection.AtEnd && name == "to_time":
+		return nil, nil
+	}
+	return nil, invalidParameter(name, "is %q; want %s", text, selection.TimeForms)
+}
+
+func numberNotes(now time.Time, bounds ...string) (notes []string) {
+	for _, text := range bounds {
+		if p, _ := selection.Parse(text, now); p.AsTime(now) != "" && len(text) != len("1773475200000") {
+			notes = append(notes, fmt.Sprintf("%s was read as milliseconds since the epoch; for a recent time, write %s", text, p.AsTime(now)))
+		}
+	}
+	return notes
 }
 
 // ScanTime holds the parameter that shortens a request's scan. Its default is limits.RecordScanTime.
@@ -127,7 +176,8 @@ func (s ScanTime) budget() records.Budget {
 	return records.Budget{Bytes: records.DefaultBudget.Bytes, Time: time.Duration(s.ScanMs) * time.Millisecond}
 }
 
-// parseTime parses a parameter into milliseconds since the epoch. It returns nil for empty text.
+// parseTime parses the forms of a time that need no zone into milliseconds since the epoch. It returns
+// nil for empty text.
 func parseTime(name, text string, now time.Time) (*int64, error) {
 	if text == "" {
 		return nil, nil

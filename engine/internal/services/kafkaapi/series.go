@@ -79,7 +79,7 @@ func (s *shared) readSeries(ctx context.Context, client *kgo.Client, in *seriesI
 	if len(more) > moreFieldsMax {
 		return Series{}, api.Invalid("more_fields has %d fields, and at most %d are allowed", len(more), moreFieldsMax)
 	}
-	selection, err := in.selection(in.Partitions, s.clock.Now().Wall)
+	selection, err := in.parse(ctx, in.Partitions, s.clock.Now().Wall)
 	if err != nil {
 		return Series{}, err
 	}

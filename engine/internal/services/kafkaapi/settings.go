@@ -142,20 +142,29 @@ func sourceOf(s kmsg.ConfigSource) string {
 }
 
 func alterSettings(ctx context.Context, client *kgo.Client, kind kmsg.ConfigResourceType, name string, change SettingsChange) error {
+	changes, err := change.values()
+	if err != nil {
+		return err
+	}
+	return failed(kafkaadmin.AlterSettings(ctx, client, kind, name, changes, change.DryRun), "change the settings of %s", resourceName(kind, name))
+}
+
+// values returns the change as the Kafka protocol has it: without units, and with nil to unset.
+func (c SettingsChange) values() (map[string]*string, error) {
 	changes := map[string]*string{}
-	for key, value := range change.Set {
+	for key, value := range c.Set {
 		changes[key] = new(quantity.WithoutUnit(key, value))
 	}
-	for _, key := range change.Unset {
+	for _, key := range c.Unset {
 		if _, twice := changes[key]; twice {
-			return api.Invalid("the request changes the setting %.100q twice", key)
+			return nil, api.Invalid("the request changes the setting %.100q twice", key)
 		}
 		changes[key] = nil
 	}
 	if len(changes) == 0 {
-		return api.Invalid("nothing to change: give set or unset")
+		return nil, api.Invalid("nothing to change: give set or unset")
 	}
-	return failed(kafkaadmin.AlterSettings(ctx, client, kind, name, changes, change.DryRun), "change the settings of %s", resourceName(kind, name))
+	return changes, nil
 }
 
 func resourceName(kind kmsg.ConfigResourceType, name string) string {

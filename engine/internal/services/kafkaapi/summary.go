@@ -161,7 +161,7 @@ func (s *shared) summarize(ctx context.Context, p *SummaryParameters, format str
 	if p.Strict && len(omissions) > 0 {
 		return api.Errorf(http.StatusConflict, "values_skipped", "the summary would be incomplete: %s", strings.Join(omissions, "; "))
 	}
-	report.Notes = append([]string{}, slices.Concat(open, report.Notes, filterNotes(state.Warnings))...) // never null in JSON
+	report.Notes = append([]string{}, slices.Concat(open, report.Notes, filterNotes(state.Warnings), numberNotes(s.clock.Now().Wall, p.FromTime, p.ToTime))...) // never null in JSON
 	return respond(result)
 }
 
@@ -198,6 +198,9 @@ func filterNotes(w *records.Warnings) (notes []string) {
 	}
 	for _, field := range w.MissingFields {
 		notes = append(notes, "the filter reads "+field+", which is missing or null in every record")
+	}
+	if w.Conversion != "" {
+		notes = append(notes, w.Conversion)
 	}
 	return append(notes, w.Comparisons...)
 }

@@ -5,11 +5,9 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"strings"
 	"time"
 
 	"cairn/engine/api/kafkaread"
-	"cairn/engine/api/quantity"
 	"cairn/engine/api/recordfmt"
 	"cairn/engine/api/timefield"
 	"cairn/engine/internal/servicekit/api"
@@ -21,6 +19,7 @@ import (
 type SummaryParameters struct {
 	TopicPath
 	Fields     []string `query:"field,explode" maxItems:"20" doc:"A field to summarize: keys and array indexes separated by dots, such as sensors.0.temperature. Repeat the parameter for more fields. Default: the value itself is the number."`
+	FieldList  []string `query:"fields" maxItems:"20" doc:"Several fields, separated by commas, as in an export."`
 	By         []string `query:"by,explode" maxItems:"4" doc:"Give each value of key, header:NAME or field:PATH its own rows. Repeat the parameter to combine them."`
 	Every      string   `query:"every" maxLength:"100" doc:"The length of the intervals, such as 15m, 1h, 8h, 1d, 1w or 1mo. Default: the whole period is one interval."`
 	DayStart   string   `query:"day_start" maxLength:"100" doc:"The time of day at which days and the first shift start, such as 06:00. Default: midnight."`
@@ -33,6 +32,7 @@ type SummaryParameters struct {
 	Search     string   `query:"search" maxLength:"1000" doc:"Only records with this text in their key, value or headers."`
 	MatchCase  bool     `query:"match_case" doc:"Distinguish upper and lower case in the search."`
 	Key        string   `query:"key" doc:"Only records with exactly this key."`
+	KeyFilter  string   `query:"key_filter" doc:"Only records whose key matches this MQTT filter, such as tele/+/SENSOR, or equals this text."`
 	JQ         string   `query:"jq" maxLength:"2000" doc:"Only records for which this jq expression gives a result other than false and null, such as .temperature > 80."`
 	Decode     bool     `query:"decode" default:"true" doc:"Convert keys and values that name a schema to JSON."`
 	Strict     bool     `query:"strict" doc:"Fail with status 409 instead of skipping a record or a field, or stopping at an open transaction."`
@@ -45,7 +45,7 @@ const fieldNameBytesMax = 1000
 
 func (p *SummaryParameters) recordFilter() *RecordFilter {
 	return &RecordFilter{
-		TopicPath: p.TopicPath, Partitions: p.Partitions, Search: p.Search, MatchCase: p.MatchCase, Key: p.Key, JQ: p.JQ,
+		TopicPath: p.TopicPath, Partitions: p.Partitions, Search: p.Search, MatchCase: p.MatchCase, Key: p.Key, KeyFilter: p.KeyFilter, JQ: p.JQ,
 		Decode: p.Decode, AssumedSchema: p.AssumedSchema, Isolation: "read_committed",
 	}
 }
@@ -55,12 +55,8 @@ func (p *SummaryParameters) query(format string, now time.Time) (q summary.Query
 	if p.Decimal == "comma" && format != "csv" {
 		return q, invalidParameter("decimal", "needs CSV")
 	}
-	q.Zone = time.UTC
-	if p.TimeZone != "" {
-		// An unescaped + in a URL becomes a space.
-		if q.Zone, err = timefield.LoadZone(strings.ReplaceAll(p.TimeZone, " ", "+")); err != nil {
-			return q, invalidParameter("time_zone", "%v", err)
-		}
+	if q.Zone, err = parseZone(p.TimeZone); err != nil {
+		return q, err
 	}
 	for _, parse := range []func(*summary.Query) error{p.parseFields, p.parseGroupings, p.parseGrid, p.parseTimeField} {
 		if err := parse(&q); err != nil {
@@ -91,7 +87,10 @@ func parseField(parameter, path string) (recordfmt.Field, error) {
 }
 
 func (p *SummaryParameters) parseFields(q *summary.Query) error {
-	for _, path := range p.Fields {
+	if len(p.Fields) > 0 && len(p.FieldList) > 0 {
+		return invalidParameter("fields", "cannot be combined with field")
+	}
+	for _, path := range slices.Concat(p.Fields, p.FieldList) {
 		field, err := parseField("field", path)
 		if err != nil {
 			return err
@@ -160,11 +159,11 @@ func (p *SummaryParameters) parseTimeField(q *summary.Query) (err error) {
 }
 
 func (p *SummaryParameters) parsePeriod(q *summary.Query, now time.Time) error {
-	from, err := parseLocalTime("from_time", p.FromTime, now)
+	from, err := parseBound("from_time", p.FromTime, now)
 	if err != nil {
 		return err
 	}
-	to, err := parseLocalTime("to_time", p.ToTime, now)
+	to, err := parseBound("to_time", p.ToTime, now)
 	if err != nil {
 		return err
 	}
@@ -176,16 +175,3 @@ func (p *SummaryParameters) parsePeriod(q *summary.Query, now time.Time) error {
 }
 
 var allTime = kafkaread.Period{From: math.MinInt64, To: math.MaxInt64}
-
-// parseLocalTime is like parseTime, but also accepts the forms of the command line, in the zone of
-// now.
-func parseLocalTime(name, text string, now time.Time) (*int64, error) {
-	if millis, err := parseTime(name, text, now); err == nil {
-		return millis, nil
-	}
-	t, err := quantity.Time(text, now)
-	if err != nil {
-		return nil, invalidParameter(name, "is %q; want a date such as 2026-12-22, a time such as 2026-12-22T06:00, or an age such as 7d", text)
-	}
-	return new(max(t.UnixMilli(), 0)), nil
-}

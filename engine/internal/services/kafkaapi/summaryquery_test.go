@@ -24,7 +24,7 @@ func TestLocalTimesOfASummary(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		millis, err := parseLocalTime("from_time", c.text, time.Date(2026, 12, 31, 12, 0, 0, 0, time.UTC).In(zone))
+		millis, err := parseBound("from_time", c.text, time.Date(2026, 12, 31, 12, 0, 0, 0, time.UTC).In(zone))
 		if got := time.UnixMilli(valueOf(millis)).UTC().Format(time.RFC3339); err != nil || got != c.want {
 			t.Errorf("%s in %s is %s (%v), want %s", c.text, c.zone, got, err, c.want)
 		}

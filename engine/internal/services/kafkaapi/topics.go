@@ -9,12 +9,13 @@ import (
 	"slices"
 	"sync"
 
+	"cairn/engine/api/kafkaadmin"
+	"cairn/engine/internal/servicekit/api"
+	"cairn/internal/loss"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"cairn/engine/api/kafkaadmin"
-	"cairn/engine/internal/servicekit/api"
 )
 
 // TopicPath is the topic in a route's path.
@@ -33,6 +34,7 @@ type Topic struct {
 	Offline           int32      `json:"offline_partitions" doc:"The number of partitions without a leader."`
 	Records           *api.Int64 `json:"records,omitempty" doc:"End offsets minus start offsets. Compaction and transactions make the true number lower. Absent if a leader is unreachable."`
 	SizeBytes         *api.Int64 `json:"size_bytes,omitempty" doc:"The size of one copy of the topic. Absent if the caller may not describe the cluster, or a partition has no reachable replica."`
+	Retention         string     `json:"retention,omitempty" doc:"How long the topic keeps records, in words. Absent if the caller may not read its settings."`
 }
 
 // TopicDetail is a topic with its partitions.
@@ -132,9 +134,10 @@ type replicaKey struct {
 type figures struct {
 	starts, ends kafkaadmin.Offsets
 	sizes        map[replicaKey]int64
+	retention    map[string]string
 }
 
-// measure asks for the offsets and sizes of the topics, with three requests for each broker.
+// measure asks for the offsets, the sizes and the retention of the topics.
 func measure(ctx context.Context, client *kgo.Client, topics []kmsg.MetadataResponseTopic) (f figures) {
 	ctx, cancel := context.WithTimeout(ctx, optionalTime)
 	defer cancel()
@@ -162,6 +165,8 @@ func measure(ctx context.Context, client *kgo.Client, topics []kmsg.MetadataResp
 	var mu sync.Mutex // protects f.sizes
 	f.sizes = map[replicaKey]int64{}
 	wg.Go(func() { f.starts, f.ends, _ = kafkaadmin.Bounds(ctx, client, led) })
+	names := api.Convert(topics, func(t kmsg.MetadataResponseTopic) string { return *t.Topic })
+	wg.Go(func() { f.retention = loss.RetentionOf(ctx, client, names...) })
 	for node, req := range onNode {
 		wg.Go(func() {
 			if resp, err := req.RequestWith(ctx, client.Broker(int(node))); err == nil {
@@ -191,7 +196,7 @@ func (f *figures) addSizes(node int32, resp *kmsg.DescribeLogDirsResponse) {
 func (f figures) describe(t *kmsg.MetadataResponseTopic) TopicDetail {
 	out := TopicDetail{Partitions: []TopicPartition{}, Topic: Topic{
 		Name: *t.Topic, ID: topicID(t.TopicID), Internal: t.IsInternal, PartitionCount: int32(len(t.Partitions)),
-		Records: new(api.Int64(0)), SizeBytes: new(api.Int64(0)),
+		Records: new(api.Int64(0)), SizeBytes: new(api.Int64(0)), Retention: f.retention[*t.Topic],
 	}}
 	for i := range t.Partitions {
 		p := f.describePartition(*t.Topic, &t.Partitions[i])

@@ -17,7 +17,7 @@ const (
 	// A node has been unable to serve MQTT clients for ten seconds. Grade: bad.
 	codeUnavailable doctor.Code = "mqtt-unavailable"
 	// An MQTT subscriber or source has missed messages. This is bad if they were acknowledged, or were
-	// to be recorded or retained, and then lasts for seven days or until `cairn mqtt acknowledge`. It
+	// to be recorded or retained, and then lasts for seven days or until `cairn acknowledge`. It
 	// is a note for 24 hours if they had QoS 0, had expired, exceeded the subscriber's packet size, or
 	// belonged to a session that has expired or was deleted. Grade: note or bad.
 	codeDropped doctor.Code = "mqtt-messages-dropped"
@@ -31,7 +31,7 @@ const (
 	codeRefused doctor.Code = "mqtt-requests-refused"
 	// Records of the MQTT server's log were lost on all replicas. Sessions may have been reset, and
 	// retained messages may be missing or outdated. This lasts for seven days, or until
-	// `cairn mqtt acknowledge`. Grade: bad.
+	// `cairn acknowledge`. Grade: bad.
 	codeDamaged doctor.Code = "mqtt-log-damaged"
 )
 
@@ -122,7 +122,7 @@ func tallyFindings(s *server.Status) (all []doctor.Finding) {
 	}
 	for i, f := range all {
 		if isLoss(f.Code, f.Grade) {
-			all[i].Text += "; `cairn mqtt acknowledge` clears this"
+			all[i] = doctor.Acknowledgeable(f, "mqtt")
 		}
 	}
 	return all

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"cairn/engine/internal/services/mqtt/topic"
 	"cairn/engine/internal/services/mqttconnect/mqttclient"
+	"cairn/internal/mqtt/topic"
 )
 
 // route is one direction of a line of a bridge's topics.

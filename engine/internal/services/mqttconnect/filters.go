@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"cairn/engine/internal/services/mqtt/topic"
+	"cairn/internal/mqtt/topic"
 )
 
 // A broker may send a message once for each subscription that it matches (MQTT 5, section 3.3.4;

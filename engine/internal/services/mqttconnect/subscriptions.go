@@ -12,8 +12,8 @@ import (
 
 	"cairn/engine/api/backoff"
 	"cairn/engine/internal/services/connect/task"
-	"cairn/engine/internal/services/mqtt/topic"
 	"cairn/engine/internal/services/mqttconnect/mqttclient"
+	"cairn/internal/mqtt/topic"
 )
 
 const (

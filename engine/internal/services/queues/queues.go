@@ -18,23 +18,23 @@ import (
 
 const (
 	// A share group has given up on records at its delivery limit, without a dead letter. This lasts
-	// until `cairn group acknowledge`, or for seven days. Grade: bad.
+	// until `cairn acknowledge`, or for seven days. Grade: bad.
 	codeExhausted doctor.Code = "share-records-exhausted"
 	// The workers of a share group have rejected records, which got no dead letter. This lasts until
-	// `cairn group acknowledge`, or for seven days. Grade: bad.
+	// `cairn acknowledge`, or for seven days. Grade: bad.
 	codeRejected doctor.Code = "share-records-rejected"
 	// A share group has moved rejected or failed records to its dead-letter topic. This lasts until
-	// `cairn group acknowledge`, or for seven days. Grade: bad.
+	// `cairn acknowledge`, or for seven days. Grade: bad.
 	codeDeadLettered doctor.Code = "share-dead-letters"
 	// Records were deleted before a share group had finished them. This lasts until
-	// `cairn group acknowledge`, or for seven days. Grade: bad.
+	// `cairn acknowledge`, or for seven days. Grade: bad.
 	codeExpired doctor.Code = "share-records-expired"
 	// A share group has missed records that compaction had removed. This lasts until
-	// `cairn group acknowledge`, or for seven days. Grade: bad.
+	// `cairn acknowledge`, or for seven days. Grade: bad.
 	codeCompacted doctor.Code = "share-records-compacted"
 	// A share group has begun at the end of a partition that already had records. That is bad unless
 	// the group was new, for example in an added partition. This lasts until
-	// `cairn group acknowledge`, or for seven days. Grade: note or bad.
+	// `cairn acknowledge`, or for seven days. Grade: note or bad.
 	codeSkipped doctor.Code = "share-records-skipped"
 	// Records wait, and the workers of their share group have finished none for the group's
 	// cairn.share.progress.timeout.ms, by default a minute. Grade: bad.
@@ -59,7 +59,6 @@ const (
 
 const (
 	dropped        = "dropped"
-	acknowledge    = "; `cairn group acknowledge` clears this finding"
 	timeoutSetting = settings.ShareProgressTimeout + " with `cairn group alter`"
 )
 
@@ -156,11 +155,14 @@ func groupFindings(r broker.ShareReport) (found []doctor.Finding) {
 	add := func(f doctor.Finding, format string, args ...any) {
 		f.Subject = fmt.Sprintf("group/%.200s/%s", r.Group, r.Topic)
 		f.Text = fmt.Sprintf("share group %.100q, topic %s: %s", r.Group, r.Topic, fmt.Sprintf(format, args...))
+		if f.Effect != "" || f.Code == codeSkipped {
+			f = doctor.Acknowledgeable(f, "groups", r.Group)
+		}
 		found = append(found, f)
 	}
 	lost := func(code doctor.Code, effect string, n int64, format string) {
 		if n > 0 {
-			add(doctor.Finding{Grade: doctor.Bad, Code: code, Effect: effect, Records: n}, format+acknowledge, plural.Count(n, "record"))
+			add(doctor.Finding{Grade: doctor.Bad, Code: code, Effect: effect, Records: n}, format, plural.Count(n, "record"))
 		}
 	}
 	switch {
@@ -183,7 +185,7 @@ func groupFindings(r broker.ShareReport) (found []doctor.Finding) {
 	if r.Missed > 0 {
 		lost(codeSkipped, dropped, r.Missed, skipped)
 	} else if r.Skipped > 0 {
-		add(doctor.Finding{Grade: doctor.Note, Code: codeSkipped}, skipped+acknowledge, plural.Count(r.Skipped, "record"))
+		add(doctor.Finding{Grade: doctor.Note, Code: codeSkipped}, skipped, plural.Count(r.Skipped, "record"))
 	}
 	return found
 }

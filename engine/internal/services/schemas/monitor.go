@@ -32,7 +32,7 @@ const (
 	// A client has replaced the schema of an ID by writing to the registry's topic. Grade: bad.
 	codeRedefined doctor.Code = "schemas-id-redefined"
 	// The registry's topic has lost the newest schemas, because it was damaged, deleted or restored.
-	// `cairn schema acknowledge` clears this; otherwise it lasts seven days. Grade: bad.
+	// `cairn acknowledge` clears this; otherwise it lasts seven days. Grade: bad.
 	codeLost doctor.Code = "schemas-lost"
 	// The registry's topic has a cleanup policy that deletes old schemas. Grade: bad.
 	codeExpiring doctor.Code = "schemas-expiring"
@@ -106,7 +106,8 @@ func (m *monitor) findings() (all []doctor.Finding) {
 	if loss, open := m.registry.Store.OpenLoss(); open {
 		if _, err := state.ByID(loss.Last); err != nil { // otherwise the schemas have been restored
 			add(doctor.Bad, codeLost, "cluster", "topic %s has lost the schemas with the IDs %d to %d, so records with those IDs cannot be decoded: "+
-				"restore the topic, import those schemas with their IDs, or run `cairn schema acknowledge`", api.SchemasTopic, loss.First, loss.Last)
+				"restore the topic, or import those schemas with their IDs", api.SchemasTopic, loss.First, loss.Last)
+			all[len(all)-1] = doctor.Acknowledgeable(all[len(all)-1], "schemas")
 		}
 	}
 	if state.Bytes > m.bytesMax/10*9 {

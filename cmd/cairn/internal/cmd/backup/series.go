@@ -136,7 +136,7 @@ func pruneCommand() *cobra.Command {
 	age := c.Flags().String("keep-within", "", "keep the runs within this time before the newest run, such as 30d")
 	dryRun := c.Flags().Bool("dry-run", false, "only show what would be deleted")
 	return onRepository(c, func(r *node.BackupRepository, out cli.Printer) error {
-		within, err := quantity.Duration(cmp.Or(*age, "0s"))
+		within, err := quantity.LongDuration(cmp.Or(*age, "0s"))
 		switch {
 		case err != nil:
 			return cli.Usage("--keep-within: %w", err)

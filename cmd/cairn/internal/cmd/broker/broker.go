@@ -23,7 +23,7 @@ func Command() *cobra.Command {
 	c := &cobra.Command{Use: "broker", Short: "List the Kafka brokers, and show and change their settings"}
 	cli.AddBootstrap(c)
 	cli.Group(c)
-	c.AddCommand(cli.Repeatable(brokerList()), cli.Repeatable(brokerDescribe()), brokerAlter())
+	c.AddCommand(cli.Repeatable(brokerList()), cli.Repeatable(brokerDescribe()), kafkaops.AcceptAssignments(cli.AddYes(brokerAlter())))
 	return c
 }
 
@@ -100,7 +100,10 @@ func brokerAlter() *cobra.Command {
 			}
 			what = "broker " + id
 		}
-		if err := kafkaops.AlterSettings(c.Context(), client, kmsg.ConfigResourceTypeBroker, id, flags.Changes); err != nil {
+		if err = kafkaops.ConfirmSettings(c, client, kmsg.ConfigResourceTypeBroker, id, flags.Changes); err == nil {
+			err = kafkaops.AlterSettings(c.Context(), client, kmsg.ConfigResourceTypeBroker, id, flags.Changes)
+		}
+		if err != nil {
 			return fmt.Errorf("change settings of %s: %w", what, err)
 		}
 		for _, name := range slices.Sorted(maps.Keys(flags.Changes)) {

@@ -6,15 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"os"
 	"time"
-
-	"github.com/spf13/cobra"
 
 	"cairn/cmd/cairn/internal/cli"
 	"cairn/engine/api"
 	"cairn/engine/api/backoff"
 	"cairn/platform/unixsocket"
+
+	"github.com/spf13/cobra"
 )
 
 const (
@@ -55,7 +54,7 @@ func clusterDrain() *cobra.Command {
 // in that directory is used: the default port and the service's socket may belong to another node,
 // which the drain would remove.
 func drainTarget(c *cobra.Command) (*cli.ConsoleClient, error) {
-	if data := os.Getenv("CAIRN_DATA"); data != "" && !cli.RequiresTCP(c, "http") {
+	if data := cli.SelectedData(c.Context()); data != "" && !cli.RequiresTCP(c, "http") {
 		n := cli.LocalSocket(unixsocket.Paths(data)[0])
 		return n.Console(), cli.CheckTarget(c, "http", n)
 	}

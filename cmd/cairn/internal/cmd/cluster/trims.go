@@ -12,7 +12,7 @@ import (
 func clusterAcknowledgeTrims() *cobra.Command {
 	area := cli.APIArea{Feature: "reports of early deletions", Timeout: time.Minute, ResponseBytesMax: cli.AnswerBytesMax}
 	return &cobra.Command{
-		Use: "acknowledge-trims", Short: "Clear the findings about records that nodes have deleted early",
+		Use: "acknowledge-trims", Hidden: true, Short: "Clear the findings about records that nodes have deleted early",
 		Args: cobra.NoArgs, Example: "  cairn cluster acknowledge-trims",
 		RunE: func(c *cobra.Command, _ []string) error {
 			if err := area.Send(c, http.MethodPost, "/trims/acknowledge", nil, nil); err != nil {

@@ -7,10 +7,10 @@ import (
 	"net/http"
 	"slices"
 
-	"github.com/spf13/cobra"
-
 	"cairn/cmd/cairn/internal/cli"
 	"cairn/engine/api"
+
+	"github.com/spf13/cobra"
 )
 
 // Command returns `cairn connect`.
@@ -163,7 +163,7 @@ func connectorTestRequest(c *cobra.Command, typeName string, args, files []strin
 		body, err = newConnectorConfig(c, name, typeName, args, files)
 		return "/connector-tests", body, err
 	}
-	if path, err = connectors.Path(name); err != nil || len(args)+len(files) == 0 {
+	if path, err = connectors.Path(name); err != nil || (len(args)+len(files) == 0 && !c.Flags().Changed("config")) {
 		return path + "/test", nil, err
 	}
 	changes, err := cli.Settings(c, args, files)

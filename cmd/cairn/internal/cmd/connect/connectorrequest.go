@@ -6,11 +6,12 @@ import (
 	"strings"
 	"time"
 
-	"github.com/spf13/cobra"
-
 	"cairn/cmd/cairn/internal/cli"
 	"cairn/engine/api"
 	"cairn/engine/api/client"
+	"cairn/internal/loss"
+
+	"github.com/spf13/cobra"
 )
 
 // connectorCallTime exceeds the node's own timeout for a connector's test.
@@ -19,7 +20,7 @@ const connectorCallTime = 2 * time.Minute
 var connectorArea = cli.APIArea{Feature: "connectors", Timeout: connectorCallTime, ResponseBytesMax: cli.AnswerBytesMax, Explain: connectorError}
 
 var connectors = cli.Collection[api.Connector]{
-	Area: connectorArea, Noun: "connector", Example: "cairn connect %s cloud", Fetch: (*client.Client).Connectors, HasSettings: true,
+	Area: connectorArea, Noun: "connector", Backlog: loss.Backlog, Example: "cairn connect %s cloud", Fetch: (*client.Client).Connectors, HasSettings: true,
 }
 
 func isAssignment(arg string) bool { return strings.Contains(arg, "=") }

@@ -4,17 +4,16 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
-	"net"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
-	"github.com/spf13/cobra"
-
 	"cairn/cmd/cairn/internal/cli"
 	"cairn/cmd/cairn/internal/contexts"
 	"cairn/configs"
+
+	"github.com/spf13/cobra"
 )
 
 // Command returns `cairn context`.
@@ -39,10 +38,10 @@ func contextSet() *cobra.Command {
 			"  cairn context set cloud --bootstrap kafka.example.com:9093",
 	}
 	f := c.Flags()
-	f.String("host", "", "comma-separated hosts of the nodes; sets --bootstrap, --http and --servers with their default ports")
+	f.String("host", "", "comma-separated nodes: hosts, or the URLs of their web consoles if they do not use the default ports")
 	cli.AliasFlag(c, "address", "host")
 	f.StringP("bootstrap", "b", "", "Kafka bootstrap servers, as a comma-separated list of host:port")
-	f.String("http", "", "host:port of a node's HTTP API")
+	f.String("http", "", "HTTP API of the nodes, as a comma-separated list of host:port")
 	f.String("servers", "", "ZooKeeper connect string")
 	f.String("user", "", "name of the user to log in as")
 	f.String("password-file", "", "file that contains the password for --user; without a password, commands prompt for it")
@@ -87,23 +86,19 @@ func contextSet() *cobra.Command {
 func contextChanges(c *cobra.Command) (contexts.Context, error) {
 	changes := contexts.Context{}
 	if hosts, _ := c.Flags().GetString("host"); c.Flags().Changed("host") {
-		const noPort = "1"
-		list, chroot, err := configs.Addresses(hosts, noPort)
-		if err != nil || len(list) == 0 || chroot != "" || slices.ContainsFunc(list, func(a string) bool {
-			host, port, err := net.SplitHostPort(a)
-			return err != nil || host == "" || port != noPort // an empty host would mean this machine
-		}) {
-			return nil, cli.Usage("--address or --host %q, want hosts without ports; give ports with --bootstrap, --http and --servers", hosts)
+		const noPort = ":1"
+		if list, chroot, err := configs.Addresses(hosts, noPort[1:]); err == nil && chroot == "" &&
+			!slices.ContainsFunc(list, func(a string) bool { return !strings.HasSuffix(a, noPort) }) {
+			hosts = strings.ReplaceAll(strings.Join(list, ",")+",", noPort+",", ",") // without spaces and schemes
 		}
-		for flag, port := range cli.DefaultPorts {
-			var addresses []string
-			for _, address := range list {
-				host, _, _ := net.SplitHostPort(address) // checked above
-				addresses = append(addresses, net.JoinHostPort(host, port))
-			}
-			changes[flag] = strings.Join(addresses, ",")
+		nodes, https, err := cli.ContextOf(hosts)
+		if err != nil {
+			return nil, err
 		}
-		changes["http"], _, _ = strings.Cut(changes["http"], ",")
+		if ca, _ := c.Flags().GetString("ca"); https && ca == "" {
+			return nil, cli.Usage("--address %s requires TLS: also use --ca with the cluster's CA certificate", hosts)
+		}
+		changes = nodes
 	}
 	for _, flag := range contexts.Flags {
 		if !c.Flags().Changed(flag) {
@@ -122,8 +117,6 @@ func contextValue(flag, value string) (string, error) {
 	switch port, isAddress := cli.DefaultPorts[flag]; {
 	case value == "" || flag == "user":
 		return value, nil
-	case flag == "http" && strings.Contains(value, ","):
-		return "", fmt.Errorf("%q, want one address", value)
 	case isAddress:
 		s := &cli.Servers{Port: port, Chroot: flag == "servers"}
 		err := s.Set(value)
@@ -267,6 +260,9 @@ func contextShow() *cobra.Command {
 			_, settings, err := cli.LoadContext(name)
 			if err != nil {
 				return err
+			}
+			if !cli.NewPrinter(c).JSON && settings["http"] != "" {
+				settings["http"] = strings.Join(cli.HTTPNodes(settings), ",")
 			}
 			fields, rows := map[string]any{"context": name}, [][]any{{"context", name}}
 			for _, flag := range contexts.Flags {

@@ -13,7 +13,7 @@ import (
 
 func groupAcknowledge() *cobra.Command {
 	return &cobra.Command{
-		Use: "acknowledge GROUP", Short: "Clear the findings about a share group's lost records and dead letters", Args: cobra.ExactArgs(1),
+		Use: "acknowledge GROUP", Hidden: true, Short: "Clear the findings about a share group's lost records and dead letters", Args: cobra.ExactArgs(1),
 		Example: "  cairn group acknowledge workers",
 		RunE: kafkaops.Run(func(c *cobra.Command, client *kgo.Client, args []string) error {
 			if err := kafkaadmin.AcknowledgeShareLosses(c.Context(), client, args[0]); err != nil {

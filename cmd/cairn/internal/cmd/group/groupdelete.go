@@ -7,15 +7,16 @@ import (
 	"slices"
 	"time"
 
-	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
-
 	"cairn/cmd/cairn/internal/cli"
 	"cairn/cmd/cairn/internal/kafkaops"
 	"cairn/engine/api/retry"
 	groups "cairn/engine/broker/group"
+	"cairn/internal/loss"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 func groupDelete() *cobra.Command {
@@ -41,7 +42,10 @@ func groupDelete() *cobra.Command {
 	c.RunE = kafkaops.Run(func(c *cobra.Command, client *kgo.Client, names []string) error {
 		adm := kadm.NewClient(client)
 		if len(names) == 0 {
-			return deleteIdleGroups(c, adm, *idle, *dryRun)
+			return deleteIdleGroups(c, client, *idle, *dryRun)
+		}
+		if err := cli.ConfirmLoss(c, loss.OfGroupDeletion(c.Context(), client, names...)...); err != nil {
+			return err
 		}
 		deleted, err := deleteGroups(c.Context(), adm, names, func(error) bool { return false })
 		for _, name := range deleted {
@@ -54,7 +58,8 @@ func groupDelete() *cobra.Command {
 
 // deleteIdleGroups deletes the groups that have been idle for the given time, and prints them. With
 // dryRun, it only prints them.
-func deleteIdleGroups(c *cobra.Command, adm *kadm.Client, idle time.Duration, dryRun bool) error {
+func deleteIdleGroups(c *cobra.Command, client *kgo.Client, idle time.Duration, dryRun bool) error {
+	adm := kadm.NewClient(client)
 	var listed kadm.ListedGroups
 	err := retry.Do(c.Context(), func() (err error) {
 		listed, err = adm.ListGroups(c.Context(), groups.IdleFilter(idle))
@@ -64,7 +69,10 @@ func deleteIdleGroups(c *cobra.Command, adm *kadm.Client, idle time.Duration, dr
 		return fmt.Errorf("list idle groups: %w", err)
 	}
 	names := listed.Groups()
-	if !dryRun {
+	if !dryRun && len(names) > 0 {
+		if err := cli.ConfirmLoss(c, loss.OfGroupDeletion(c.Context(), client, names...)...); err != nil {
+			return err
+		}
 		changedSince := func(err error) bool {
 			return errors.Is(err, kerr.NonEmptyGroup) || errors.Is(err, kerr.GroupIDNotFound)
 		}

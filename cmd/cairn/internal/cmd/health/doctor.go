@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-
-	"github.com/spf13/cobra"
+	"strings"
 
 	"cairn/cmd/cairn/internal/cli"
 	"cairn/engine/doctor"
 	"cairn/engine/ensemble"
+	"cairn/platform/plaintext"
+
+	"github.com/spf13/cobra"
 )
 
 const (
@@ -62,7 +64,7 @@ func DoctorCommand() *cobra.Command {
 				if grade == doctor.Bad {
 					bad++
 				}
-				out.Line(fmt.Sprintf("%-5s %s", f.Grade, f.Text))
+				out.Line(fmt.Sprintf("%-5s %s", f.Grade, withCommand(f)))
 				if out.JSON {
 					if err := out.Object(f); err != nil {
 						return err
@@ -78,6 +80,18 @@ func DoctorCommand() *cobra.Command {
 	return c
 }
 
+// withCommand adds the command of a problem's remedy to a text that names no command.
+func withCommand(f doctor.Finding) string {
+	if f.Grade != doctor.Bad || f.Remedy.Command == "" || strings.Contains(f.Text, "`cairn ") {
+		return f.Text
+	}
+	verb := "see"
+	if f.Remedy.Action != "" {
+		verb = "then run"
+	}
+	return fmt.Sprintf("%s (%s `%s`)", f.Text, verb, plaintext.EscapeName(f.Remedy.Command))
+}
+
 // examine fetches the results of a node's health checks from its /doctor endpoint.
 func examine(ctx context.Context, at *cli.ConsoleClient) []doctor.Finding {
 	ctx, cancel := context.WithTimeout(ctx, 2*cli.DialTime)
@@ -91,7 +105,7 @@ func examine(ctx context.Context, at *cli.ConsoleClient) []doctor.Finding {
 		return []doctor.Finding{{Grade: doctor.Bad, Code: codeAccessDenied, Subject: "address/" + at.At, Text: fmt.Sprintf("%s: %v", at.At, err)}}
 	case err != nil:
 		return []doctor.Finding{{Grade: doctor.Bad, Code: codeHTTPUnreachable, Subject: "address/" + at.At, Text: fmt.Sprintf(
-			"cannot reach a node at %s: %v; start one with `cairn start`, or set another address with --http", at.At, err)}}
+			"cannot reach a node at %s: %v; %s, or set another address with --address or --http", at.At, err, cli.StartAdvice(at.At))}}
 	}
 	return got.Findings
 }

@@ -4,14 +4,16 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"net/http"
 	"net/url"
 	"time"
-
-	"github.com/spf13/cobra"
 
 	"cairn/cmd/cairn/internal/cli"
 	"cairn/engine/api"
 	"cairn/engine/api/client"
+	"cairn/internal/loss"
+
+	"github.com/spf13/cobra"
 )
 
 func clientsCommand() *cobra.Command {
@@ -69,4 +71,16 @@ func clientRow(c *api.MQTTClient) []any {
 		c.ID, cmp.Or(c.User, "-"), state, cmp.Or(c.Address, "-"), c.Queued, c.Dropped,
 		at(c.ConnectedMs), at(c.DisconnectedMs), cmp.Or(c.DisconnectReason, "-"), cmp.Or(cli.SomeNames(filters), "-"),
 	}
+}
+
+// sessionLoss counts the messages that are queued for a client.
+func sessionLoss(c *cobra.Command, id string) loss.Loss {
+	l := loss.Loss{Kind: "MQTT client", Name: id, Reasons: []string{"deletes its queued messages"}}
+	var page struct{ Items []api.MQTTClient }
+	if area.Send(c, http.MethodGet, "/mqtt/clients?id="+url.QueryEscape(id), nil, &page) != nil {
+		l.Records = loss.Unknown
+	} else if len(page.Items) > 0 {
+		l.Records = int64(page.Items[0].Queued)
+	}
+	return l
 }

@@ -72,7 +72,7 @@ func printDisconnectsAndLosses(out cli.Printer, s *api.MQTTDetails) error {
 	if len(s.Losses) == 0 {
 		return nil
 	}
-	out.Line("\nAcknowledged messages were lost. `cairn mqtt acknowledge` clears this list.")
+	out.Line("\nAcknowledged messages were lost. `cairn acknowledge mqtt` clears this list.")
 	var rows [][]any
 	for _, l := range s.Losses {
 		rows = append(rows, []any{l.Messages, l.Reason, l.Name})
@@ -82,7 +82,7 @@ func printDisconnectsAndLosses(out cli.Printer, s *api.MQTTDetails) error {
 
 func acknowledgeCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "acknowledge", Short: "Clear the findings about MQTT messages that were lost or refused", Args: cobra.NoArgs, Example: "  cairn mqtt acknowledge",
+		Use: "acknowledge", Hidden: true, Short: "Clear the findings about MQTT messages that were lost or refused", Args: cobra.NoArgs, Example: "  cairn mqtt acknowledge",
 		Long: "Clear the findings about MQTT messages that were lost or refused so far. `cairn mqtt status`\n" +
 			"lists the clients that have lost them. A later loss is reported again.",
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -101,8 +101,14 @@ func disconnectCommand() *cobra.Command {
 		Long:    "Close a client's connection. Most devices reconnect at once; to lock one out, delete its user.",
 		Example: "  cairn mqtt disconnect pump-1\n  cairn mqtt disconnect retired-sensor --delete-session",
 	}
+	cli.AddYes(c)
 	deleteSession := c.Flags().Bool("delete-session", false, "also delete the client's subscriptions and queued messages")
 	c.RunE = func(c *cobra.Command, args []string) error {
+		if *deleteSession {
+			if err := cli.ConfirmLoss(c, sessionLoss(c, args[0])); err != nil {
+				return err
+			}
+		}
 		path := fmt.Sprintf("/mqtt/clients?id=%s&session=%t", url.QueryEscape(args[0]), *deleteSession)
 		switch err := area.Send(c, http.MethodDelete, path, nil, nil); {
 		case err != nil:

@@ -12,15 +12,16 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
-
 	"cairn/cmd/cairn/internal/cli"
 	"cairn/cmd/cairn/internal/kafkaops"
 	"cairn/engine/api/kafkaread"
 	"cairn/engine/api/recordfmt"
+	"cairn/internal/selection"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // ConsumeCommand returns `cairn consume`.
@@ -34,23 +35,25 @@ func ConsumeCommand(schemas cli.Schemas, compileJQ func(expr string) (recordfmt.
 			"  cairn consume sensors --to-end --committed --json > sensors.jsonl\n" +
 			"  cairn consume sensors --from 2026-03-14 --to 2026-03-15 --time-zone Europe/Vienna --csv > day.csv\n" +
 			"  cairn consume sensors --to-end --jq 'select(.temperature > 80) | {sensor: $key, temperature}'\n" +
+			"  cairn consume mqtt --key 'tele/+/SENSOR' --where '.power > 100'\n" +
 			"  cairn consume logs --group shipper\n" +
 			"  cairn consume jobs --share workers --exec ./resize.sh",
 	}
 	cli.AddBootstrap(c)
 	r, f := &consumer{}, c.Flags()
-	from := f.String("from", "end", "where to begin reading a partition that has no committed offset: "+kafkaops.PositionForms+"; with --to-end or --to, the default is start")
+	from := f.String("from", "end", "where to begin reading a partition that has no committed offset: "+selection.PositionForms+"; with --to-end or --to, the default is start")
 	cli.AliasFlag(c, "since", "from")
 	f.Bool("from-beginning", false, "the same as --from start")
 	to := f.String("to", "", "stop before this time or offset, in the forms of --from; implies --to-end; with a time, print exactly the records whose timestamps are in the period, also those that arrived late")
 	cli.AliasFlag(c, "until", "to")
-	zoneName := f.String("time-zone", "", "zone of the times in --from, --to and the output of --csv: a name such as Europe/Berlin, an offset such as +01:00, or local (default: local for the flags, and UTC for CSV)")
+	cli.AddTimeZone(c, "the times in --from and --to (default: local), and of the output of --csv (default: UTC)")
+	cli.AddFilters(c)
 	f.Int64Var(&r.last, "last", 0, "print the last N records of each partition, and stop unless --follow is set")
 	follow := f.Bool("follow", false, "keep printing new records, which is the default without --last and --to-end")
 	f.Int32SliceVarP(&r.partitions, "partition", "p", nil, "read only these partitions, as a comma-separated list (default: all)")
 	f.BoolVarP(&r.toEnd, "to-end", "e", false, "stop after the records that exist when the command starts")
 	f.StringVarP(&r.group, "group", "g", "", "consume as a member of this consumer group, and commit the offsets of printed records")
-	f.IntVarP(&r.most, "max", "n", 0, "stop after this many records, not counting those that --jq filters out; 0 means no limit")
+	f.IntVarP(&r.most, "max", "n", 0, "stop after this many records, not counting those that a filter leaves out; 0 means no limit")
 	f.DurationVar(&r.idle, "idle", 0, "stop if no record arrives for this long, such as 5s; time during which a partition is unavailable does not count")
 	addDecodeFlags(c)
 	addSchemasFrom(c)
@@ -73,11 +76,11 @@ func ConsumeCommand(schemas cli.Schemas, compileJQ func(expr string) (recordfmt.
 			return cli.Usage("--last %d, want 1 or more", r.last)
 		}
 		r.toEnd = r.toEnd || f.Changed("to") || (r.last > 0 && !*follow)
-		zone, err := loadZone(c, *zoneName)
+		zone, err := cli.TimeZone(c)
 		if err != nil {
 			return err
 		}
-		if err := r.parseBounds(c, *from, *to, time.Now().In(cmp.Or(zone, time.Local))); err != nil {
+		if err := r.parseBounds(c, *from, *to, time.Now()); err != nil {
 			return err
 		}
 		if r.printer, err = newRecordPrinter(cli.NewPrinter(c), *format, *keys); err != nil {
@@ -87,10 +90,14 @@ func ConsumeCommand(schemas cli.Schemas, compileJQ func(expr string) (recordfmt.
 		if r.printer.jq, err = jq.open(); err != nil {
 			return err
 		}
+		if r.printer.where, err = openWhere(c, compileJQ); err != nil {
+			return err
+		}
+		_, r.key = cli.KeyOf(c)
 		if r.printer.csv, err = csv.open(r.printer.out, r.topics, zone); err != nil {
 			return err
 		}
-		if r.printer.decoder, err = decoderOf(c, schemas, r.printer.jq != nil || r.printer.csv != nil); err != nil {
+		if r.printer.decoder, err = decoderOf(c, schemas, r.printer.jq != nil || r.printer.where != nil || r.printer.csv != nil); err != nil {
 			return err
 		}
 		if w.share != "" {
@@ -119,8 +126,9 @@ type consumer struct {
 	topics           []string
 	partitions       []int32 // nil for all
 	group            string
-	from, to         kafkaops.Position
+	from, to         selection.Position
 	period           *kafkaread.Period // nil unless --to is a time
+	key              selection.Key
 	last             int64
 	most             int
 	idle             time.Duration
@@ -132,6 +140,7 @@ type consumer struct {
 	printer      *recordPrinter
 	errs         io.Writer
 	count        int
+	notedOlder   bool // see noteOlder
 	deleted      bool // offsets were deleted before they could be read
 	// spans is what a member of a group reads with --to-end, unless the group has committed offsets.
 	spans map[kafkaops.TopicPartition]kafkaops.Span
@@ -140,13 +149,13 @@ type consumer struct {
 // subscribes reports whether the client finds the partitions and their start offsets by itself. It
 // then also reads the topics and partitions that are created later.
 func (r *consumer) subscribes() bool {
-	return r.group != "" || !r.toEnd && r.partitions == nil && r.last == 0 && (r.from.Kind == kafkaops.AtStart || r.from.Kind == kafkaops.AtEnd)
+	return r.group != "" || !r.toEnd && r.partitions == nil && r.last == 0 && (r.from.Kind == selection.AtStart || r.from.Kind == selection.AtEnd)
 }
 
 func (r *consumer) clientOptions() []kgo.Opt {
 	opts := []kgo.Opt{kgo.WithLogger(&r.retryLog), kgo.WithHooks(&r.fetchTracker)}
 	if r.subscribes() {
-		opts = append(opts, kgo.ConsumeTopics(r.topics...), kgo.ConsumeResetOffset(r.from.ClientOffset()))
+		opts = append(opts, kgo.ConsumeTopics(r.topics...), kgo.ConsumeResetOffset(kafkaops.ClientOffset(r.from)))
 	}
 	if r.toEnd || r.last > 0 {
 		opts = append(opts, kgo.MetadataMinAge(kafkaops.RetryPause)) // so that a retry finds the new leader
@@ -155,6 +164,7 @@ func (r *consumer) clientOptions() []kgo.Opt {
 		opts = append(opts, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	}
 	if r.group != "" {
+		opts = append(opts, kgo.KeepControlRecords()) // so that the group commits past the marker of a transaction
 		opts = append(opts, kgo.ConsumerGroup(r.group), kgo.DisableAutoCommit(), kgo.OnPartitionsAssigned(r.fetchTracker.assign),
 			kgo.OnPartitionsRevoked(r.fetchTracker.revoke), kgo.OnPartitionsLost(r.fetchTracker.revoke))
 	}
@@ -174,6 +184,9 @@ func (r *consumer) run(c *cobra.Command) (err error) {
 	ctx, cancel := signal.NotifyContext(c.Context(), syscall.SIGINT, syscall.SIGTERM)
 	defer cancel()
 	r.outlastOutages(ctx, false)
+	if err := errors.Join(kafkaops.CheckPosition(ctx, r.client, r.topics, "from", r.from), kafkaops.CheckPosition(ctx, r.client, r.topics, "to", r.to)); err != nil {
+		return err
+	}
 	if err = r.read(ctx); errors.Is(err, errStopped) {
 		err = nil
 	}
@@ -186,7 +199,7 @@ func (r *consumer) run(c *cobra.Command) (err error) {
 	if err == nil && r.deleted && r.period != nil {
 		err = errors.New("records were deleted during the read: the period may be incomplete")
 	}
-	return cmp.Or(err, r.printer.flush(), r.printer.jq.report())
+	return cmp.Or(err, r.printer.flush(), r.printer.where.report(), r.printer.jq.report())
 }
 
 func (r *consumer) read(ctx context.Context) error {
@@ -240,6 +253,7 @@ func (r *consumer) poll(ctx context.Context) error {
 	start, last := time.Now(), time.Now()
 	waits, leader := kafkaops.Stall{}, leaderOf(r.client)
 	window, pollTime := silenceMax, pollTime
+	hint := r.printer.out.Terminal && r.from.Kind == selection.AtEnd && r.group == ""
 	if r.idle > 0 {
 		window, pollTime = r.idle, min(pollTime, max(r.idle/10, time.Millisecond))
 	}
@@ -262,6 +276,10 @@ func (r *consumer) poll(ctx context.Context) error {
 		if fetches.NumRecords() == 0 {
 			now := time.Now()
 			read, all := r.fetchTracker.since(leader, now, window)
+			if hint && r.count == 0 {
+				hint = false
+				_, _ = fmt.Fprintln(r.errs, "cairn: waiting for new records; --from start or --last 10 prints stored ones, and Ctrl-C stops")
+			}
 			if r.idle > 0 && all && now.Sub(later(last, read)) >= r.idle {
 				break
 			}
@@ -353,38 +371,10 @@ func (r *consumer) print(ctx context.Context, fetches kgo.Fetches) (err error) {
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(pollTime, cancel) })()
 	fetches.EachPartition(func(p kgo.FetchTopicPartition) {
 		for i := 0; i < len(p.Records) && err == nil; i++ {
-			err = r.take(grace, &p.FetchPartition, p.Records[i], r.printer.write)
+			if !p.Records[i].Attrs.IsControl() {
+				err = r.take(grace, &p.FetchPartition, p.Records[i], r.printer.write)
+			}
 		}
 	})
-	return err
-}
-
-// recordFunc gets a record and its partition.
-type recordFunc func(*kgo.FetchPartition, *kgo.Record) error
-
-// take decodes a record, and calls yield for it or for each result of --jq. The record counts
-// toward --max unless it has no result.
-func (r *consumer) take(ctx context.Context, p *kgo.FetchPartition, record *kgo.Record, yield recordFunc) error {
-	record, err := r.printer.decode(record)
-	if err != nil {
-		return err
-	}
-	if r.printer.jq == nil {
-		r.count++
-		return yield(p, record)
-	}
-	input := *record
-	if d := r.printer.decoder; d != nil && d.keyIsJSON {
-		input.Key = recordfmt.Unquote(input.Key)
-	}
-	values, err := r.printer.jq.run(ctx, &input)
-	if len(values) > 0 {
-		r.count++
-	}
-	for i := 0; i < len(values) && err == nil; i++ {
-		result := *record
-		result.Value = values[i]
-		err = yield(p, &result)
-	}
 	return err
 }

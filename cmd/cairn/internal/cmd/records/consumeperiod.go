@@ -4,30 +4,15 @@ import (
 	"context"
 	"fmt"
 	"math"
-	"strings"
 	"time"
-
-	"github.com/spf13/cobra"
 
 	"cairn/cmd/cairn/internal/cli"
 	"cairn/cmd/cairn/internal/kafkaops"
 	"cairn/engine/api/kafkaread"
-	"cairn/engine/api/timefield"
-)
+	"cairn/internal/selection"
 
-// loadZone returns the zone of --time-zone, or nil without that flag.
-func loadZone(c *cobra.Command, name string) (*time.Location, error) {
-	if !c.Flags().Changed("time-zone") {
-		return nil, nil
-	} else if strings.EqualFold(name, "local") {
-		return time.Local, nil
-	}
-	zone, err := timefield.LoadZone(name)
-	if err != nil {
-		return nil, cli.Usage("--time-zone %w", err)
-	}
-	return zone, nil
-}
+	"github.com/spf13/cobra"
+)
 
 // parseBounds parses --from and --to, in the zone of now.
 func (r *consumer) parseBounds(c *cobra.Command, from, to string, now time.Time) (err error) {
@@ -38,16 +23,16 @@ func (r *consumer) parseBounds(c *cobra.Command, from, to string, now time.Time)
 	if !f.Changed("to") {
 		to = "end"
 	}
-	if r.from, err = kafkaops.ParsePositionAt("from", from, now); err != nil {
+	if r.from, err = cli.ParsePosition(c, "from", from, now); err != nil {
 		return err
 	}
-	if r.to, err = kafkaops.ParsePositionAt("to", to, now); err != nil {
+	if r.to, err = cli.ParsePosition(c, "to", to, now); err != nil {
 		return err
 	}
 	start, startsAtTime := r.from.Time()
 	end, endsAtTime := r.to.Time()
 	switch {
-	case r.to.Kind == kafkaops.AtStart, endsAtTime && end <= start, r.to.Kind == kafkaops.AtOffset && r.to.Offset <= r.from.Offset:
+	case r.to.Kind == selection.AtStart, endsAtTime && end <= start, r.to.Kind == selection.AtOffset && r.to.Offset <= r.from.Offset:
 		return cli.Usage("--to %q is not after --from %q; the records end before --to, so a whole day needs the next day's date", to, from)
 	case !endsAtTime:
 		return nil
@@ -56,7 +41,7 @@ func (r *consumer) parseBounds(c *cobra.Command, from, to string, now time.Time)
 	}
 	r.period = &kafkaread.Period{From: math.MinInt64, To: end}
 	if startsAtTime {
-		r.period.From, r.from = start, kafkaops.Position{Kind: kafkaops.AtStart} // narrow finds the start
+		r.period.From, r.from = start, selection.Position{Kind: selection.AtStart} // narrow finds the start
 	}
 	return nil
 }
@@ -65,7 +50,7 @@ func (r *consumer) parseBounds(c *cobra.Command, from, to string, now time.Time)
 // wherever in a partition those have arrived.
 func (r *consumer) narrow(ctx context.Context, spans []kafkaops.Span) ([]kafkaops.Span, error) {
 	if r.period == nil {
-		for i := 0; i < len(spans) && r.to.Kind == kafkaops.AtOffset; i++ {
+		for i := 0; i < len(spans) && r.to.Kind == selection.AtOffset; i++ {
 			spans[i].To = min(spans[i].To, r.to.Offset)
 		}
 		return spans, nil

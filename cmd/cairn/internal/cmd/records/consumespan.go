@@ -57,7 +57,7 @@ func (r *consumer) startOfLast(ctx context.Context, whole kafkaops.Span) (int64,
 	window.From = whole.To
 	for size := r.last; found < r.last && window.From > whole.From; size = min(size, 1<<60) * 2 {
 		window.From, window.To = max(window.From-size, whole.From), window.From
-		if err := r.scan(ctx, window, func(*kgo.FetchPartition, *kgo.Record) error { found++; return nil }); err != nil {
+		if err := r.scanSelected(ctx, window, func(*kgo.FetchPartition, *kgo.Record) error { found++; return nil }); err != nil {
 			return 0, err
 		}
 	}
@@ -65,7 +65,7 @@ func (r *consumer) startOfLast(ctx context.Context, whole kafkaops.Span) (int64,
 		return window.From, nil
 	}
 	start := window.From
-	err := r.scan(ctx, window, func(_ *kgo.FetchPartition, record *kgo.Record) error {
+	err := r.scanSelected(ctx, window, func(_ *kgo.FetchPartition, record *kgo.Record) error {
 		start = record.Offset + 1
 		if found--; found == r.last {
 			return errEnough

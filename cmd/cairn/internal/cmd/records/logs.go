@@ -19,16 +19,15 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kgo"
-
 	"cairn/cmd/cairn/internal/cli"
-	"cairn/cmd/cairn/internal/kafkaops"
 	"cairn/engine/api"
 	"cairn/engine/api/backoff"
 	"cairn/engine/api/client"
-	"cairn/engine/api/quantity"
+	"cairn/internal/selection"
 	"cairn/platform/plaintext"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 const (
@@ -53,9 +52,12 @@ func LogsCommand() *cobra.Command {
 	}
 	cli.AddHTTP(c)
 	f := c.Flags()
-	f.String("since", "", "print all entries from this time on: start, an age such as 1h or 7d, or a time such as '2026-03-14 08:00' (local)")
+	f.String("since", "", "print all entries from this time on: start, "+selection.TimeForms)
 	cli.AliasFlag(c, "from", "since")
 	f.String("until", "", "print only entries before this time")
+	cli.AliasFlag(c, "to", "until")
+	cli.AddTimeZone(c, "the times in the flags and in the output (default: local)")
+	cli.AddFilters(c)
 	hosts := f.StringSlice("host", nil, "print only entries of these hosts or IP addresses; * stands for any text")
 	apps := f.StringSlice("app", nil, "print only entries of these programs or systemd units; * stands for any text")
 	severity := f.StringP("severity", "p", "", "print only this severity and worse: emerg, alert, crit, err, warning, notice, info or debug")
@@ -71,7 +73,7 @@ func LogsCommand() *cobra.Command {
 		if *lines < 0 || *lines > logLinesMax {
 			return cli.Usage("--lines %d, want 0 to %d; use --since for more", *lines, logLinesMax)
 		}
-		r := &logReader{path: "/topics/" + url.PathEscape(args[0]) + "/logs", errs: c.ErrOrStderr(), printer: cli.NewPrinter(c), query: url.Values{
+		r := &logReader{command: c, path: "/topics/" + url.PathEscape(args[0]) + "/logs", errs: c.ErrOrStderr(), printer: cli.NewPrinter(c), query: url.Values{
 			"host": {strings.Join(*hosts, ",")}, "app": {strings.Join(*apps, ",")}, "severity": {*severity},
 			"search": {*grep}, "match_case": {strconv.FormatBool(*grep != strings.ToLower(*grep))},
 		}}
@@ -79,20 +81,8 @@ func LogsCommand() *cobra.Command {
 			return err
 		}
 		r.topic, r.printer.JSON = args[0], r.records.out.JSON
-		for _, bound := range [][2]string{{"since", "from_time"}, {"until", "to_time"}} {
-			if text, _ := f.GetString(bound[0]); f.Changed(bound[0]) {
-				t, err := quantity.Time(text, time.Now())
-				if p, invalid := kafkaops.ParsePosition(bound[0], text); invalid == nil && p.Kind == kafkaops.AtStart {
-					if bound[0] == "since" {
-						continue // a time would leave out the entries without a timestamp
-					}
-					t, err = time.UnixMilli(0), nil
-				}
-				if err != nil {
-					return cli.Usage("--%s %q, want an age such as 1h or 7d, or a time such as '2026-03-14 08:00'", bound[0], text)
-				}
-				r.query.Set(bound[1], strconv.FormatInt(max(t.UnixMilli(), 0), 10))
-			}
+		if err := r.parseSelection(c); err != nil {
+			return err
 		}
 		if r.node, err = cli.ConsoleOf(c); err != nil {
 			return err
@@ -112,6 +102,8 @@ func LogsCommand() *cobra.Command {
 
 // logReader prints the entries of a topic that match a query.
 type logReader struct {
+	zone    *time.Location // nil for the local one
+	command *cobra.Command
 	node    *cli.ConsoleClient
 	topic   string
 	path    string
@@ -123,6 +115,36 @@ type logReader struct {
 	defaultLines bool
 	// incomplete is set once the node has reported that entries are missing.
 	incomplete bool
+}
+
+// parseSelection adds the flags that all readers share to the query.
+func (r *logReader) parseSelection(c *cobra.Command) (err error) {
+	if r.zone, err = cli.TimeZone(c); err != nil {
+		return err
+	}
+	key, _ := cli.KeyOf(c)
+	where, _ := c.Flags().GetString("where")
+	r.query["key_filter"], r.query["jq"] = []string{key}, []string{where}
+	for _, bound := range []struct {
+		flag, parameter string
+		open            selection.Kind
+	}{{"since", "from_time", selection.AtStart}, {"until", "to_time", selection.AtEnd}} {
+		text, _ := c.Flags().GetString(bound.flag)
+		if !c.Flags().Changed(bound.flag) {
+			continue
+		}
+		p, err := cli.ParseBound(c, bound.flag, text, time.Now())
+		if err != nil {
+			return err
+		}
+		if p.Kind == selection.AtEnd {
+			p.Millis = time.Now().UnixMilli()
+		}
+		if p.Kind != bound.open { // a time would leave out the entries without a timestamp
+			r.query.Set(bound.parameter, strconv.FormatInt(p.Millis, 10))
+		}
+	}
+	return nil
 }
 
 // run prints the last entries, or all if lines is negative, and then follows new ones if asked to.
@@ -195,6 +217,9 @@ func (r *logReader) follow(ctx context.Context, cursor string) error {
 		if !backoff.Sleep(ctx, time.Second) {
 			return ctx.Err()
 		}
+		if node, err := cli.ConsoleOf(r.command); err == nil && cli.RequiresTCP(r.command, "http") {
+			r.node = node
+		}
 	}
 }
 
@@ -237,7 +262,7 @@ func (r *logReader) print(entries []api.LogEntry) error {
 	p.W = w
 	for _, e := range entries {
 		if !p.JSON {
-			_, _ = w.WriteString(logLine(&e)) // Flush returns the error
+			_, _ = w.WriteString(logLine(&e, cmp.Or(r.zone, time.Local))) // Flush returns the error
 		} else if err := p.Object(logObject(&e)); err != nil {
 			return err
 		}
@@ -247,7 +272,7 @@ func (r *logReader) print(entries []api.LogEntry) error {
 
 // logLine formats an entry for people. It is escaped for pipes too, since these usually end in a
 // terminal. Further lines of a message are indented, so that they cannot pass for entries.
-func logLine(e *api.LogEntry) string {
+func logLine(e *api.LogEntry, zone *time.Location) string {
 	source := cmp.Or(e.App, e.Fields["unit"])
 	if file := e.Fields["file"]; source == "" && file != "" {
 		source = path.Base(file)
@@ -256,7 +281,7 @@ func logLine(e *api.LogEntry) string {
 		source += "[" + e.PID + "]"
 	}
 	name := func(text string) string { return plaintext.EscapeName(cmp.Or(text, "-")) }
-	return fmt.Sprintf("%s %s %s %s: %s\n", time.UnixMilli(int64(e.TimestampMs)).Format("2006-01-02 15:04:05.000"),
+	return fmt.Sprintf("%s %s %s %s: %s\n", time.UnixMilli(int64(e.TimestampMs)).In(zone).Format("2006-01-02 15:04:05.000"),
 		name(e.Host), name(e.Severity), name(source), logMessage(e))
 }
 

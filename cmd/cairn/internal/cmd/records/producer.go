@@ -191,7 +191,7 @@ func (p *producer) send(ctx context.Context, r *kgo.Record) {
 	p.mu.Unlock()
 	// Not before the first record, so that an empty or invalid input creates no topic.
 	if first && kafkaops.AwaitTopic(ctx, p.client, p.topic) && !p.quiet {
-		_, _ = fmt.Fprintf(p.errs, "cairn: created topic %s\n", p.topic)
+		_, _ = fmt.Fprintf(p.errs, "cairn: created topic %s (retention: %s)\n", p.topic, cmp.Or(kafkaops.RetentionOf(ctx, p.client, p.topic), "the cluster's default"))
 	}
 	p.client.Produce(ctx, r, func(r *kgo.Record, err error) {
 		p.mu.Lock()

@@ -21,6 +21,7 @@ type recordPrinter struct {
 	formatted []byte
 	decoder   *recordDecoder // nil without --decode
 	jq        *jqFilter      // nil without --jq
+	where     *jqFilter      // nil without --where
 	csv       *csvPrinter    // nil without --csv
 }
 
@@ -62,6 +63,9 @@ func (p *recordPrinter) decode(r *kgo.Record) (*kgo.Record, error) {
 func (p *recordPrinter) setQuiet(quiet bool) {
 	if p.decoder != nil {
 		p.decoder.quiet = quiet
+	}
+	if p.where != nil {
+		p.where.quiet = quiet
 	}
 	if p.jq != nil {
 		p.jq.quiet = quiet

@@ -62,7 +62,7 @@ func (w *worker) checkFlags(c *cobra.Command) error {
 		return cli.Usage("--to-end does not work with --share, because other members can release records: use --idle 5s")
 	}
 	return cli.Exclusive(c, []string{"share", "group"}, []string{"share", "last"}, []string{"share", "partition"},
-		[]string{"share", "to"}, []string{"share", "jq"})
+		[]string{"share", "to"}, []string{"share", "jq"}, []string{"share", "key"}, []string{"share", "where"})
 }
 
 func (w *worker) run(c *cobra.Command) (err error) {

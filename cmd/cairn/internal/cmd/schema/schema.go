@@ -30,7 +30,7 @@ func Command() *cobra.Command {
 
 func acknowledgeCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "acknowledge", Short: "Clear the finding about lost schemas",
+		Use: "acknowledge", Hidden: true, Short: "Clear the finding about lost schemas",
 		Args: cobra.NoArgs, Example: "  cairn schema acknowledge",
 		RunE: func(c *cobra.Command, _ []string) error {
 			if err := schemaArea.Send(c, http.MethodPost, "/schemas/acknowledge", nil, nil); err != nil {

@@ -5,6 +5,7 @@ import (
 	"io"
 	"maps"
 	"net"
+	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,11 +13,13 @@ import (
 	"cairn/cmd/cairn/internal/cli"
 	"cairn/configs"
 	"cairn/engine/node"
+	"cairn/platform/discovery"
 )
 
 // printBanner prints the node's listen addresses and example commands for trying it.
 func printBanner(out io.Writer, cfg *configs.Config, n *node.Node) {
 	at := n.Addresses()
+	own := discovery.OwnAddresses()
 	var b strings.Builder
 	fmt.Fprintf(&b, "cairn %s is ready.\n", cli.Version)
 	if cfg.Witness {
@@ -29,7 +32,7 @@ func printBanner(out io.Writer, cfg *configs.Config, n *node.Node) {
 	} {
 		for _, key := range keys {
 			if first, _, _ := strings.Cut(key, " "); first == listener.key {
-				fmt.Fprintf(&b, "  %-10s %s%s\n", listener.name, at[key], listener.remark)
+				fmt.Fprintf(&b, "  %-10s %s%s\n", listener.name, reachableAddress(at[key], own), listener.remark)
 			}
 		}
 	}
@@ -38,6 +41,9 @@ func printBanner(out io.Writer, cfg *configs.Config, n *node.Node) {
 		b.WriteString(remoteConsole(a))
 	} else if a != nil {
 		fmt.Fprintf(&b, "  %-10s http://%s/ui/\n", "Console", localAddress(a))
+		if remote := reachableAddress(a, own); remote != localAddress(a) {
+			fmt.Fprintf(&b, "  %-10s https://%s/ui/ from another computer\n", "", remote)
+		}
 	}
 	var try []string
 	if a := at["kafka"]; a != nil || (cfg.AsksLogin("kafka-listen") && !cfg.Witness) || (n.Secured() && at[node.KafkaLogin] != nil) {
@@ -53,13 +59,21 @@ func printBanner(out io.Writer, cfg *configs.Config, n *node.Node) {
 	if len(try) > 0 && !onImage {
 		b.WriteString("Try:\n  " + strings.Join(try, "\n  ") + "\n")
 	}
-	for _, key := range keys {
+	printExposure(&b, cfg, n)
+	_, _ = io.WriteString(out, b.String())
+}
+
+// printExposure says which clients can connect.
+func printExposure(b *strings.Builder, cfg *configs.Config, n *node.Node) {
+	at, onImage, exposed := n.Addresses(), len(machineSections) > 0, false
+	for _, key := range slices.Sorted(maps.Keys(at)) {
 		t, ok := at[key].(*net.TCPAddr)
+		exposed = exposed || (ok && !t.IP.IsLoopback())
 		switch {
 		case !ok || t.IP.IsLoopback() || strings.HasPrefix(key, node.KafkaLogin):
 		case strings.HasPrefix(key, "mqtt"):
 			if !cfg.MQTTAsksLogin() && !n.Secured() {
-				fmt.Fprintf(&b, "Note: MQTT on port %d is open to the network without a login.\n", t.Port)
+				fmt.Fprintf(b, "Note: MQTT on port %d is open to the network without a login.\n", t.Port)
 			}
 		case cfg.AsksLogin(key+"-listen") || n.Secured():
 		case key == "schema-registry":
@@ -67,16 +81,32 @@ func printBanner(out io.Writer, cfg *configs.Config, n *node.Node) {
 		case key == "http":
 			b.WriteString("Note: http is open to the network, and requires a login once a user exists.\n")
 		default:
-			fmt.Fprintf(&b, "Note: %s is open to the network without a login.\n", key)
+			fmt.Fprintf(b, "Note: %s is open to the network without a login.\n", key)
 			if cfg.Lan && cfg.SecretFile != "" {
 				b.WriteString("An explicit address turns the login of secret-file off. `cairn security enable` requires a login at any address.\n")
 			}
 		}
 	}
-	if (cfg.AsksLogin("kafka-listen") || n.Secured()) && !onImage {
+	if !exposed && !cfg.Lan {
+		b.WriteString("Only this machine can connect. To serve others, start with --lan, or set lan = true in cairn.toml.\n")
+	} else if (cfg.AsksLogin("kafka-listen") || n.Secured()) && !onImage {
 		b.WriteString("Clients on other machines must log in. Create a user with: cairn user create NAME\n")
 	}
-	_, _ = io.WriteString(out, b.String())
+}
+
+// reachableAddress replaces a listener's wildcard with the first of the machine's own addresses that
+// it serves.
+func reachableAddress(listener net.Addr, own []netip.Addr) string {
+	t, ok := listener.(*net.TCPAddr)
+	if !ok || !t.IP.IsUnspecified() {
+		return listener.String()
+	}
+	for _, a := range own {
+		if !a.IsLoopback() && a.Zone() == "" && (a.Is4() || t.IP.To4() == nil) {
+			return net.JoinHostPort(a.String(), strconv.Itoa(t.Port))
+		}
+	}
+	return localAddress(listener)
 }
 
 // remoteConsole returns the banner's line that tells users of other machines where the web console

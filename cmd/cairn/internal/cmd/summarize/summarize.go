@@ -12,13 +12,13 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
-
 	"cairn/cmd/cairn/internal/cli"
 	"cairn/engine/api"
 	"cairn/engine/api/client"
-	"cairn/engine/api/quantity"
+	"cairn/engine/api/recordfmt"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 )
 
 var area = cli.APIArea{Feature: "summaries", UsageCodes: []string{"invalid_request", "invalid_filter"}}
@@ -26,7 +26,7 @@ var area = cli.APIArea{Feature: "summaries", UsageCodes: []string{"invalid_reque
 // parameters has the route's parameter for each flag that is passed on as it is.
 var parameters = map[string]string{
 	"field": "field", "by": "by", "every": "every", "day-start": "day_start", "from": "from_time", "to": "to_time",
-	"time-zone": "time_zone", "time-field": "time_field", "time-format": "time_format", "jq": "jq", "key": "key",
+	"time-zone": "time_zone", "time-field": "time_field", "time-format": "time_format", "where": "jq", "key": "key",
 	"partition": "partition", "strict": "strict", "csv-decimal": "decimal",
 	"schema": "schema", "schema-message": "schema_message",
 }
@@ -44,12 +44,13 @@ func Command() *cobra.Command {
 		Example: "  cairn summarize plant --field temp --by key\n" +
 			"  cairn summarize plant --field temp --by key --every 1h --from 2026-12-22 --to 2026-12-23 --time-zone Europe/Vienna --csv\n" +
 			"  cairn summarize plant --field parts --by field:line --every 8h --day-start 06:00 --from 7d\n" +
-			"  cairn summarize plant --field temp --field motor.rpm --jq '.state == \"running\"' --json",
+			"  cairn summarize plant --field temp --field motor.rpm --where '.state == \"running\"' --json",
 		RunE: run,
 	}
 	cli.AddHTTP(c)
 	f := c.Flags()
 	f.StringArray("field", nil, "field to summarize, such as temp or motors.0.rpm; repeat for more (default: the value itself is the number)")
+	f.StringArray("fields", nil, "several fields with commas between them, such as temp,motor.rpm")
 	f.StringArray("by", nil, "give each value of key, header:NAME or field:PATH its own rows; repeat to combine")
 	f.String("every", "", "length of the intervals, such as 15m, 1h, 8h, 1d, 1w or 1mo (default: the whole period)")
 	f.String("day-start", "", "time of day at which days and the first shift start, such as 06:00")
@@ -57,12 +58,12 @@ func Command() *cobra.Command {
 	f.String("to", "", "end of the period, exclusive, in the same forms (default: the newest record)")
 	cli.AliasFlag(c, "since", "from")
 	cli.AliasFlag(c, "until", "to")
-	f.String("time-zone", "", "zone of the intervals, and of times without an offset, such as Europe/Vienna or local (default: UTC)")
+	cli.AddTimeZone(c, "the intervals, and of times without an offset (default: UTC)")
 	f.String("time-field", "", "take each record's time from this field instead of its timestamp; reads the whole topic")
 	f.String("time-format", "", "format of --time-field, as in cairn produce (default: recognize it)")
-	f.String("jq", "", "use only the records for which this jq expression is true")
-	f.String("key", "", "use only the records with this key")
-	f.Int32Slice("partition", nil, "read only these partitions")
+	cli.AddFilters(c)
+	cli.AliasFlag(c, "jq", "where")
+	f.Int32SliceP("partition", "p", nil, "read only these partitions")
 	cli.AddAssumedSchema(c)
 	f.Bool("strict", false, "fail instead of skipping a record or a field, or stopping at an open transaction")
 	f.Bool("csv", false, "print CSV for a spreadsheet")
@@ -71,16 +72,28 @@ func Command() *cobra.Command {
 }
 
 func run(c *cobra.Command, args []string) error {
+	if zone := c.Flags().Lookup("time-zone"); zone.Value.String() == "" {
+		zone.Changed = false // an empty zone is the default
+	}
 	query, err := queryOf(c)
 	if err != nil {
 		return err
 	}
 	ctx, cancel := signal.NotifyContext(c.Context(), syscall.SIGINT, syscall.SIGTERM)
 	defer cancel()
-	out := newOutput(c)
-	_, err = cli.FetchAPI(c, area, func(node *client.Client, _ context.Context) (any, error) {
-		return nil, withFlagNames(client.Stream(ctx, node, "/topics/"+url.PathEscape(args[0])+"/summary/stream?"+query.Encode(), out.add))
-	})
+	out, err := fetch(ctx, c, args[0], query)
+	// Earlier releases have no wildcards, so a key that exists still stands for itself.
+	if text, key := cli.KeyOf(c); key.IsFilter() && err == nil && out.report != nil {
+		if out.report.MatchedRecords > 0 {
+			cli.Note(c, "--key %q was read as one exact key, because records have that key", text)
+		} else {
+			out.progress.finish(nil)
+			cli.Note(c, "--key %q was read as an MQTT filter", text)
+			query.Del("key")
+			query.Set("key_filter", text)
+			out, err = fetch(ctx, c, args[0], query)
+		}
+	}
 	switch {
 	case ctx.Err() != nil:
 		err = errors.New("interrupted: there is no result")
@@ -92,13 +105,16 @@ func run(c *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
-	if err := out.print(c); err != nil {
-		return err
-	}
-	if note := zoneNote(query, time.Now()); note != "" {
-		cli.Note(c, "%s", note)
-	}
-	return nil
+	return out.print(c)
+}
+
+// fetch collects the node's response. The output is never nil.
+func fetch(ctx context.Context, c *cobra.Command, topic string, query url.Values) (*output, error) {
+	out := newOutput(c)
+	_, err := cli.FetchAPI(c, area, func(node *client.Client, _ context.Context) (any, error) {
+		return nil, withFlagNames(client.Stream(ctx, node, "/topics/"+url.PathEscape(topic)+"/summary/stream?"+query.Encode(), out.add))
+	})
+	return out, err
 }
 
 // queryOf returns the route's parameters. The node validates them.
@@ -119,12 +135,22 @@ func queryOf(c *cobra.Command) (url.Values, error) {
 			query.Set(parameter, flag.Value.String())
 		}
 	}
-	for name, unbounded := range map[string]string{"from": "start", "to": "end"} {
-		text := query.Get(parameters[name])
-		if text == "" || text == unbounded {
-			query.Del(parameters[name])
-		} else if _, err := quantity.Time(text, time.Now()); err != nil { // the route would take 20261222 for milliseconds
-			return nil, cli.Usage("--%s %q, want a date such as 2026-12-22, a time such as '2026-12-22 06:00', or an age such as 7d", name, text)
+	lists, _ := f.GetStringArray("fields")
+	for _, list := range lists {
+		fields, err := recordfmt.ParseFields(list)
+		if err != nil {
+			return nil, cli.Usage("--fields %q: %w", list, err)
+		}
+		for _, field := range fields {
+			query.Add("field", field.Name)
+		}
+	}
+	for _, bound := range [][2]string{{"from", "start"}, {"to", "end"}} {
+		text := query.Get(parameters[bound[0]])
+		if text == "" || text == bound[1] {
+			query.Del(parameters[bound[0]])
+		} else if _, err := cli.ParseBound(c, bound[0], text, time.Now().UTC()); err != nil {
+			return nil, err
 		}
 	}
 	if strings.EqualFold(query.Get("time_zone"), "local") {

@@ -1,32 +1,12 @@
 package summarize
 
 import (
-	"fmt"
-	"net/url"
 	"os"
 	"strings"
 	"time"
 
-	"cairn/engine/api/quantity"
 	"cairn/engine/api/timefield"
 )
-
-// zoneNote returns a note if the node has read a bound in UTC that other commands read as a different
-// time, in the zone of now.
-func zoneNote(query url.Values, now time.Time) string {
-	if query.Get("time_zone") != "" {
-		return ""
-	}
-	for _, name := range []string{"from", "to"} {
-		text := query.Get(parameters[name])
-		local, err := quantity.Time(text, now)
-		if utc, _ := quantity.Time(text, now.UTC()); err == nil && !local.Equal(utc) {
-			return fmt.Sprintf("--%s %q was read as UTC, which is %s here; add --time-zone local for this machine's zone, as in consume and logs",
-				name, text, utc.In(now.Location()).Format("2006-01-02 15:04 MST"))
-		}
-	}
-	return ""
-}
 
 // localZoneName returns the name of this machine's zone, which the node needs to follow its rules.
 func localZoneName() (name string, ok bool) {

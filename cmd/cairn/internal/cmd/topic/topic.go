@@ -2,17 +2,10 @@ package topic
 
 import (
 	"cmp"
-	"context"
 	"encoding/base64"
 	"errors"
 	"fmt"
 	"math"
-
-	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cairn/cmd/cairn/internal/cli"
 	"cairn/cmd/cairn/internal/kafkaops"
@@ -20,8 +13,12 @@ import (
 	"cairn/engine/api/retry"
 	"cairn/engine/broker/catalog"
 	"cairn/engine/broker/settings"
-	"cairn/platform/plaintext"
-	"cairn/platform/terminal"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // Command returns `cairn topic`.
@@ -29,7 +26,8 @@ func Command() *cobra.Command {
 	c := &cobra.Command{Use: "topic", Short: "Create, list, describe, change and delete topics"}
 	cli.AddBootstrap(c)
 	cli.Group(c)
-	c.AddCommand(topicCreate(), cli.Repeatable(topicList()), cli.Repeatable(topicDescribe()), topicAlter(), topicDelete(), topicTrim(), topicReassign(), topicRecover())
+	c.AddCommand(kafkaops.AcceptAssignments(topicCreate()), cli.Repeatable(topicList()), cli.Repeatable(topicDescribe()),
+		kafkaops.AcceptAssignments(cli.AddYes(topicAlter())), cli.AddYes(topicDelete()), topicTrim(), topicReassign(), topicRecover())
 	return c
 }
 
@@ -72,6 +70,7 @@ func topicCreate() *cobra.Command {
 				continue
 			}
 			out.Line(fmt.Sprintf("Created topic %s with %s and replication factor %d.", t.Topic, cli.Count(t.Partitions, "partition"), t.ReplicationFactor))
+			printRetention(c, client, t.Topic)
 			if out.JSON {
 				_ = out.Object(map[string]any{"topic": t.Topic, "id": topicID(t.ID), "partitions": t.Partitions, "replicas": t.ReplicationFactor, "created": true})
 			}
@@ -79,6 +78,14 @@ func topicCreate() *cobra.Command {
 		return errors.Join(failed...)
 	}
 	return c
+}
+
+func printRetention(c *cobra.Command, client *kgo.Client, topic string) {
+	if out := cli.NewPrinter(c); !out.JSON {
+		if words := kafkaops.RetentionOf(c.Context(), client, topic); words != "" {
+			out.Line("Retention: " + words + ".")
+		}
+	}
 }
 
 // topicID formats a topic id as Kafka's tools do.
@@ -144,7 +151,11 @@ func describeTopic(c *cobra.Command, client *kgo.Client, t kadm.TopicDetail, all
 	if unknown != nil { // the table is still printed, because it shows which partitions are offline
 		unknown = fmt.Errorf("read the offsets of topic %s that are shown as -1: %w", t.Topic, unknown)
 	}
-	out.Line(fmt.Sprintf("Topic %s, id %s", t.Topic, topicID(t.ID)))
+	heading := fmt.Sprintf("Topic %s, id %s", t.Topic, topicID(t.ID))
+	if !out.JSON {
+		heading += " (retention: " + cmp.Or(kafkaops.RetentionOf(c.Context(), client, t.Topic), "unknown") + ")"
+	}
+	out.Line(heading)
 	var rows [][]any
 	for _, p := range t.Partitions.Sorted() {
 		key := kafkaadmin.TopicPartition{Topic: t.Topic, Partition: p.Partition}
@@ -203,7 +214,7 @@ func topicAlter() *cobra.Command {
 			return err
 		}
 		defer client.Close()
-		if err := alterTopic(c.Context(), client, args[0], changes, *partitions); err != nil {
+		if err := alterTopic(c, client, args[0], changes, *partitions); err != nil {
 			return err
 		}
 		if len(changes) > 0 {
@@ -222,9 +233,14 @@ func topicAlter() *cobra.Command {
 	return c
 }
 
-func alterTopic(ctx context.Context, client *kgo.Client, topic string, changes map[string]*string, partitions int) error {
+func alterTopic(c *cobra.Command, client *kgo.Client, topic string, changes map[string]*string, partitions int) error {
+	ctx := c.Context()
 	if len(changes) > 0 {
-		if err := kafkaops.AlterSettings(ctx, client, kmsg.ConfigResourceTypeTopic, topic, changes); err != nil {
+		err := kafkaops.ConfirmSettings(c, client, kmsg.ConfigResourceTypeTopic, topic, changes)
+		if err == nil {
+			err = kafkaops.AlterSettings(ctx, client, kmsg.ConfigResourceTypeTopic, topic, changes)
+		}
+		if err != nil {
 			return fmt.Errorf("change settings of %s: %w", topic, err)
 		}
 	}
@@ -245,96 +261,6 @@ func alterTopic(ctx context.Context, client *kgo.Client, topic string, changes m
 		}
 	}
 	return nil
-}
-
-func topicDelete() *cobra.Command {
-	var discard bool
-	c := &cobra.Command{
-		Use: "delete TOPIC…", Short: "Delete topics and all of their records", Args: cobra.MinimumNArgs(1),
-		Example: "  cairn topic delete sensors alarms",
-		RunE: func(c *cobra.Command, names []string) error {
-			var opts []kgo.Opt
-			if discard {
-				opts = append(opts, kgo.ClientID("__admin_client")) // Kafka's client ID for changing internal topics
-			}
-			client, err := cli.Kafka(c, opts...)
-			if err != nil {
-				return err
-			}
-			defer client.Close()
-			deleted, err := retry.DeleteTopics(c.Context(), client, names...)
-			if err != nil {
-				return fmt.Errorf("delete topics: %w", err)
-			}
-			var failed []error
-			for _, t := range deleted {
-				if t.Err != nil {
-					failed = append(failed, fmt.Errorf("delete topic %s: %w", t.Topic, kafkaops.Explained(t.Err, t.Message)))
-				} else {
-					cli.Changed(c, "Deleted topic %s", t.Topic)
-					failed = append(failed, cli.NewPrinter(c).Result("", map[string]any{"topic": t.Topic, "deleted": true}))
-				}
-			}
-			return errors.Join(failed...)
-		},
-	}
-	c.Flags().BoolVar(&discard, "discard-transform-state", false, "allow deleting the internal topics of transforms and models; a transform cannot continue without its state")
-	return c
-}
-
-func topicTrim() *cobra.Command {
-	c := &cobra.Command{
-		Use: "trim TOPIC", Short: "Delete the records of one partition before an offset", Args: cobra.ExactArgs(1),
-		Example: "  cairn topic trim sensors --partition 0 --before 1000",
-	}
-	partition := c.Flags().Int32("partition", 0, "partition whose records to delete")
-	before := c.Flags().Int64("before", -1, "delete the records before this offset; -1 deletes all records up to the high watermark")
-	yes := c.Flags().Bool("yes", false, "do not ask for confirmation; the command asks only on a terminal, and only without --before")
-	c.RunE = kafkaops.Run(func(c *cobra.Command, client *kgo.Client, args []string) error {
-		var err error
-		if !c.Flags().Changed("before") && !*yes && terminal.Is(c.InOrStdin()) {
-			if *before, err = confirmTrim(c, client, kafkaops.TopicPartition{Topic: args[0], Partition: *partition}); err != nil {
-				return err
-			}
-		}
-		var offsets kadm.Offsets
-		offsets.AddOffset(args[0], *partition, *before, -1)
-		var responses kadm.DeleteRecordsResponses
-		_ = retry.Do(c.Context(), func() error { // err and the responses have the result
-			responses, err = kadm.NewClient(client).DeleteRecords(c.Context(), offsets)
-			return cmp.Or(err, responses.Error())
-		})
-		if err != nil {
-			return fmt.Errorf("trim %s: %w", args[0], kafkaops.FirstCause(err))
-		}
-		out := cli.NewPrinter(c)
-		for _, r := range responses.Sorted() {
-			if r.Err != nil {
-				return fmt.Errorf("trim %s-%d: %w", r.Topic, r.Partition, r.Err)
-			}
-			out.Line(fmt.Sprintf("%s-%d now starts at offset %d.", r.Topic, r.Partition, r.LowWatermark))
-			if out.JSON {
-				_ = out.Object(map[string]any{"topic": r.Topic, "partition": r.Partition, "start": r.LowWatermark})
-			}
-		}
-		return nil
-	})
-	return c
-}
-
-// confirmTrim asks whether to delete all records of a partition. It returns the end offset that the
-// question showed, so that records that arrive in the meantime stay.
-func confirmTrim(c *cobra.Command, client *kgo.Client, p kafkaops.TopicPartition) (int64, error) {
-	spans, err := kafkaops.ListSpans(c.Context(), client, []string{p.Topic}, []int32{p.Partition}, kafkaops.Position{Kind: kafkaops.AtStart}, false)
-	if err != nil {
-		return 0, err
-	}
-	s := spans[0]
-	question := fmt.Sprintf("Delete all records of %s (offsets %d to %d)?", plaintext.EscapeName(p.String()), s.From, s.To-1)
-	if s.From < s.To && !cli.Confirm(c, question) {
-		return 0, errors.New("no records were deleted; use --before to delete only the older records")
-	}
-	return s.To, nil
 }
 
 // effectOf returns the EFFECT column: whether the setting has an effect in cairn. It uses the same

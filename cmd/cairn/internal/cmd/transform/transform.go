@@ -3,6 +3,7 @@ package transform
 import (
 	"bytes"
 	"cmp"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -12,12 +13,13 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/spf13/cobra"
-
 	"cairn/cmd/cairn/internal/cli"
 	"cairn/engine/api"
 	"cairn/engine/api/client"
+	"cairn/internal/loss"
 	"cairn/platform/plaintext"
+
+	"github.com/spf13/cobra"
 )
 
 const (
@@ -34,7 +36,7 @@ var transformArea = cli.APIArea{
 }
 
 var (
-	transforms = cli.Collection[api.Transform]{Area: transformArea, Noun: "transform", Example: "cairn transform %s hot", Fetch: (*client.Client).Transforms}
+	transforms = cli.Collection[api.Transform]{Area: transformArea, Noun: "transform", Example: "cairn transform %s hot", Fetch: (*client.Client).Transforms, Backlog: backlogOf}
 	models     = cli.Collection[api.Model]{Area: transformArea, Noun: "model", Example: "cairn model %s faults", Fetch: (*client.Client).Models}
 )
 
@@ -56,7 +58,15 @@ func Command() *cobra.Command {
 	return c
 }
 
+func backlogOf(t *api.Transform) int64 {
+	if t.Progress == nil {
+		return loss.Unknown
+	}
+	return int64(t.Progress.Lag)
+}
+
 func addStepsFlags(c *cobra.Command) {
+	c.Flags().String("key", "", "use only the records with this key, or with a key that matches this MQTT filter, such as 'tele/+/SENSOR'; with --steps, use the setting key_filter instead")
 	c.Flags().String("jq", "", "jq expression that filters and maps each JSON value")
 	c.Flags().String("steps", "", "TOML or JSON file with a list of steps, or - for standard input")
 }
@@ -71,7 +81,7 @@ func addTransformFlags(c *cobra.Command) {
 
 // transformBody returns the fields of a request for the flags that are set.
 func transformBody(c *cobra.Command) (*api.TransformCreation, error) {
-	if err := cli.Exclusive(c, []string{"jq", "steps"}); err != nil {
+	if err := cli.Exclusive(c, []string{"jq", "steps"}, []string{"key", "steps"}); err != nil {
 		return nil, err
 	}
 	set, f := map[string]*string{}, c.Flags()
@@ -93,6 +103,17 @@ func transformBody(c *cobra.Command) (*api.TransformCreation, error) {
 			return nil, fmt.Errorf("--%s: %w", name, err)
 		}
 		set[name] = &value
+	}
+	if key, _ := f.GetString("key"); key != "" {
+		steps := bytes.NewBufferString("[[step]]\ntype = \"jq\"\nkey_filter = ")
+		quoter := json.NewEncoder(steps) // a JSON string is a TOML string, and a buffer has no errors
+		quoter.SetEscapeHTML(false)
+		_ = quoter.Encode(key)
+		if set["jq"] != nil {
+			steps.WriteString("expr = ")
+			_ = quoter.Encode(set["jq"])
+		}
+		set["jq"], set["steps"] = nil, new(steps.String())
 	}
 	body := &api.TransformCreation{
 		TransformSettings: api.TransformSettings{From: set["from"], To: set["to"], DeadLetters: set["dead-letters"], JQ: set["jq"], Steps: set["steps"]},
@@ -169,6 +190,7 @@ func transformUpdate() *cobra.Command {
 		Example: "  cairn transform update hot --jq 'select(.temp > 75)'",
 	}
 	addTransformFlags(c)
+	cli.AddYes(c)
 	takeOver := c.Flags().Bool("take-over", false, "run the transform with your rights from now on, as an admin, instead of its creator's")
 	c.RunE = func(c *cobra.Command, names []string) error {
 		body, err := transformBody(c)
@@ -180,6 +202,9 @@ func transformUpdate() *cobra.Command {
 			return cli.Usage("specify a change, such as --jq or --steps")
 		}
 		return transforms.Each("update", names, func(name, path string) error {
+			if err := checkUpdate(c, name, path, change); err != nil {
+				return err
+			}
 			if err := transformArea.Send(c, http.MethodPatch, path, change, nil); err != nil {
 				return err
 			}
@@ -187,4 +212,19 @@ func transformUpdate() *cobra.Command {
 		})
 	}
 	return c
+}
+
+// checkUpdate guards against an update that discards more than its flags name.
+func checkUpdate(c *cobra.Command, name, path string, change api.TransformUpdate) error {
+	var old api.Transform
+	err := transformArea.Send(c, http.MethodGet, path, nil, &old)
+	switch key, jq := c.Flags().Changed("key"), c.Flags().Changed("jq"); {
+	case err != nil:
+		return err
+	case key && !jq, jq && !key && strings.Contains(old.Steps, "key_filter = "):
+		return cli.Usage("--key and --jq replace all steps, so give both; --key '' selects every key")
+	case change.From != nil && *change.From != old.From:
+		return transforms.ConfirmAbandon(c, name)
+	}
+	return nil
 }

@@ -71,7 +71,7 @@ func transformTest() *cobra.Command {
 func checkPreviewFlags(c *cobra.Command, file *recordinput.RecordFlags, limit int, named bool) error {
 	steps, _ := c.Flags().GetString("steps") // the flag has that type
 	switch changed := c.Flags().Changed; {
-	case !named && !changed("jq") && !changed("steps"):
+	case !named && !changed("jq") && !changed("key") && !changed("steps"):
 		return cli.Usage("specify a transform's name, or steps with --jq or --steps")
 	case !named && !changed("file") && !changed("from"):
 		return cli.Usage("specify the input with --file or --from")

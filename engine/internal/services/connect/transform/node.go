@@ -82,6 +82,11 @@ func (n *Node) checkSupported(s *Spec) error {
 			return settings.Invalid(s.textSetting, "write the duration %.80q in hours or smaller units, because %v", d, err)
 		}
 	}
+	if s.Outline.SelectsKeys() {
+		if err := n.deps.Require(feature.StepKeys, feature.AllNodes); err != nil {
+			return settings.Invalid(s.textSetting, "key_filter cannot be used yet, because %v", err)
+		}
+	}
 	if setting := s.Outline.NewSetting(); setting != "" {
 		if err := n.deps.Require(feature.StepZonesAndSubjects, feature.AllNodes); err != nil {
 			return settings.Invalid(s.textSetting, "%s cannot be used yet, because %v", setting, err)

@@ -13,6 +13,7 @@ import (
 	"cairn/engine/internal/services/connect/transform/inference"
 	"cairn/engine/internal/services/connect/transform/steps"
 	"cairn/engine/limits"
+	"cairn/internal/selection"
 )
 
 // FilterError reports a search's jq expression that is invalid, or has exceeded a limit.
@@ -26,8 +27,7 @@ func (e FilterError) Error() string { return string(e) }
 func (n *Node) Predicate(c *Caller, topic, expr string) records.Predicate {
 	return func(ctx context.Context, f func(records.Test) error) (warnings *records.Warnings, err error) {
 		err = n.withHelper(ctx, c, func(p *child.Process) error {
-			// The expression is first compiled alone, so that an error quotes only the user's text.
-			for _, text := range []string{expr, "first(select(\n" + expr + "\n)) | 0"} {
+			for _, text := range []string{expr, selection.Condition(expr)} {
 				if err := p.Define(steps.JQ(text), topic); err != nil {
 					return filterError(err)
 				}
@@ -48,12 +48,13 @@ func (n *Node) Predicate(c *Caller, topic, expr string) records.Predicate {
 
 // search is one use of a Predicate.
 type search struct {
-	process   *child.Process
-	evaluated bool // the expression has run to its end on a value
+	process    *child.Process
+	evaluated  bool // the expression has run to its end on a value
+	conversion string
 }
 
 func (s *search) test(list []records.Record) ([]records.Verdict, error) {
-	results, err := testRecords(s.process, list)
+	results, err := s.testRecords(list)
 	for i, v := range results {
 		s.evaluated = s.evaluated || v.Failure == "" && list[i].Value != nil
 	}
@@ -65,7 +66,7 @@ func (s *search) warnings() (w *records.Warnings, _ error) {
 	if err != nil || !s.evaluated && len(summary.Missing) == 0 {
 		return nil, filterError(err)
 	}
-	w = &records.Warnings{}
+	w = &records.Warnings{Conversion: s.conversion}
 	for _, m := range summary.Missing {
 		w.MissingFields = append(w.MissingFields, m.Field)
 	}
@@ -76,8 +77,8 @@ func (s *search) warnings() (w *records.Warnings, _ error) {
 	return w, nil
 }
 
-func testRecords(p *child.Process, list []records.Record) ([]records.Verdict, error) {
-	v := verdicts{list, make([]records.Verdict, len(list))}
+func (s *search) testRecords(list []records.Record) ([]records.Verdict, error) {
+	p, v := s.process, verdicts{s, list, make([]records.Verdict, len(list))}
 	for i := range list {
 		if r := &list[i]; max(r.Size, len(r.Key)+len(r.Value)) > limits.RecordBytesMax {
 			v.results[i].Failure = fmt.Sprintf("the record has %d bytes, and a filter takes at most %d", max(r.Size, len(r.Key)+len(r.Value)), limits.RecordBytesMax)
@@ -112,6 +113,7 @@ func withoutStep(message string) string {
 
 // verdicts is the child.Handler of a search. Only a record that matches has an output.
 type verdicts struct {
+	search  *search
 	inputs  []records.Record
 	results []records.Verdict
 }
@@ -126,7 +128,12 @@ func (v verdicts) set(offset int64, verdict records.Verdict) error {
 }
 
 // Output implements child.Handler.
-func (v verdicts) Output(r steps.Record) error { return v.set(r.Offset, records.Verdict{Match: true}) }
+func (v verdicts) Output(r steps.Record) error {
+	if string(r.Value) == selection.Converted {
+		v.search.conversion = selection.ConversionNote
+	}
+	return v.set(r.Offset, records.Verdict{Match: true})
+}
 
 // DeadLetter implements child.Handler.
 func (v verdicts) DeadLetter(d steps.DeadLetter) error {

@@ -4,7 +4,7 @@ import (
 	"container/list"
 
 	"cairn/engine/internal/services/mqtt/state"
-	"cairn/engine/internal/services/mqtt/topic"
+	"cairn/internal/mqtt/topic"
 )
 
 // goneCost is about the memory of a goneClient, besides its strings.

@@ -5,7 +5,7 @@ import (
 
 	"cairn/engine/internal/services/mqtt/packet"
 	"cairn/engine/internal/services/mqtt/state"
-	"cairn/engine/internal/services/mqtt/topic"
+	"cairn/internal/mqtt/topic"
 )
 
 func (c *Conn) onPublish(f packet.Frame) error {

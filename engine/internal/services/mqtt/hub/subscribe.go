@@ -3,7 +3,7 @@ package hub
 import (
 	"cairn/engine/internal/services/mqtt/packet"
 	"cairn/engine/internal/services/mqtt/state"
-	"cairn/engine/internal/services/mqtt/topic"
+	"cairn/internal/mqtt/topic"
 )
 
 // onSubscribe handles SUBSCRIBE and UNSUBSCRIBE.

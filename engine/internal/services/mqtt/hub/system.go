@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"cairn/engine/internal/services/mqtt/state"
-	"cairn/engine/internal/services/mqtt/topic"
+	"cairn/internal/mqtt/topic"
 )
 
 const (

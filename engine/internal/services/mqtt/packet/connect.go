@@ -1,6 +1,6 @@
 package packet
 
-import "cairn/engine/internal/services/mqtt/topic"
+import "cairn/internal/mqtt/topic"
 
 // The flags of CONNECT (section 3.1.2.3).
 const (

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"math"
 
-	"cairn/engine/internal/services/mqtt/topic"
+	"cairn/internal/mqtt/topic"
 )
 
 // The identifiers of properties (section 2.2.2.2).

@@ -3,7 +3,7 @@ package packet
 import (
 	"strings"
 
-	"cairn/engine/internal/services/mqtt/topic"
+	"cairn/internal/mqtt/topic"
 )
 
 const (

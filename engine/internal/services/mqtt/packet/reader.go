@@ -3,7 +3,7 @@ package packet
 import (
 	"encoding/binary"
 
-	"cairn/engine/internal/services/mqtt/topic"
+	"cairn/internal/mqtt/topic"
 )
 
 // reader consumes a body. After the first error, it returns only zero values.

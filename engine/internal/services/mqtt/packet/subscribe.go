@@ -1,6 +1,6 @@
 package packet
 
-import "cairn/engine/internal/services/mqtt/topic"
+import "cairn/internal/mqtt/topic"
 
 // filtersMax limits the filters of one packet, and so the work that it causes.
 const filtersMax = 8192

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	v1 "cairn/engine/api"
-	"cairn/engine/internal/services/mqtt/topic"
+	"cairn/internal/mqtt/topic"
 )
 
 // mosquittoAllows follows mosquitto_acl_check_default of Mosquitto 2.0: first the client's topic

@@ -8,7 +8,7 @@ import (
 
 	"cairn/engine/access"
 	v1 "cairn/engine/api"
-	"cairn/engine/internal/services/mqtt/topic"
+	"cairn/internal/mqtt/topic"
 )
 
 // The values in an ACL.

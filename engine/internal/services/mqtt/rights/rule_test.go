@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	v1 "cairn/engine/api"
-	"cairn/engine/internal/services/mqtt/topic"
+	"cairn/internal/mqtt/topic"
 )
 
 // paths returns all paths of up to depth levels that pass the check.

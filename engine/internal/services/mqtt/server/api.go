@@ -11,7 +11,7 @@ import (
 
 	"cairn/engine/internal/services/mqtt/hub"
 	"cairn/engine/internal/services/mqtt/packet"
-	"cairn/engine/internal/services/mqtt/topic"
+	"cairn/internal/mqtt/topic"
 )
 
 // The methods in this file work on every node. They return ErrDisabled if MQTT is not in use, and

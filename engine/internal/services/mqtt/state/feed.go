@@ -3,7 +3,7 @@ package state
 import (
 	"slices"
 
-	"cairn/engine/internal/services/mqtt/topic"
+	"cairn/internal/mqtt/topic"
 )
 
 // Feed is a durable subscription of a service, which includes QoS 0. It is an offset rather than a

@@ -10,7 +10,7 @@
 package state
 
 import (
-	"cairn/engine/internal/services/mqtt/topic"
+	"cairn/internal/mqtt/topic"
 )
 
 // Estimates of the memory that each item takes besides its strings, in bytes.

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"cairn/engine/internal/services/mqtt/packet"
-	"cairn/engine/internal/services/mqtt/topic"
+	"cairn/internal/mqtt/topic"
 )
 
 // Subscription is one filter of a session.

@@ -3,7 +3,7 @@ package mqttclient
 import (
 	"fmt"
 
-	"cairn/engine/internal/services/mqtt/topic"
+	"cairn/internal/mqtt/topic"
 )
 
 const stringBytesMax = 65535

@@ -15,6 +15,7 @@ import (
 
 func (t topics) check(ctx context.Context, run *resource.Run, c *resource.Change) error {
 	s := t.metadata()
+	t.countLoss(ctx, run, c)
 	switch {
 	case c.Want == nil && !s.Settings.Bool("delete.topic.enable"):
 		return resource.Invalid("", "the broker setting delete.topic.enable is false")

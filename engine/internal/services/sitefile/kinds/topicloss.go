@@ -2,11 +2,14 @@ package kinds
 
 import (
 	"cmp"
+	"context"
 	"math"
+	"slices"
 	"time"
 
 	"cairn/engine/broker/settings"
 	"cairn/engine/internal/servicekit/resource"
+	"cairn/internal/loss"
 )
 
 func (t topics) loss(have, want resource.Values) string {
@@ -21,39 +24,28 @@ func (t topics) loss(have, want resource.Values) string {
 func topicLoss(defaults *settings.Broker, have, want resource.Values) string {
 	was, next := defaults.Topic(overridesOf(have)), defaults.Topic(overridesOf(want))
 	// An unset limit counts as lower, because another node may have another default.
-	lower := func(key string, was, next int64) bool {
-		return (next >= 0 && (was < 0 || next < was)) || (have[key] != "" && want[key] == "")
-	}
-	var l resource.Losses
-	l.Add(next.Delete && (lower("retention.ms", int64(was.Retention), int64(next.Retention)) || lower("retention.bytes", was.RetentionBytes, next.RetentionBytes)),
-		"shorter or unset retention can delete records")
-	l.Add(next.Delete != was.Delete || next.Compact != was.Compact, "another cleanup policy can delete records")
-	l.Add(next.Compact && compactsSooner(was, next), "compaction deletes records sooner")
-	l.Add(was.RefuseWhenFull && !next.RefuseWhenFull, "a full disk deletes records")
-	l.Add(was.TimestampType != next.TimestampType, "another timestamp type discards the producers' timestamps, or lets them decide the retention")
-	l.Add(next.Delete && next.Retention >= 0 && shorter(was.TimestampBeforeMax, next.TimestampBeforeMax), "accepts older timestamps, whose records expire sooner")
-
+	unset := func(key string) bool { return have[key] != "" && want[key] == "" }
 	replicas := cmp.Or(max(count(have, factorKey), 0), settings.AutoReplication(math.MaxInt))
-	l.Add((next.UncleanElection && !was.UncleanElection) || (was.Flushed && !next.Flushed), "a failure can lose acknowledged records")
-	l.Add(next.MinInSyncReplicas(replicas) < was.MinInSyncReplicas(replicas), "fewer in-sync replicas hold an acknowledged record")
+	l := resource.Losses(slices.Concat(loss.Deletions(was, next), loss.Risks(was, next, replicas)))
+	l.Add(next.Delete && (unset("retention.ms") || unset("retention.bytes")), "unset retention can delete records")
 	l.Add(want[factorKey] != have[factorKey] && count(want, factorKey) < replicas, "fewer replicas delete copies of the records")
 
-	l.Add(was.Audit && !next.Audit, "ends the audit trail")
-	l.Add(was.Conditional && !next.Conditional, "accepts records without checking their conditions")
-	l.Add(was.ValidateCompressed && !next.ValidateCompressed, "accepts compressed batches without checking their records")
-	l.Add(was.DeadLetters && !next.DeadLetters, "share groups can no longer write their dead letters")
 	l.Add(count(want, partitionsKey) > count(have, partitionsKey), "more partitions move keys, and cannot be removed")
 	return l.String()
 }
 
-// compactsSooner includes the settings that roll a segment, because only sealed segments are
-// compacted.
-func compactsSooner(was, next *settings.Topic) bool {
-	return shorter(next.DeleteRetention, was.DeleteRetention) || shorter(next.MinCompactionLag, was.MinCompactionLag) ||
-		shorter(next.MaxCompactionLag, was.MaxCompactionLag) || next.MinCleanableRatio < was.MinCleanableRatio ||
-		shorter(next.SegmentAge, was.SegmentAge) || next.SegmentJitter > was.SegmentJitter || next.SegmentBytes < was.SegmentBytes ||
-		next.IndexBytes < was.IndexBytes
+// countLoss adds the number of records to the loss of a change that deletes some.
+func (t topics) countLoss(ctx context.Context, run *resource.Run, c *resource.Change) {
+	if c.Loss == "" {
+		return
+	}
+	var l loss.Loss
+	if defaults := t.metadata().Settings; c.Want == nil {
+		l = loss.OfDeletion(ctx, run.Kafka, c.Name)[0]
+	} else {
+		l = loss.OfChange(ctx, run.Kafka, c.Name, defaults.Topic(overridesOf(c.Have)), defaults.Topic(overridesOf(c.Want)), time.Now())
+	}
+	if l.Loses() {
+		c.Loss += ": " + l.Extent()
+	}
 }
-
-// shorter compares durations of which a negative one is unlimited.
-func shorter(a, b time.Duration) bool { return a >= 0 && (b < 0 || a < b) }

@@ -165,6 +165,11 @@ func (d *Definition) NewSetting() string {
 	return ""
 }
 
+// SelectsKeys reports whether a step has a key_filter, which 5dc0186c refuses.
+func (d *Definition) SelectsKeys() bool {
+	return slices.Contains(collect(d, func(c *jqConfig) []bool { return []bool{c.keys.IsSet()} }), true)
+}
+
 // Topics returns the topics to which steps may route, besides the default output.
 func (d *Definition) Topics() []string {
 	return collect(d, router.routes)

@@ -11,9 +11,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/itchyny/gojq"
-
 	"cairn/engine/limits"
+	"cairn/internal/selection"
+
+	"github.com/itchyny/gojq"
 )
 
 // prelude replaces the functions that read the machine's clock and time zone, so that a record gives
@@ -25,6 +26,8 @@ const prelude = `def now: $time / 1000; def localtime: gmtime; def strflocaltime
 type jqConfig struct {
 	expr, key, topic, time, headers *gojq.Code // all but expr may be nil
 	filter                          condition  // a faster equivalent of expr, or nil
+	keys                            selection.Key
+	onlyKeys                        bool // the step does not read the values
 	times                           timeReader
 	topics                          []string
 	textIn, textOut                 bool
@@ -44,6 +47,8 @@ func parseJQ(s *settings, outline bool) *jqConfig {
 		times:        parseTimeReader(s, time != "", false),
 	}
 	onlyExpr := key+topic+time+headers == "" && !c.textIn && !c.textOut
+	c.keys = selection.ParseKey(s.text("key_filter", ""))
+	c.onlyKeys = onlyExpr && expr == "" && c.keys.IsSet()
 	switch {
 	case topic != "" && len(c.topics) == 0:
 		s.fail("topics", "is missing: list every topic that the expression in topic can give")
@@ -51,7 +56,7 @@ func parseJQ(s *settings, outline bool) *jqConfig {
 		s.fail("topic", `is missing: give an expression such as 'if .temp > 80 then "alerts" else null end'`)
 	case time == "" && c.times.hasUnit:
 		s.fail("time", "is missing: time_unit applies to its result")
-	case onlyExpr:
+	case onlyExpr && !c.onlyKeys:
 		s.require("expr")
 	}
 	for _, topic := range c.topics {
@@ -170,6 +175,11 @@ func (c *jqConfig) process(r *run, in, out []item) ([]item, error) {
 
 // apply appends the results of one record.
 func (c *jqConfig) apply(r *run, it *item, out []item) ([]item, error) {
+	if !c.keys.Match(it.Key) {
+		return out, nil
+	} else if c.onlyKeys {
+		return append(out, *it), nil
+	}
 	var input any
 	if c.textIn {
 		input = textOrNull(it.Value)

@@ -60,8 +60,8 @@ export type DownloadTicket = { expires_seconds: number; url: string }
 export type EncryptionRequest = { recovery_key: string; tpm?: boolean }
 export type FieldSeries = { interval_ms: string; lines?: Array<SeriesLine>; omitted_keys?: Array<Bytes>; omitted_values?: string; points: Array<SeriesPoint>; skipped_records: string }
 export type FilterFailures = { count: string; offset: string; partition: number; reason: string }
-export type FilterWarnings = { comparisons?: Array<string>; missing_fields?: Array<string> }
-export type Finding = { code: string; effect?: string; grade: "bad" | "note" | "ok"; records?: string; subject: string; text: string }
+export type FilterWarnings = { comparisons?: Array<string>; conversion?: string; missing_fields?: Array<string> }
+export type Finding = { code: string; effect?: string; grade: "bad" | "note" | "ok"; records?: string; remedy?: Remedy; subject: string; text: string }
 export type FleetLink = { settings: { [key: string]: string }; status?: FleetLinkStatus }
 export type FleetLinkSettings = { settings: { [key: string]: string } }
 export type FleetLinkStatus = { error?: string; failing_seconds?: string; node: number; sent_ms?: string }
@@ -88,6 +88,7 @@ export type LogPage = { incomplete?: string; items: Array<LogEntry>; next?: stri
 export type LogTailEvent = { entries: Array<LogEntry>; incomplete?: string; next: string }
 export type Login = { password: string; user: string }
 export type LoginState = { error?: Problem; login_required: boolean; session?: Session; waiting?: string }
+export type LossPreview = { topics: Array<TopicLoss> }
 export type MQTTACL = { filter: string; mosquitto?: "topic" | "pattern"; operation: "read" | "write"; permission: "allow" | "deny"; user: string }
 export type MQTTACLs = { acls: Array<MQTTACL>; enforced: boolean }
 export type MQTTClient = { address?: string; connected: boolean; connected_ms?: string; disconnect_reason?: string; disconnected_ms?: string; dropped: string; gone?: boolean; id: string; keep_alive_seconds?: number; node?: number; persistent: boolean; queued: string; subscriptions: Array<MQTTSubscription>; user?: string; version?: string }
@@ -150,6 +151,7 @@ export type PageTransform = { items: Array<Transform>; next?: string; total: num
 export type PageUser = { items: Array<User>; next?: string; total: number }
 export type PageZnodeChild = { items: Array<ZnodeChild>; next?: string; total: number }
 export type PartitionCountChange = { partition_count: number }
+export type PlannedChange = { delete?: boolean; node?: number; set?: { [key: string]: string }; topic?: string; unset?: Array<string> }
 export type Problem = { code: string; details?: Array<ProblemDetail>; message: string; status: number }
 export type ProblemDetail = { location: string; message: string }
 export type Produced = { records: Array<ProducedRecord> }
@@ -170,6 +172,7 @@ export type RecordHeader = { key: Bytes; value?: Bytes }
 export type RecordPage = { incomplete?: string; items: Array<Record>; jq_failures?: FilterFailures; jq_warnings?: FilterWarnings; next?: string; remaining: string; scanned_bytes: string; scanned_records: string }
 export type RecordSchema = { error?: string; guid?: string; id?: number; type?: string }
 export type RefusedClient = { address: string; client_id?: string; connections: number; idle_seconds?: number; node: number; reason: string; service: string; user?: string }
+export type Remedy = { action?: string; command?: string; page?: string; path?: string }
 export type ReplicaChange = { from: Array<number>; partition: number; to: Array<number> }
 export type ReplicationChange = { dry_run?: boolean; replication_factor: number }
 export type ReplicationPlan = { partitions: Array<ReplicaChange> }
@@ -215,10 +218,11 @@ export type SummaryReport = { matched_records: string; notes: Array<string>; row
 export type SummarySkip = { count: string; field?: string; offset: string; partition: number; reason: string }
 export type TailEvent = { incomplete?: string; jq_failures?: FilterFailures; jq_warnings?: FilterWarnings; next: string; records: Array<Record> }
 export type TimeConfirmation = { time_ms: string | number }
-export type Topic = { id: string; internal: boolean; name: string; offline_partitions: number; partition_count: number; records?: string; replication_factor: number; size_bytes?: string; under_replicated_partitions: number }
+export type Topic = { id: string; internal: boolean; name: string; offline_partitions: number; partition_count: number; records?: string; replication_factor: number; retention?: string; size_bytes?: string; under_replicated_partitions: number }
 export type TopicCreated = { id: string; name: string; partition_count?: number; replication_factor?: number }
 export type TopicCreation = { name: string; partition_count?: number; replication_factor?: number; settings?: { [key: string]: string } }
-export type TopicDetail = { id: string; internal: boolean; name: string; offline_partitions: number; partition_count: number; partitions: Array<TopicPartition>; records?: string; replication_factor: number; size_bytes?: string; under_replicated_partitions: number }
+export type TopicDetail = { id: string; internal: boolean; name: string; offline_partitions: number; partition_count: number; partitions: Array<TopicPartition>; records?: string; replication_factor: number; retention?: string; size_bytes?: string; under_replicated_partitions: number }
+export type TopicLoss = { loses: boolean; records?: string; text: string; topic: string }
 export type TopicPartition = { end_offset?: string; leader?: number; leader_epoch: number; partition: number; replicas: Array<TopicReplica>; size_bytes?: string; start_offset?: string }
 export type TopicPartitions = { partitions?: Array<number>; topic: string }
 export type TopicReplica = { in_sync: boolean; move?: "adding" | "removing"; node: number; offline: boolean; size_bytes?: string }
@@ -336,6 +340,7 @@ export interface Routes {
   "GET /groups/{group}/lag": { args: { path: { group: string } }; result: LagHistory }
   "DELETE /groups/{group}/offsets/{topic}": { args: { path: { group: string; topic: string }; query?: { partition?: Array<number | string> } }; result: undefined }
   "POST /groups/{group}/reset": { args: { path: { group: string }; body: OffsetReset }; result: OffsetResetResult }
+  "POST /loss-previews": { args: { body: PlannedChange }; result: LossPreview }
   "GET /machine": { args: { query?: { node?: number | string } }; result: NodeMachine }
   "GET /machine/history": { args: { query?: { node?: number | string; minutes?: number | string } }; result: MetricHistory }
   "GET /machines": { args: {  }; result: NodeMachines }
@@ -411,21 +416,21 @@ export interface Routes {
   "GET /topics/{topic}/audit/{partition}/consistency": { args: { path: { topic: string; partition: number | string }; query: { size?: number | string; from: number | string } }; result: AuditProof }
   "GET /topics/{topic}/audit/{partition}/proof": { args: { path: { topic: string; partition: number | string }; query: { size?: number | string; offset: number | string } }; result: AuditProof }
   "GET /topics/{topic}/audit/{partition}/tree": { args: { path: { topic: string; partition: number | string } }; result: AuditTree }
-  "GET /topics/{topic}/export": { args: { path: { topic: string }; query?: { partition?: Array<number | string>; search?: string; match_case?: boolean; key?: string; jq?: string; decode?: boolean; isolation?: "read_uncommitted" | "read_committed"; schema?: string; schema_version?: number | string; schema_message?: string; from_offset?: number | string; to_offset?: number | string; from_time?: string; to_time?: string; format?: "jsonl" | "csv"; fields?: Array<string>; all_fields?: boolean; header_only?: boolean; time_zone?: string; decimal?: "point" | "comma"; skip_unreadable?: boolean; strict?: boolean } }; result: undefined }
+  "GET /topics/{topic}/export": { args: { path: { topic: string }; query?: { partition?: Array<number | string>; search?: string; match_case?: boolean; key?: string; key_filter?: string; jq?: string; decode?: boolean; isolation?: "read_uncommitted" | "read_committed"; schema?: string; schema_version?: number | string; schema_message?: string; from_offset?: number | string; to_offset?: number | string; from_time?: string; to_time?: string; time_zone?: string; format?: "jsonl" | "csv"; fields?: Array<string>; all_fields?: boolean; header_only?: boolean; decimal?: "point" | "comma"; skip_unreadable?: boolean; strict?: boolean } }; result: undefined }
   "GET /topics/{topic}/key": { args: { path: { topic: string }; query: { key: string; base64?: boolean; at?: string; partition?: Array<number | string>; decode?: boolean; truncate?: number | string; schema?: string; schema_version?: number | string; schema_message?: string } }; result: KeyRecord }
   "GET /topics/{topic}/key/history": { args: { path: { topic: string }; query: { key: string; base64?: boolean; at?: string; partition?: Array<number | string>; decode?: boolean; truncate?: number | string; schema?: string; schema_version?: number | string; schema_message?: string; order?: "oldest" | "newest"; limit?: number | string; after?: string } }; result: KeyHistory }
-  "GET /topics/{topic}/logs": { args: { path: { topic: string }; query?: { partition?: Array<number | string>; host?: Array<string>; app?: Array<string>; severity?: string; search?: string; match_case?: boolean; from_time?: string; truncate?: number | string; to_time?: string; order?: "oldest" | "newest"; limit?: number | string; after?: string } }; result: LogPage }
-  "GET /topics/{topic}/logs/tail": { args: { path: { topic: string }; query?: { partition?: Array<number | string>; host?: Array<string>; app?: Array<string>; severity?: string; search?: string; match_case?: boolean; from_time?: string; truncate?: number | string; last?: number | string; after?: string } }; result: LogTailEvent }
+  "GET /topics/{topic}/logs": { args: { path: { topic: string }; query?: { partition?: Array<number | string>; host?: Array<string>; app?: Array<string>; severity?: string; search?: string; match_case?: boolean; from_time?: string; time_zone?: string; key_filter?: string; jq?: string; truncate?: number | string; to_time?: string; order?: "oldest" | "newest"; limit?: number | string; after?: string } }; result: LogPage }
+  "GET /topics/{topic}/logs/tail": { args: { path: { topic: string }; query?: { partition?: Array<number | string>; host?: Array<string>; app?: Array<string>; severity?: string; search?: string; match_case?: boolean; from_time?: string; time_zone?: string; key_filter?: string; jq?: string; truncate?: number | string; last?: number | string; after?: string } }; result: LogTailEvent }
   "POST /topics/{topic}/partitions": { args: { path: { topic: string }; body: PartitionCountChange }; result: undefined }
-  "GET /topics/{topic}/records": { args: { path: { topic: string }; query?: { partition?: Array<number | string>; search?: string; match_case?: boolean; key?: string; jq?: string; decode?: boolean; isolation?: "read_uncommitted" | "read_committed"; schema?: string; schema_version?: number | string; schema_message?: string; from_offset?: number | string; to_offset?: number | string; from_time?: string; to_time?: string; scan_ms?: number | string; order?: "oldest" | "newest"; limit?: number | string; after?: string; truncate?: number | string } }; result: RecordPage }
+  "GET /topics/{topic}/records": { args: { path: { topic: string }; query?: { partition?: Array<number | string>; search?: string; match_case?: boolean; key?: string; key_filter?: string; jq?: string; decode?: boolean; isolation?: "read_uncommitted" | "read_committed"; schema?: string; schema_version?: number | string; schema_message?: string; from_offset?: number | string; to_offset?: number | string; from_time?: string; to_time?: string; time_zone?: string; scan_ms?: number | string; order?: "oldest" | "newest"; limit?: number | string; after?: string; truncate?: number | string } }; result: RecordPage }
   "POST /topics/{topic}/records": { args: { path: { topic: string }; body: RecordBatch }; result: Produced }
   "PUT /topics/{topic}/replication-factor": { args: { path: { topic: string }; body: ReplicationChange }; result: ReplicationPlan }
-  "GET /topics/{topic}/series": { args: { path: { topic: string }; query?: { partition?: Array<number | string>; search?: string; match_case?: boolean; key?: string; jq?: string; decode?: boolean; isolation?: "read_uncommitted" | "read_committed"; schema?: string; schema_version?: number | string; schema_message?: string; from_offset?: number | string; to_offset?: number | string; from_time?: string; to_time?: string; scan_ms?: number | string; field?: string; more_fields?: string; time_field?: string; exact?: boolean; exact_ms?: number | string; points?: number | string; lines?: number | string } }; result: Series }
+  "GET /topics/{topic}/series": { args: { path: { topic: string }; query?: { partition?: Array<number | string>; search?: string; match_case?: boolean; key?: string; key_filter?: string; jq?: string; decode?: boolean; isolation?: "read_uncommitted" | "read_committed"; schema?: string; schema_version?: number | string; schema_message?: string; from_offset?: number | string; to_offset?: number | string; from_time?: string; to_time?: string; time_zone?: string; scan_ms?: number | string; field?: string; more_fields?: string; time_field?: string; exact?: boolean; exact_ms?: number | string; points?: number | string; lines?: number | string } }; result: Series }
   "GET /topics/{topic}/settings": { args: { path: { topic: string } }; result: Settings }
   "PATCH /topics/{topic}/settings": { args: { path: { topic: string }; body: SettingsChange }; result: undefined }
-  "GET /topics/{topic}/summary": { args: { path: { topic: string }; query?: { field?: Array<string>; by?: Array<string>; every?: string; day_start?: string; time_zone?: string; from_time?: string; to_time?: string; time_field?: string; time_format?: string; partition?: Array<number | string>; search?: string; match_case?: boolean; key?: string; jq?: string; decode?: boolean; strict?: boolean; decimal?: "point" | "comma"; schema?: string; schema_version?: number | string; schema_message?: string; format?: "json" | "csv" } }; result: undefined }
-  "GET /topics/{topic}/summary/stream": { args: { path: { topic: string }; query?: { field?: Array<string>; by?: Array<string>; every?: string; day_start?: string; time_zone?: string; from_time?: string; to_time?: string; time_field?: string; time_format?: string; partition?: Array<number | string>; search?: string; match_case?: boolean; key?: string; jq?: string; decode?: boolean; strict?: boolean; decimal?: "point" | "comma"; schema?: string; schema_version?: number | string; schema_message?: string; format?: "cells" | "csv" | "jsonl" } }; result: SummaryEvent }
-  "GET /topics/{topic}/tail": { args: { path: { topic: string }; query?: { partition?: Array<number | string>; search?: string; match_case?: boolean; key?: string; jq?: string; decode?: boolean; isolation?: "read_uncommitted" | "read_committed"; schema?: string; schema_version?: number | string; schema_message?: string; last?: number | string; after?: string; truncate?: number | string } }; result: TailEvent }
+  "GET /topics/{topic}/summary": { args: { path: { topic: string }; query?: { field?: Array<string>; fields?: Array<string>; by?: Array<string>; every?: string; day_start?: string; time_zone?: string; from_time?: string; to_time?: string; time_field?: string; time_format?: string; partition?: Array<number | string>; search?: string; match_case?: boolean; key?: string; key_filter?: string; jq?: string; decode?: boolean; strict?: boolean; decimal?: "point" | "comma"; schema?: string; schema_version?: number | string; schema_message?: string; format?: "json" | "csv" } }; result: undefined }
+  "GET /topics/{topic}/summary/stream": { args: { path: { topic: string }; query?: { field?: Array<string>; fields?: Array<string>; by?: Array<string>; every?: string; day_start?: string; time_zone?: string; from_time?: string; to_time?: string; time_field?: string; time_format?: string; partition?: Array<number | string>; search?: string; match_case?: boolean; key?: string; key_filter?: string; jq?: string; decode?: boolean; strict?: boolean; decimal?: "point" | "comma"; schema?: string; schema_version?: number | string; schema_message?: string; format?: "cells" | "csv" | "jsonl" } }; result: SummaryEvent }
+  "GET /topics/{topic}/tail": { args: { path: { topic: string }; query?: { partition?: Array<number | string>; search?: string; match_case?: boolean; key?: string; key_filter?: string; jq?: string; decode?: boolean; isolation?: "read_uncommitted" | "read_committed"; schema?: string; schema_version?: number | string; schema_message?: string; last?: number | string; after?: string; truncate?: number | string } }; result: TailEvent }
   "GET /topics/{topic}/transactions": { args: { path: { topic: string } }; result: OpenTransactions }
   "POST /topics/{topic}/transactions/abort": { args: { path: { topic: string }; body: HangingTransaction }; result: undefined }
   "POST /topics/{topic}/trim": { args: { path: { topic: string }; body: Trim }; result: TrimResult }

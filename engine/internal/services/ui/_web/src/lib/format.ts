@@ -69,3 +69,7 @@ export const plural = (n: Numeric, one: string, many = `${one}s`) => `${count(n)
 export const capitalize = (text: string) => text.replace(/^[a-z](?=[a-z]*(?:[ ,]|$))/, (c) => c.toUpperCase())
 
 export const words = (identifier: string) => capitalize(identifier.replaceAll('_', ' '))
+
+/** Completes a question that discards a reader's position. */
+export const unread = (n: string | number | bigint = 0, noun = 'record') =>
+  Number(n) > 0 ? `, with ${plural(Number(n), `unread ${noun}`)}` : ''

@@ -141,5 +141,5 @@ function Confirm({ title, body, action, typed, run, settle }: NonNullable<typeof
 export function Confirmations() {
   const current = useStore(pending)
   useLayoutEffect(() => () => pending.value?.settle(false), []) // the session has ended
-  return current ? <Confirm {...current} /> : null
+  return current ? <Confirm key={current.title} {...current} /> : null
 }

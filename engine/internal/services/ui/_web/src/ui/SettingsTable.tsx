@@ -24,7 +24,8 @@ interface Props {
   settings: Setting[]
   /** The level at which changes are made. */
   own: 'topic' | 'node' | 'cluster'
-  onChange: (change: SettingsChange) => Promise<unknown>
+  /** The result is false if the user has declined the change. */
+  onChange: (change: SettingsChange) => Promise<boolean>
 }
 
 export function SettingsTable({ settings, own, onChange }: Props) {
@@ -42,7 +43,7 @@ export function SettingsTable({ settings, own, onChange }: Props) {
       title: `Reset ${s.name}?`,
       body: s.inherited === undefined ? 'The inherited value applies again.' : `The value becomes ${s.inherited} again.`,
       action: 'Reset',
-      run: () => onChange({ unset: [s.name] }).then(() => toast(`Reset ${s.name}`)),
+      run: () => onChange({ unset: [s.name] }).then((done) => done && toast(`Reset ${s.name}`)),
     })
   const value = (s: Setting) => (
     <>
@@ -109,7 +110,8 @@ export function SettingsTable({ settings, own, onChange }: Props) {
 function EditSetting({ setting, onChange, onClose }: { setting: Setting; onChange: Props['onChange']; onClose: () => void }) {
   const { name } = setting
   const [value, setValue] = useState(setting.value ?? (setting.type === 'boolean' ? 'false' : ''))
-  const save = () => onChange({ set: { [name]: setting.sensitive ? value : value.trim() } }).then(() => toast(`Changed ${name}`))
+  const save = () =>
+    onChange({ set: { [name]: setting.sensitive ? value : value.trim() } }).then((done) => done && toast(`Changed ${name}`))
   return (
     <FormDialog title={name} submit="Save" onClose={onClose} onSubmit={save}>
       {setting.doc && (
@@ -128,9 +130,6 @@ function EditSetting({ setting, onChange, onClose }: { setting: Setting; onChang
           onInput={setValue}
           hint={explain(name, value)}
         />
-      )}
-      {/retention\.(ms|bytes|hours|minutes)$|cleanup\.policy$/.test(name) && (
-        <Notice tone="warn">This change can delete records for good.</Notice>
       )}
       {!setting.has_effect && <Notice>cairn accepts this setting, but ignores it.</Notice>}
     </FormDialog>

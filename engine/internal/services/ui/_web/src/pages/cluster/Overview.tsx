@@ -1,3 +1,4 @@
+import { Remedy, withoutCommand } from './Remedy'
 import './cluster.css'
 import { download } from '../../api/client'
 import { useQuery } from '../../api/hooks'
@@ -44,7 +45,7 @@ function ClusterOverview() {
         )
       }
     >
-      {cluster.error === undefined && <Load query={doctor}>{(report) => <Health report={report} />}</Load>}
+      {cluster.error === undefined && <Load query={doctor}>{(report) => <Health report={report} onChange={doctor.reload} />}</Load>}
       {doctor.data?.findings.filter(isExposure).map((f) => (
         <Exposure key={f.text} finding={f} />
       ))}
@@ -59,16 +60,17 @@ const grades = {
   ok: { tone: 'ok', icon: 'check', name: 'Passed' },
 } as const
 
-function Findings({ findings }: { findings: Finding[] }) {
+function Findings({ findings, onChange }: { findings: Finding[]; onChange: () => void }) {
   return (
     <ul class="findings">
-      {findings.map(({ grade, text }) => (
-        <li key={text}>
-          <span class={grades[grade].tone} role="img" aria-label={grades[grade].name}>
-            <Icon name={grades[grade].icon} />
+      {findings.map((finding) => (
+        <li key={finding.text}>
+          <span class={grades[finding.grade].tone} role="img" aria-label={grades[finding.grade].name}>
+            <Icon name={grades[finding.grade].icon} />
           </span>
           <span>
-            <Message text={capitalize(text)} />
+            <Message text={capitalize(withoutCommand(finding))} />
+            <Remedy finding={finding} onDone={onChange} />
           </span>
         </li>
       ))}
@@ -87,7 +89,7 @@ function Exposure({ finding }: { finding: Finding }) {
   )
 }
 
-function Health({ report }: { report: DoctorReport }) {
+function Health({ report, onChange }: { report: DoctorReport; onChange: () => void }) {
   const others = report.findings.filter((f) => !isExposure(f))
   const [problems = [], notes = [], passed = []] = ['bad', 'note', 'ok'].map((grade) => others.filter((f) => f.grade === grade))
   return (
@@ -96,12 +98,12 @@ function Health({ report }: { report: DoctorReport }) {
       <h2 aria-live="polite">
         {report.healthy ? 'The cluster is healthy' : `${plural(problems.length, 'problem needs', 'problems need')} attention`}
       </h2>
-      {problems.length > 0 && <Findings findings={problems} />}
+      {problems.length > 0 && <Findings onChange={onChange} findings={problems} />}
       <details>
         <summary>
           {plural(passed.length, 'check')} passed{notes.length > 0 && `, ${plural(notes.length, 'note')}`}
         </summary>
-        <Findings findings={[...notes, ...passed]} />
+        <Findings onChange={onChange} findings={[...notes, ...passed]} />
       </details>
       <Resolved />
     </section>

@@ -2,12 +2,12 @@ import { useState } from 'preact/hooks'
 import { api } from '../../api/client'
 import { useAction, useQuery } from '../../api/hooks'
 import type { ConnectorTask, ConnectorTest, Connector as Status } from '../../api/schema'
-import { bytes, capitalize, count, missing, words } from '../../lib/format'
+import { bytes, capitalize, count, missing, plural, words } from '../../lib/format'
 import { href, navigate, type PageProps } from '../../lib/router'
 import { useSession } from '../../lib/session'
 import { Badge, Button, Card, confirm, Empty, ErrorNotice, Facts, Load, Menu, Page, Stat, Stats, Table, Text, Time, toast } from '../../ui'
 import { ConnectorForm } from './ConnectorForm'
-import { backlog, Findings, State, TestResult, total } from './status'
+import { backlog, Condition, Findings, State, TestResult, total } from './status'
 
 export function Connector({ params: { name = '' } }: PageProps) {
   const { admin } = useSession()
@@ -24,7 +24,7 @@ export function Connector({ params: { name = '' } }: PageProps) {
   const remove = () =>
     confirm({
       title: `Delete connector ${name}?`,
-      body: 'Its settings and its position are deleted, and retention no longer keeps the records that it has not sent. Topics stay.',
+      body: `Its settings and its position are deleted, and retention no longer keeps the ${connector ? plural(String(total(connector, 'backlog_records')), 'record') : 'records'} that it has not sent. Topics stay.`,
       action: 'Delete connector',
       typed: name,
       run: async () => {
@@ -54,7 +54,7 @@ export function Connector({ params: { name = '' } }: PageProps) {
   )
   const badge = connector && (
     <>
-      <State state={connector.state} />{' '}
+      <Condition connector={connector} />{' '}
       <Badge>
         <Text value={connector.type} />
       </Badge>

@@ -6,7 +6,7 @@ import { href, navigate } from '../../lib/router'
 import { useSession } from '../../lib/session'
 import { Badge, Button, Card, Empty, Load, Page, Table, Text } from '../../ui'
 import { ConnectorForm } from './ConnectorForm'
-import { backlog, State, total } from './status'
+import { backlog, Condition, total } from './status'
 
 export function Connectors() {
   const connectors = useLoad((signal) => all('GET /connectors', { signal }), [], 5000)
@@ -47,7 +47,7 @@ export function Connectors() {
                   sort: (c) => c.state,
                   cell: (c) => (
                     <>
-                      <State state={c.state} />{' '}
+                      <Condition connector={c} />{' '}
                       {c.state !== 'FAILED' && c.findings.some((f) => f.bad) && <Badge tone="bad">Needs attention</Badge>}
                     </>
                   ),

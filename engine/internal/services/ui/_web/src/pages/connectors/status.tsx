@@ -6,6 +6,14 @@ const tones = { RUNNING: 'ok', PAUSED: 'warn', STOPPED: 'neutral', FAILED: 'bad'
 
 export const State = ({ state }: { state: Connector['state'] }) => <Badge tone={tones[state]}>{words(state.toLowerCase())}</Badge>
 
+/** A connector runs even while it cannot reach the other side, which must not look healthy. */
+export function Condition({ connector: { state, findings } }: { connector: Connector }) {
+  const tone = findings.some((f) => f.bad) ? 'bad' : 'warn'
+  if (state !== 'RUNNING' || findings.length === 0) return <State state={state} />
+  const down = findings.some((f) => f.code === 'link-down' || f.code === 'remote-unavailable')
+  return <Badge tone={tone}>{down ? 'Disconnected' : 'Running'}</Badge>
+}
+
 /** Sums a counter over a connector's tasks. */
 export const total = (connector: Connector, counter: keyof ConnectorCounters) =>
   connector.tasks.reduce((sum, task) => sum + BigInt(task.counters[counter]), 0n)

@@ -50,7 +50,7 @@ export function FilterNotices({ topic, report: { jq_failures, jq_warnings } }: {
           spelling and case.
         </Notice>
       )}
-      {jq_warnings?.comparisons?.map((text) => (
+      {[jq_warnings?.comparisons ?? [], jq_warnings?.conversion ?? []].flat().map((text) => (
         <Notice key={text} tone="warn">
           <Message text={capitalize(text)} />
         </Notice>

@@ -2,10 +2,10 @@ import { useState } from 'preact/hooks'
 import { api } from '../../api/client'
 import { useQuery } from '../../api/hooks'
 import type { GroupDetail, GroupPartition } from '../../api/schema'
-import { count, plural } from '../../lib/format'
+import { count, plural, unread } from '../../lib/format'
 import { href, navigate, type PageProps } from '../../lib/router'
 import { Button, Card, confirm, Empty, Load, Menu, Notice, Page, Stat, Stats, Table, Text, toast } from '../../ui'
-import { big, ranges } from './input'
+import { big, ranges, total } from './input'
 import { LagChart } from './LagChart'
 import { amount, none, refreshMs, State, TopicLink } from './parts'
 import { ResetOffsets } from './Reset'
@@ -18,7 +18,7 @@ export function GroupPage({ params }: PageProps) {
   const [resetting, setResetting] = useState(false)
   const remove = async () => {
     const deleted = await confirm({
-      title: `Delete group ${name}?`,
+      title: `Delete group ${name}${unread(group?.lag)}?`,
       body: share
         ? 'This deletes its start offsets and acknowledgements. Consumers that join it later start where share.auto.offset.reset says.'
         : 'This deletes its committed offsets. Consumers that join it later start where auto.offset.reset says.',
@@ -90,7 +90,7 @@ function Offsets({ group, onChange }: { group: GroupDetail; onChange: () => void
     members.length > 1 ? plural(members.length, 'member') : clients.get(members[0] ?? '')
   const forget = async (topic: string) => {
     const deleted = await confirm({
-      title: `Delete the offsets for ${topic}?`,
+      title: `Delete the offsets for ${topic}${unread(total(group.partitions.filter((p) => p.topic === topic).map((p) => p.lag)))}?`,
       body: 'The group forgets its position in every partition of this topic. The records stay.',
       action: 'Delete offsets',
       run: () => api('DELETE /groups/{group}/offsets/{topic}', { path: { group: group.name, topic } }),

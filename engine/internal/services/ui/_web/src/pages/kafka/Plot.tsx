@@ -31,7 +31,7 @@ const byTimestamp = '.'
 
 export function Plot({ name, topic, version }: ReaderProps) {
   const { selected, partition, notice } = usePartitions(topic)
-  const filter = { partition, key: useValue('key'), ...useDecoding() }
+  const filter = { partition, key_filter: useValue('key'), ...useDecoding() }
   const from = useValue('from')
   const to = useValue('to')
   const combined = useValue('combined') !== ''
@@ -61,7 +61,7 @@ export function Plot({ name, topic, version }: ReaderProps) {
           <div class="kafka-grow">
             <ParamField name="field" label="Field" placeholder={field ? fieldName(field) : 'sensors.0.temperature'} />
           </div>
-          <ParamField name="key" label="Key" placeholder="Any" suggestions={keys.known} />
+          <ParamField name="key" label="Key" placeholder="Any, or plant/+/temp" suggestions={keys.known} />
           <PartitionSelect partitions={topic?.partition_count ?? 0} value={selected} onChange={(partition) => select({ partition })} />
           <PeriodFields from={from} to={to} />
           <SchemaFields />
@@ -123,7 +123,7 @@ function FieldChart({ topic, fields, filter, from, to, timeField, version, lines
   // A full scan follows if the quick one has only sampled. It repeats for a period that ends now.
   const moving = from.startsWith('-')
   const refine = !quick.loading && (moving || quick.data?.sampled === true)
-  const exact = !moving && !!(from || to || filter.key)
+  const exact = !moving && !!(from || to || filter.key_filter)
   const [exactFor, setExactFor] = useState('') // the query for which the user has asked for every record
   const unlimited = exactFor === JSON.stringify(query)
   const full = useLoad(
@@ -151,7 +151,7 @@ function FieldChart({ topic, fields, filter, from, to, timeField, version, lines
     groups: ['key'],
     from,
     to,
-    key: filter.key ?? '',
+    key: filter.key_filter ?? '',
     partition: String(partition),
     'time-field': timeField,
   }
@@ -170,8 +170,8 @@ function FieldChart({ topic, fields, filter, from, to, timeField, version, lines
         const actions = first && (
           <>
             <a href={summaryLink}>Summarize</a>
-            <a href={href(['topics', topic, 'records'], { ...period, ...schema, key: filter.key ?? '' })}>Show records</a>
-            {filter.key && (
+            <a href={href(['topics', topic, 'records'], { ...period, ...schema, key: filter.key_filter ?? '' })}>Show records</a>
+            {filter.key_filter && (
               <Button small onClick={() => select({ key: '' })}>
                 All keys
               </Button>

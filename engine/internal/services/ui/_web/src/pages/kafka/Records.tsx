@@ -42,7 +42,7 @@ export function Records({ name, topic, version }: ReaderProps) {
     partition,
     search: useValue('search'),
     match_case: useValue('case') !== '',
-    key: useValue('key'),
+    key_filter: useValue('key'),
     jq: useValue('jq').trim(),
     isolation: committed ? ('read_committed' as const) : undefined,
   }
@@ -66,7 +66,7 @@ export function Records({ name, topic, version }: ReaderProps) {
   if (to && start !== 'live') bounds = { ...bounds, to_time: to }
   if (to && start === 'time' && Number(to) <= Number(time)) problem = 'The end time must be after the start time.'
   const path = { topic: name }
-  const searching = filter.search !== '' || filter.key !== '' || filter.jq !== ''
+  const searching = filter.search !== '' || filter.key_filter !== '' || filter.jq !== ''
   const key = JSON.stringify([start, bounds, filter, truncate])
   const table = (records: KafkaRecord[]) => (
     <RecordTable
@@ -137,7 +137,7 @@ export function Records({ name, topic, version }: ReaderProps) {
           {start === 'time' && <TimeField label="Time" value={time} onChange={(time) => select({ time })} />}
           {start !== 'live' && <TimeField label="End time" value={to} onChange={(to) => select({ to })} />}
           <PartitionSelect partitions={topic?.partition_count ?? 0} value={selected} onChange={(partition) => select({ partition })} />
-          <ParamField name="key" label="Key" placeholder="Any" suggestions={keys.known} />
+          <ParamField name="key" label="Key" placeholder="Any, or plant/+/temp" suggestions={keys.known} />
           {decode && <SchemaFields />}
           <div class="kafka-grow">
             <ParamField name="search" label="Search" placeholder="Key, value, header" />

@@ -1,13 +1,14 @@
 import { useState } from 'preact/hooks'
 import { api, hasStatus } from '../../api/client'
 import { useQuery } from '../../api/hooks'
-import { count } from '../../lib/format'
+import { capitalize, count, missing } from '../../lib/format'
 import { href, navigate, type PageProps } from '../../lib/router'
 import { Button, confirm, Empty, Load, Menu, Page, SettingsTable, Stat, Stats, Tabs, toast } from '../../ui'
 import { Audit } from './Audit'
 import { TopicGroups } from './Groups'
 import { Key } from './Key'
 import { Logs } from './Logs'
+import { changeSettings, DeletionLoss } from './loss'
 import { Partitions } from './Partitions'
 import { Plot } from './Plot'
 import { Produce } from './Produce'
@@ -36,7 +37,7 @@ export function TopicPage({ params }: PageProps) {
   const remove = async () => {
     const deleted = await confirm({
       title: `Delete topic ${name}?`,
-      body: 'This deletes all of its records, and the offsets that groups have committed for it. It cannot be undone.',
+      body: <DeletionLoss topic={name} />,
       action: 'Delete topic',
       typed: name,
       run: () => api('DELETE /topics/{topic}', { path: { topic: name } }),
@@ -62,6 +63,7 @@ export function TopicPage({ params }: PageProps) {
       <Menu label="Topic actions" items={[...changes, { label: 'Delete topic', danger: true, onSelect: remove }]} />
     </>
   )
+  const [retention = missing, ...limits] = topic?.retention?.split(', ') ?? []
   const reader = { name, topic, version }
   const views: Record<string, () => preact.JSX.Element> = {
     records: () => <Records {...reader} />,
@@ -81,7 +83,8 @@ export function TopicPage({ params }: PageProps) {
     <Page title={name} crumbs={crumbs} badge={topic && <TopicHealth topic={topic} damage={damage} />} actions={actions}>
       <DamageNotice topic={name} damage={damage} />
       <Stats brief>
-        <Stat label="Records" value={amount(topic?.records)} />
+        <Stat label="Records (estimate)" value={amount(topic?.records)} />
+        <Stat label="Retention" value={capitalize(retention)} hint={limits.join(', ') || undefined} />
         <Stat label="Size" value={size(topic?.size_bytes)} />
         <Stat label="Partitions" value={topic ? count(topic.partition_count) : none} />
         <Stat label="Replication factor" value={topic ? count(topic.replication_factor) : none} />
@@ -106,10 +109,9 @@ function TopicSettings({ topic }: { topic: string }) {
         <SettingsTable
           settings={settings}
           own="topic"
-          onChange={async (body) => {
-            await api('PATCH /topics/{topic}/settings', { path: { topic }, body })
-            query.reload()
-          }}
+          onChange={(body) =>
+            changeSettings({ topic, ...body }, () => api('PATCH /topics/{topic}/settings', { path: { topic }, body }).then(query.reload))
+          }
         />
       )}
     </Load>

@@ -24,7 +24,7 @@ import {
   toast,
 } from '../../ui'
 import { big, settingLines, total } from './input'
-import { amount, NoneYet, refreshMs, size, TopicLink } from './parts'
+import { amount, NoneYet, none, refreshMs, size, TopicLink } from './parts'
 import { DamageNotice, healthOf, TopicHealth, useDamage } from './TopicHealth'
 
 export function TopicsPage() {
@@ -50,7 +50,7 @@ export function TopicsPage() {
               <Stats>
                 <Stat label="Topics" value={count(topics.length)} />
                 <Stat label="Partitions" value={count(topics.reduce((n, t) => n + t.partition_count, 0))} />
-                <Stat label="Records" value={amount(total(topics.map((t) => t.records)))} />
+                <Stat label="Records (estimate)" value={amount(total(topics.map((t) => t.records)))} />
                 <Stat label="Size before replication" value={size(total(topics.map((t) => t.size_bytes)))} />
               </Stats>
               <Toolbar>
@@ -92,8 +92,9 @@ function TopicTable({ topics, damage, filtered }: { topics: Topic[]; damage: Dam
           },
           { title: 'Partitions', numeric: true, wide: true, sort: (t) => t.partition_count, cell: (t) => count(t.partition_count) },
           { title: 'Replicas', numeric: true, wide: true, sort: (t) => t.replication_factor, cell: (t) => t.replication_factor },
-          { title: 'Records', numeric: true, wide: true, sort: (t) => big(t.records), cell: (t) => amount(t.records) },
+          { title: 'Records (estimate)', numeric: true, wide: true, sort: (t) => big(t.records), cell: (t) => amount(t.records) },
           { title: 'Size', numeric: true, sort: (t) => big(t.size_bytes), cell: (t) => size(t.size_bytes) },
+          { title: 'Retention', wide: true, cell: (t) => <span class="breakable">{t.retention ?? none}</span> },
         ]}
       />
     </Card>

@@ -37,6 +37,7 @@ function addWarnings(a?: FilterWarnings, b?: FilterWarnings): FilterWarnings | u
   return {
     missing_fields: a.missing_fields?.filter((field) => b.missing_fields?.includes(field)),
     comparisons: a.comparisons ?? b.comparisons,
+    conversion: a.conversion ?? b.conversion,
   }
 }
 

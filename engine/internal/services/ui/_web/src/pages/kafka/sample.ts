@@ -5,7 +5,7 @@ import { useLoad } from '../../api/hooks'
 /** The parameters that select records by partition and contents. */
 export type Filter = {
   partition?: (string | number)[]
-  key?: string
+  key_filter?: string
   jq?: string
   decode?: boolean
   schema?: string
@@ -13,13 +13,13 @@ export type Filter = {
 }
 
 /** Loads the newest records, from which a page suggests fields. */
-export function useSample(topic: string, { partition, key, decode, schema, schema_message }: Filter, version = 0) {
+export function useSample(topic: string, { partition, key_filter, decode, schema, schema_message }: Filter, version = 0) {
   return useLoad(
     async (signal) => {
-      const query = { partition, key, decode, schema, schema_message, order: 'newest' as const, limit: 50, truncate: 64 << 10 }
+      const query = { partition, key_filter, decode, schema, schema_message, order: 'newest' as const, limit: 50, truncate: 64 << 10 }
       return (await api('GET /topics/{topic}/records', { path: { topic }, query, signal })).items
     },
-    [topic, String(partition), key, decode, schema, schema_message, version],
+    [topic, String(partition), key_filter, decode, schema, schema_message, version],
   )
 }
 

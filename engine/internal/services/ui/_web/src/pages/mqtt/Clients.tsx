@@ -1,7 +1,7 @@
 import { api } from '../../api/client'
 import { usePages, useQuery } from '../../api/hooks'
 import type { MQTTClient } from '../../api/schema'
-import { count, dateTime } from '../../lib/format'
+import { count, dateTime, unread } from '../../lib/format'
 import { useParam } from '../../lib/router'
 import { useSession } from '../../lib/session'
 import { visible } from '../../lib/text'
@@ -9,9 +9,9 @@ import { Badge, Card, Checkbox, confirm, Empty, Facts, Load, Menu, SearchField, 
 import { none, refreshMs } from '../kafka/parts'
 import { explain } from './reasons'
 
-function disconnect({ id }: MQTTClient, session: boolean) {
+function disconnect({ id, queued }: MQTTClient, session: boolean) {
   return confirm({
-    title: session ? `Delete the session of ${id}?` : `Disconnect ${id}?`,
+    title: session ? `Delete the session of ${id}${unread(queued, 'message')}?` : `Disconnect ${id}?`,
     body: session
       ? 'This disconnects the client, and deletes its subscriptions and queued messages. It cannot be undone.'
       : 'This triggers its will, if it has one. The client may connect again.',

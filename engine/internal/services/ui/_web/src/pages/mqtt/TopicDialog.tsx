@@ -7,12 +7,10 @@ import { href } from '../../lib/router'
 import { Button, BytesView, confirm, Dialog, Facts, Notice, Time, toast } from '../../ui'
 import { refreshMs } from '../kafka/parts'
 import { Publish } from './Publish'
+import { recording } from './recorded'
 
 /** The tree keeps this many bytes of each payload. */
 export const payloadBytesMax = 2048
-
-/** The Kafka topic of the default source. A record's key is its MQTT topic. */
-const recording = 'mqtt'
 
 /** Shows a topic's last message. `retained` says whether the topic has a retained one, which may be older. */
 export function TopicDialog({ message: m, retained, onClose }: { message: MQTTMessage; retained: boolean; onClose: () => void }) {
@@ -51,7 +49,7 @@ export function TopicDialog({ message: m, retained, onClose }: { message: MQTTMe
       <Facts
         items={[
           ['Received', <Time key="time" millis ms={m.timestamp_ms} />],
-          ['QoS', m.qos],
+          m.qos >= 0 && ['QoS', m.qos],
           ['Retained', retained ? (m.retain ? 'Yes' : 'An earlier message') : 'No'],
           m.content_type && ['Content type', m.content_type],
           recorded && ['History', history],

@@ -1,11 +1,13 @@
 import { useRef, useState } from 'preact/hooks'
 import { stream } from '../../api/client'
+import { useLoad } from '../../api/hooks'
 import { count, plural } from '../../lib/format'
 import { visible } from '../../lib/text'
 import { Badge, Button, Card, Empty, ErrorNotice, Notice, Table, Text, Time } from '../../ui'
 import { LiveBar, useLive } from '../kafka/live'
 import { Glimpse } from '../kafka/RecordTable'
 import { ParamField, useValue } from '../kafka/selection'
+import { recordedMessages } from './recorded'
 import { payloadBytesMax, TopicDialog } from './TopicDialog'
 import { type Level, TopicTree } from './tree'
 
@@ -22,7 +24,7 @@ export function Topics() {
   )
 }
 
-/** Builds a tree from the retained and live messages that match a filter. */
+/** Builds a tree from the recorded, retained and live messages that match a filter. */
 function useTopicTree(filter: string) {
   const [tree] = useState(() => new TopicTree())
   const received = useRef({ skipped: 0 }) // each event replaces the object, which makes the next draw render
@@ -43,6 +45,10 @@ function useTopicTree(filter: string) {
     },
     () => setShown(received.current),
   )
+  // A user who may not read the recording still gets the retained and live messages.
+  useLoad(async (signal) => {
+    for await (const message of recordedMessages(filter, payloadBytesMax, signal)) tree.recall(message)
+  }, [])
   return { tree, skipped, live }
 }
 
@@ -79,7 +85,11 @@ function LiveTree({ filter }: { filter: string }) {
           rows={tree.rows(isOpen)}
           rowKey={(l) => l.path}
           pageSize={100}
-          empty={<Empty title="No messages yet">The tree shows retained messages, and others that arrive while it is live.</Empty>}
+          empty={
+            <Empty title="No messages yet">
+              The tree shows retained and recently recorded messages, and others that arrive while it is live.
+            </Empty>
+          }
           columns={[
             { title: 'Topic', cell: name },
             {

@@ -59,6 +59,12 @@ export class TopicTree {
     for (const each of trail) each.messages++
   }
 
+  /** Adds a recorded message, unless the tree has one of its topic. It does not count as received. */
+  recall(message: MQTTMessage) {
+    const level = this.trails.has(message.topic) ? undefined : this.insert(message.topic).at(-1)
+    if (level) level.latest = message
+  }
+
   /** Prepares for a new stream, which begins with the retained messages that still exist. */
   restart() {
     for (const trail of this.trails.values()) for (const level of trail) level.retained = false

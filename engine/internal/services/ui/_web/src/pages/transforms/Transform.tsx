@@ -2,7 +2,7 @@ import { useState } from 'preact/hooks'
 import { api } from '../../api/client'
 import { useLoad, useQuery } from '../../api/hooks'
 import type { Record as KafkaRecord, Transform as Status, TransformProgress } from '../../api/schema'
-import { capitalize, count, missing } from '../../lib/format'
+import { capitalize, count, missing, unread } from '../../lib/format'
 import { href, navigate, type PageProps } from '../../lib/router'
 import { Button, Card, Code, confirm, Facts, Load, Menu, Page, Stat, Stats, Table, Text, Time, toast } from '../../ui'
 import { Findings } from '../connectors/status'
@@ -19,7 +19,7 @@ export function Transform({ params: { name = '' } }: PageProps) {
   const transform = query.data
   const remove = () =>
     confirm({
-      title: `Delete transform ${name}?`,
+      title: `Delete transform ${name}${unread(transform?.progress?.lag)}?`,
       body: 'Its steps, its position and its state are deleted, with any open windows. Topics and models stay.',
       action: 'Delete transform',
       typed: name,

@@ -108,7 +108,7 @@ export function QuestionForm({ asked, offers, partitions, onAsk }: Props) {
             <TextField label="Another field" placeholder="sensors.0.temperature" value={otherField} onInput={setOtherField} />
             <TextField label="Group by another field" placeholder="machine.id" value={otherGroup} onInput={setOtherGroup} />
             <TextField label="Time field" placeholder="The timestamp" suggestions={offers.times} {...text('time-field')} />
-            <TextField label="Only this key" placeholder="Any" {...text('key')} />
+            <TextField label="Only this key" placeholder="Any, or plant/+/temp" {...text('key')} />
             <PartitionSelect partitions={partitions} value={q.partition} onChange={(partition) => change({ partition })} />
             <div class="kafka-grow">
               <TextField label="jq filter" mono placeholder='.state == "running"' {...text('jq')} />

@@ -46,7 +46,7 @@ export const toRequest = (q: Question) => ({
   time_zone: q['time-zone'],
   time_field: q['time-field'],
   jq: q.jq,
-  key: q.key,
+  key_filter: q.key,
   schema: q.schema,
   schema_message: q['schema-message'],
   partition: q.partition ? [q.partition] : undefined,

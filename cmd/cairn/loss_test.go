@@ -1,0 +1,85 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"cairn/cmd/cairn/internal/cli"
+)
+
+// hourly returns n exported records, which are half an hour, one and a half hours, … old.
+func hourly(n int) (lines string) {
+	for i := n; i > 0; i-- {
+		lines += fmt.Sprintf(`{"timestamp":%d,"value":"v"}`+"\n", time.Now().Add(30*time.Minute-time.Duration(i)*time.Hour).UnixMilli())
+	}
+	return lines
+}
+
+func testLossIsCounted(t *testing.T, s *testNode) {
+	s.tell([]step{
+		{line: "topic create kept retention.ms=6mo", out: []string{"Retention: 180 days."}},
+		{line: "produce kept --input-format records", in: hourly(10)},
+		{line: "group reset keeper --topic kept --to 1"},
+		{line: "group reset keeper --topic kept --to end --dry-run", errs: "skips unread records of topic kept: up to 9 records"},
+		{line: "topic alter kept --unset retention.ms", errs: "(7 days) can delete records: none now, and up to 10 records later"},
+		{line: "topic describe kept", out: []string{"(retention: 7 days)"}},
+	})
+	for _, harmless := range []string{"topic alter kept retention.ms=1y", "topic alter kept max.message.bytes=5000", "group reset keeper --topic kept --to 0 --dry-run"} {
+		if r := s.do("", harmless); r.code != cli.ExitOK || strings.Contains(r.errs, "warning") {
+			t.Errorf("%s: exit %d, %s", harmless, r.code, r.errs)
+		}
+	}
+	s.tell([]step{
+		{line: "topic alter kept retention.ms=4h", errs: "up to 6 records now, and 4 later; group keeper has yet to read up to 5 records"},
+		{line: "group delete keeper", errs: "up to 9 records"},
+		{line: "topic delete kept", errs: "deletes all records: up to "},
+	})
+}
+
+func TestABrokerSettingCostsOnlyTheTopicsThatInheritIt(t *testing.T) {
+	t.Parallel()
+	s := serveBox(t, map[string]string{"log.retention.hours": "48"})
+	s.tell([]step{
+		{line: "topic create own retention.ms=-1 retention.bytes=1GiB", out: []string{"no time limit, up to 1 GiB per partition"}},
+		{line: "produce own --input-format records", in: hourly(5)},
+		{line: "produce heir --input-format records", in: hourly(5), errs: "(retention: 2 days)"},
+		{line: "topic alter heir retention.ms=3d"},
+		{line: "topic alter heir --unset retention.ms", errs: "shorter retention (2 days)"},
+	})
+	if r := s.do("", "broker alter log.retention.ms=2h"); !strings.Contains(r.errs, "up to 3 records now") || strings.Contains(r.errs, "topic own") {
+		t.Error(r.errs)
+	}
+}
+
+// self returns the test binary, which TestMain lets act as cairn.
+func self(t *testing.T) string {
+	t.Helper()
+	path, err := os.Executable()
+	if err != nil || os.Getenv("CAIRN_EMULATED") != "" {
+		t.Skip("this binary cannot start itself:", err)
+	}
+	return path
+}
+
+func testOnlyAPersonIsAsked(t *testing.T, s *testNode) {
+	for i, c := range []struct {
+		script, typed string
+		deletes       bool
+	}{{`exec "$@"`, "n", false}, {`exec "$@"`, "y", true}, {`exec "$@" --yes`, "n", true}, {`"$@"; exit $?`, "n", true}, {`exec "$@" 2>/dev/null`, "n", true}} {
+		topic := fmt.Sprint("asked-", i)
+		s.tell([]step{{line: "produce " + topic + " a"}})
+		keyboard, terminal := openTerminal(t)
+		keyboard.WriteString(c.typed + "\n")
+		cmd := exec.CommandContext(t.Context(), "sh", "-c", c.script, "sh", self(t), "topic", "delete", topic, "--data", s.data)
+		cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = terminal, terminal, terminal, &syscall.SysProcAttr{Setsid: true, Setctty: true}
+		err := cmd.Run()
+		if gone := !strings.Contains(s.do("", "topic list").out, topic); gone != c.deletes || (err == nil) != c.deletes {
+			t.Errorf("%+v: deleted: %t, %v", c, gone, err)
+		}
+	}
+}
