@@ -167,6 +167,9 @@ func applyAddress(c *cobra.Command) error {
 		}
 		return c.Flags().Set("node", net.JoinHostPort(a.host, a.port))
 	}
+	if nodes[0].protocol == "bootstrap" && c.Parent().Name() == "acl" { // only MQTT's ACLs need HTTP
+		flag = "bootstrap"
+	}
 	return useNodes(c, flag, nodes)
 }
 

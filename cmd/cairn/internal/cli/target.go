@@ -61,6 +61,10 @@ func (a givenAddress) isDefault(ctx context.Context) bool {
 func selectSocket(c *cobra.Command, flag string) (LocalSocket, error) {
 	socket := findLocalSocket(c, flag)
 	err := CheckTarget(c, flag, socket)
+	if _, inVariable := AddressGiven(c, flag); hasAddress(c) && !c.Flags().Changed(flag) && (err != nil || inVariable) {
+		nodes, _ := parseAddresses(ConnectionFlag(c, "address").Value.String()) // applyAddress has checked it
+		socket, err = "", useNodes(c, flag, nodes)                              // the command's second protocol
+	}
 	address := ""
 	if socket == "" {
 		address, _ = c.Flags().GetString(flag)

@@ -66,6 +66,10 @@ test('remedies: a disconnected uplink does not look healthy', async (t) => {
     await t.open('/connectors')
     await t.row(/offline-centre.*Disconnected/).waitFor()
     await t.check('connectors-disconnected')
+    await t.row(/offline-centre.*3 records/).waitFor()
+    await t.open('/topics/unsent')
+    await t.choose('Topic actions', 'Delete topic')
+    await t.see(/offline-centre reads this topic, and has a backlog of 3 records/)
   } finally {
     await t.api('DELETE', '/connectors/offline-centre')
   }

@@ -46,10 +46,10 @@ export function Connectors() {
                   title: 'State',
                   sort: (c) => c.state,
                   cell: (c) => (
-                    <>
+                    <span class="breakable">
                       <Condition connector={c} />{' '}
                       {c.state !== 'FAILED' && c.findings.some((f) => f.bad) && <Badge tone="bad">Needs attention</Badge>}
-                    </>
+                    </span>
                   ),
                 },
                 {
