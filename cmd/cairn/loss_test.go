@@ -49,7 +49,7 @@ func TestABrokerSettingCostsOnlyTheTopicsThatInheritIt(t *testing.T) {
 		{line: "produce own --input-format records", in: hourly(5)},
 		{line: "produce heir --input-format records", in: hourly(5), errs: "(retention: 2 days)"},
 		{line: "topic alter heir retention.ms=3d"},
-		{line: "topic alter heir --unset retention.ms", errs: "shorter retention (2 days)"},
+		{line: "topic alter heir --unset retention.ms", errs: "less retention (2 days)"},
 	})
 	if r := s.do("", "broker alter log.retention.ms=2h"); !strings.Contains(r.errs, "up to 3 records now") || strings.Contains(r.errs, "topic own") {
 		t.Error(r.errs)
@@ -81,5 +81,20 @@ func testOnlyAPersonIsAsked(t *testing.T, s *testNode) {
 		if gone := !strings.Contains(s.do("", "topic list").out, topic); gone != c.deletes || (err == nil) != c.deletes {
 			t.Errorf("%+v: deleted: %t, %v", c, gone, err)
 		}
+	}
+}
+
+func TestTheBacklogOfAStoppedConnectorIsCounted(t *testing.T) {
+	t.Parallel()
+	s := serveBox(t)
+	local := " --data " + s.data
+	for _, c := range [][2]string{
+		{"produce a 1 2 3", ""}, {"produce b 1 2", ""}, {"produce c 1 2 3 4", ""},
+		{"connect create up --paused --type uplink --config site=s topics=a,b,c bootstrap.servers=127.0.0.1:9", ""}, {"connect stop up", ""},
+		{"connect update up topics=b,c", "not processed: up to 3 records"},
+		{"topic delete b", "connector up has yet to read up to 2 records"},
+		{"connect delete up", "not processed: up to 4 records"},
+	} {
+		expect(t, "", c[0]+local, cli.ExitOK, c[1])
 	}
 }

@@ -158,3 +158,16 @@ func TestAChangeWithAnUnknownOutcomeIsSentOnce(t *testing.T) {
 		t.Errorf("%d requests", changes.Load())
 	}
 }
+
+func TestAWitnessIsTheLastChoice(t *testing.T) {
+	t.Parallel()
+	nodes := newMembers(t, 3)
+	nodes[0].flags = append(nodes[0].flags, "--witness")
+	for _, m := range nodes {
+		m.start(t)
+	}
+	eventually(t, "", "status --address 127.0.0.1:9,"+nodes[0].http, "all of its 3 nodes")
+	for _, line := range []string{"produce t 1", "summarize t"} {
+		eventually(t, "", fmt.Sprintf("%s --address http://%s,http://%s", line, nodes[0].http, nodes[1].http), "")
+	}
+}

@@ -36,7 +36,7 @@ func TestProduceDoesNotLoseHistorySilently(t *testing.T) {
 	in := func(d time.Duration) string { return fmt.Sprintf("t\n%d\n", time.Now().Add(d).Unix()) }
 	serveBox(t, map[string]string{"log.retention.hours": "48"}).tell([]step{
 		{in: in(-72 * time.Hour), line: "produce older --file - --time-field t", errs: "the default of 2 days"},
-		{in: in(-time.Hour), line: "produce recent --file - --time-field t", errs: "created topic recent (retention: 7 days)"},
+		{in: in(-time.Hour), line: "produce recent --file - --time-field t", errs: "created topic recent (retention: 2 days)"},
 		{in: oldReadings, line: "produce recent" + importReadings, code: cli.ExitFailed, errs: "`cairn topic alter recent --config retention.ms=-1`, or else use --allow-expired (nothing was produced)"},
 		{in: `{"t":1584176400}`, line: "produce recent --input-format jsonl --time-field t", code: cli.ExitFailed, errs: "--allow-expired"},
 		{in: oldReadings, line: "produce recent --allow-expired --quiet" + importReadings, errs: "warning: the input has 2 records from 2020-03-14T10:00:00Z on"},

@@ -125,3 +125,15 @@ type ConnectorCheck struct {
 	Error string `json:"error,omitempty"`
 	Note  string `json:"note,omitempty"`
 }
+
+// Backlogs lists records that connectors and transforms have yet to process.
+type Backlogs struct {
+	Items []Backlog `json:"items"`
+}
+
+// Backlog is what a connector has yet to process of one topic.
+type Backlog struct {
+	Connector string `json:"connector"`
+	Topic     string `json:"topic" doc:"Empty for partitions that cannot be counted at the moment."`
+	Records   Int64  `json:"records" doc:"The offsets after its stored position, or -1 without a topic."`
+}

@@ -64,6 +64,7 @@ type LogPage struct {
 	Remaining      Int64      `json:"remaining" doc:"The number of offsets that later pages cover."`
 	ScannedRecords Int64      `json:"scanned_records" doc:"The records read for this page, whether they matched or not."`
 	Incomplete     string     `json:"incomplete,omitempty" doc:"Why selected entries may be missing, apart from those of later pages."`
+	Warnings       []string   `json:"warnings,omitempty" doc:"Likely mistakes in the jq filter."`
 }
 
 // LogTailEvent is one line of a tail of log entries. The first line is sent at once, and may have

@@ -228,3 +228,6 @@ func index(sections []Section) http.Handler {
 		}
 	})
 }
+
+// WitnessHeader in a response of /readyz tells clients to prefer a node that has data.
+const WitnessHeader = "Cairn-Witness"

@@ -32,7 +32,8 @@ func pathOf(segments ...string) (path string) {
 // counts. A finding that is not listed belongs to its subject.
 var places = []struct{ prefixes, page, command string }{
 	{"corruption- data- partitions-corrupt raft-log- znode-writes- records-set-aside", "/scrub", "scrub --status"},
-	{"partitions- topic min-isr- unclean- records- key-index-", "/topics", "topic list"},
+	{"partitions-", "/topics", "status"},
+	{"topic min-isr- unclean- records- key-index-", "/topics", "topic list"},
 	{"transactions-", "/transactions", "transaction hanging"},
 	{"mqtt-acls-", "/acls/mqtt", "security status"},
 	{"mqtt-", "/mqtt", "mqtt status"},

@@ -97,21 +97,28 @@ func OfGroupDeletion(ctx context.Context, client kmsg.Requestor, names ...string
 	return all
 }
 
-// Backlog returns the number of records that a connector or a transform has yet to process.
-func Backlog(c *api.Connector) (n int64) {
-	for _, t := range c.Tasks {
-		n += int64(t.Counters.BacklogRecords)
+// OfBacklogs returns the loss of abandoning backlogs of one connector.
+func OfBacklogs(name string, all []api.Backlog) Loss {
+	l := Loss{Kind: "connector", Name: name, Reasons: []string{Abandons}}
+	for _, b := range all {
+		if b.Records < 0 {
+			l.Records = Unknown
+			break
+		}
+		l.Records += int64(b.Records)
 	}
-	return n
+	return l
 }
 
-// AddConnectors adds the connectors that use a topic and have a backlog. It is for a deletion or a
-// trim, because retention keeps their records.
-func (l *Loss) AddConnectors(all []api.Connector) {
-	for _, c := range all {
-		uses := slices.ContainsFunc(c.Tasks, func(t api.ConnectorTask) bool { return slices.Contains(t.Topics, l.Name) })
-		if n := min(Backlog(&c), l.Records); uses && n > 0 {
-			l.Unread = slices.Insert(l.Unread, 0, Reader{"connector " + c.Name, n})
+// Abandons is the reason of a loss that discards the position of a connector or a transform.
+const Abandons = "abandons the records that it has not processed"
+
+// AddConnectors adds the connectors that have a backlog in the topic. It is for a deletion or a trim,
+// because retention keeps their records.
+func (l *Loss) AddConnectors(all []api.Backlog) {
+	for _, b := range all {
+		if n := min(int64(b.Records), l.Records); b.Topic == l.Name && n > 0 {
+			l.Unread = slices.Insert(l.Unread, 0, Reader{"connector " + b.Connector, n})
 		}
 	}
 }

@@ -22,7 +22,7 @@ func (r *reasons) add(applies bool, text string) {
 func Deletions(was, next *settings.Topic) []string {
 	var r reasons
 	r.add(next.Delete && (lower(next.Retention, was.Retention) || lower(next.RetentionBytes, was.RetentionBytes)),
-		"shorter retention ("+Retention(next)+") can delete records")
+		"less retention ("+Retention(next)+") can delete records")
 	r.add(next.Delete != was.Delete || next.Compact != was.Compact, "another cleanup policy can delete records")
 	r.add(next.Compact && compactsSooner(was, next), "compaction deletes records sooner")
 	return r

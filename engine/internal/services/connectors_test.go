@@ -24,6 +24,8 @@ var connectorRows = func() []row {
 		{ID: "getConnector", Path: "/connectors/roles", Want: viewers},
 		{ID: "getConnectorConfig", Path: "/connectors/roles/config", Want: admins(200)},
 		{ID: "replaceConnectorConfig", Path: "/connectors/roles/config", Body: hook(), Want: admins(200)},
+		{ID: "listBacklogs", Path: "/connector-backlogs", Want: viewers},
+		{ID: "previewConnectorLoss", Path: "/connectors/roles/loss-previews", Body: `{"set":{"format":"json"}}`, Want: admins(200)},
 		{ID: "updateConnectorConfig", Path: "/connectors/roles/config", Body: `{"set":{"format":"json"}}`, Want: admins(200)},
 		{ID: "pauseConnector", Path: "/connectors/roles/pause", Want: admins(204)},
 		{ID: "stopConnector", Path: "/connectors/roles/stop", Want: admins(204)},

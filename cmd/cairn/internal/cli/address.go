@@ -189,7 +189,9 @@ func useNodes(c *cobra.Command, flag string, nodes []nodeAddress) error {
 		default:
 			return Usage("--address %s has the port of %s, but this command uses %s: omit the port, or use --%s", a.text, ProtocolNames[a.protocol], ProtocolNames[flag], flag)
 		}
-		if a.protocol == "" && flag != "http" && a.port != "" {
+		if a.protocol == "" && flag == "http" && a.port != "" {
+			targetOf(c.Context()).advice = "This command took " + a.port + " for the HTTP port, which is that of the web console."
+		} else if a.protocol == "" && a.port != "" {
 			targetOf(c.Context()).advice = fmt.Sprintf("This command took %s for a %s port. If it is the HTTP port, use --address http://%s.", a.port, ProtocolNames[flag], address)
 		}
 	}

@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"cairn/engine/api/client"
-	"cairn/internal/loss"
 
 	"github.com/spf13/cobra"
 )
@@ -25,8 +24,6 @@ type Collection[T any] struct {
 	Fetch func(*client.Client, context.Context) ([]T, error)
 	// HasSettings means that commands take settings after the name, so that a name has no "=".
 	HasSettings bool
-	// Backlog, unless it is nil, returns the number of records that a resource has yet to process.
-	Backlog func(*T) int64
 }
 
 // Path returns the path of a resource.
@@ -95,7 +92,7 @@ func (k Collection[T]) Action(verb, done, short string) *cobra.Command {
 	if verb == "delete" {
 		method, suffix = http.MethodDelete, ""
 	}
-	c := &cobra.Command{
+	return &cobra.Command{
 		Use: verb + " NAME…", Short: short, Args: cobra.MinimumNArgs(1), Example: "  " + fmt.Sprintf(k.Example, verb),
 		Hidden: verb == "acknowledge", // `cairn acknowledge` replaces it
 		RunE: func(c *cobra.Command, names []string) error {
@@ -111,26 +108,4 @@ func (k Collection[T]) Action(verb, done, short string) *cobra.Command {
 			})
 		},
 	}
-	if verb == "delete" && k.Backlog != nil {
-		AddYes(c).PreRunE = func(c *cobra.Command, names []string) error { return k.ConfirmAbandon(c, names...) }
-	}
-	return c
-}
-
-// ConfirmAbandon is ConfirmLoss for a change that discards the positions of resources.
-func (k Collection[T]) ConfirmAbandon(c *cobra.Command, names ...string) error {
-	var all []loss.Loss
-	_ = k.Each("describe", names, func(name, path string) error { // the change itself reports a failure
-		var one T
-		err := k.Area.Send(c, http.MethodGet, path, nil, &one)
-		l := loss.Loss{Kind: k.Noun, Name: name, Reasons: []string{"abandons the records that it has not processed"}}
-		if err == nil {
-			l.Records = k.Backlog(&one)
-		} else if Unavailable(err) && !isDialError(err) {
-			l.Records = loss.Unknown
-		}
-		all = append(all, l)
-		return err
-	})
-	return ConfirmLoss(c, all...)
 }

@@ -104,11 +104,11 @@ func EnvOr(name, value string) string {
 
 // Kafka connects to the Kafka cluster that the flags select.
 func Kafka(c *cobra.Command, opts ...kgo.Opt) (*kgo.Client, error) {
-	addresses, _ := c.Flags().GetString("bootstrap")
 	socket, err := selectSocket(c, "bootstrap")
 	if err != nil {
 		return nil, err
 	}
+	addresses, _ := c.Flags().GetString("bootstrap") // selectSocket may have set it
 	logins, err := kafkaLogins(c)
 	if err != nil {
 		return nil, err

@@ -5,11 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"os"
 	"slices"
 
 	"cairn/engine/api"
-	"cairn/engine/api/client"
 	"cairn/internal/loss"
 	"cairn/platform/plaintext"
 	"cairn/platform/terminal"
@@ -25,7 +25,7 @@ var ErrDeclined = errors.New("nothing was changed")
 
 // AddYes adds the flag for ConfirmLoss.
 func AddYes(c *cobra.Command) *cobra.Command {
-	c.Flags().Bool("yes", false, "do not ask before records are lost; a script is never asked")
+	c.Flags().Bool("yes", false, "do not ask before records are lost")
 	return c
 }
 
@@ -63,10 +63,12 @@ func ConfirmLoss(c *cobra.Command, all ...loss.Loss) error {
 	return c.Flags().Set("yes", "true")
 }
 
-// ConnectorsBesideKafka returns the connectors of a Kafka command's cluster, if they can be read at
-// once. It is for a question: a script does not wait for a port that it has not named.
-func ConnectorsBesideKafka(c *cobra.Command) []api.Connector {
-	if !Asks(c) {
+// BacklogsBesideKafka returns the connectors' backlogs in a Kafka command's cluster, if they can be
+// read at once. A script that names only Kafka's address does not wait for another port.
+func BacklogsBesideKafka(c *cobra.Command) []api.Backlog {
+	_, hasKafka := AddressGiven(c, "bootstrap")
+	_, hasHTTP := AddressGiven(c, "http")
+	if hasKafka && !hasHTTP && !hasAddress(c) && targetOf(c.Context()).context == "" && !Asks(c) {
 		return nil
 	}
 	outer := c.Context()
@@ -79,6 +81,24 @@ func ConnectorsBesideKafka(c *cobra.Command) []api.Connector {
 	if err != nil {
 		return nil
 	}
-	all, _ := fetchFrom(ctx, at, APIArea{}, (*client.Client).Connectors) // it needs a role
-	return all
+	var all api.Backlogs
+	_ = APIArea{}.Call(ctx, at, http.MethodGet, "/connector-backlogs", nil, &all) // it needs a role
+	return all.Items
+}
+
+// ConfirmingLoss makes a command confirm the loss of each resource that its arguments name.
+func ConfirmingLoss(c *cobra.Command, lossOf func(c *cobra.Command, name string) loss.Loss) *cobra.Command {
+	c.PreRunE = func(c *cobra.Command, names []string) error {
+		var all []loss.Loss
+		for _, name := range names {
+			all = append(all, lossOf(c, name))
+		}
+		return ConfirmLoss(c, all...)
+	}
+	return AddYes(c)
+}
+
+// Uncounted reports whether a request to count records has failed although the change may succeed.
+func Uncounted(err error) bool {
+	return err != nil && (errors.Is(err, ErrOlderRelease) || (Unavailable(err) && !isDialError(err)))
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"cairn/cmd/cairn/internal/contexts"
+	"cairn/engine/console"
 
 	"github.com/spf13/cobra"
 )
@@ -57,8 +58,8 @@ func firstToSucceed(ctx context.Context, n int, try func(context.Context, int) e
 
 var errNotReady = errors.New("the node is not ready")
 
-// selectNode returns a client for the first node that is ready. Without one, it prefers a node that
-// responds, because that node can say what is wrong.
+// selectNode returns a client for the first data node that is ready. Without one, it prefers a node
+// that responds, because that node can say what is wrong.
 func selectNode(c *cobra.Command, at *ConsoleClient, addresses []string) *ConsoleClient {
 	t := targetOf(c.Context())
 	start := max(slices.Index(addresses, t.selected()), 0)
@@ -75,7 +76,7 @@ func selectNode(c *cobra.Command, at *ConsoleClient, addresses []string) *Consol
 			Note(c, "none of the nodes %s is available", SomeNames(addresses))
 		}
 	} else if i > 0 {
-		Note(c, "using %s, because %s is not available", addresses[i], addresses[0])
+		Note(c, "using %s, because %s does not serve clients", addresses[i], addresses[0])
 	}
 	t.use(addresses[i])
 	return at.Elsewhere(addresses[i])
@@ -91,7 +92,7 @@ func (at *ConsoleClient) checkReady(ctx context.Context) error {
 		return err
 	}
 	defer func() { _ = resp.Body.Close() }() // read-only
-	if resp.StatusCode != http.StatusOK {
+	if resp.StatusCode != http.StatusOK || resp.Header.Get(console.WitnessHeader) != "" {
 		return errNotReady
 	}
 	return nil

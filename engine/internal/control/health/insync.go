@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"cairn/engine/broker/catalog"
+	"cairn/engine/console"
 	"cairn/engine/internal/control/httpjson"
 	"cairn/engine/internal/plural"
 )
@@ -23,6 +24,9 @@ import (
 
 // serveReady implements /readyz.
 func (r *Reporter) serveReady(w http.ResponseWriter, request *http.Request) {
+	if r.cfg.Witness {
+		w.Header().Set(console.WitnessHeader, "true")
+	}
 	check := r.CheckReady
 	if values, ok := request.URL.Query()["replicas"]; ok {
 		if !slices.Equal(values, []string{"in-sync"}) {

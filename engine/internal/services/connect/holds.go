@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"reflect"
 
+	"cairn/engine/api"
 	"cairn/engine/ensemble/jute"
 	"cairn/engine/internal/plural"
 	"cairn/engine/internal/servicekit/holder"
@@ -86,4 +88,40 @@ func (r *Runtime) addBacklog(ctx context.Context, c *connector, t *TaskStatus) {
 		t.Findings = append(t.Findings, task.Finding{Code: codeBacklogDeleted, Bad: true, Records: backlog.Lost,
 			Text: bound + plural.Count(backlog.Lost, "unsent record") + " had to be deleted while it was not running"})
 	}
+}
+
+// Backlogs returns what the holds of a connector, or of all for an empty name, keep in each topic.
+// Unlike a task's counters, holds exist in every state. With next, a connector's future settings, it
+// leaves out the topics that would still be held.
+func (r *Runtime) Backlogs(ctx context.Context, name string, next map[string]string) ([]api.Backlog, error) {
+	s, err := r.read(ctx)
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
+	defer cancel()
+	all := []api.Backlog{}
+	for _, c := range s.byName() {
+		if !c.Held || !c.holds() || (name != "" && c.name != name) {
+			continue
+		}
+		stays := func(string) bool { return false }
+		if next != nil {
+			config, _ := c.typ.Parse(next, false) // the change itself validates them
+			if reflect.DeepEqual(c.typ.Holds(config), c.typ.Holds(r.looseConfig(c))) {
+				continue
+			}
+			stays = c.typ.Holding(config)
+		}
+		backlog, err := r.deps.Kafka.Holds.Backlog(ctx, c.name, nil)
+		if err != nil || backlog.Partial {
+			all = append(all, api.Backlog{Connector: c.name, Records: -1})
+		}
+		for _, t := range backlog.Topics {
+			if t.Offsets > 0 && !stays(t.Name) {
+				all = append(all, api.Backlog{Connector: c.name, Topic: t.Name, Records: api.Int64(t.Offsets)})
+			}
+		}
+	}
+	return all, nil
 }

@@ -136,7 +136,8 @@ func (s *shared) readLogs(ctx context.Context, client *kgo.Client, in *readLogsI
 	if err != nil {
 		return out, err
 	}
-	page, _, err := s.page(ctx, search.topic, predicate, q)
+	page, warnings, err := s.page(ctx, search.topic, predicate, q)
+	out.Warnings = filterNotes(warnings)
 	out.Items, out.Remaining, out.ScannedRecords = logEntriesOf(page.Records), api.Int64(records.Count(page.Rest)), api.Int64(page.ScannedRecords)
 	out.Incomplete = cmp.Or(search.topic.Incomplete(), failureNote(page.Failures))
 	if len(page.Rest) > 0 {

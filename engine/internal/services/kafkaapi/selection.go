@@ -126,6 +126,9 @@ func (b *RecordBounds) parse(ctx context.Context, partitions []int32, now time.T
 	if err == nil {
 		s.ToTime, err = parseBound("to_time", b.ToTime, now.In(zone))
 	}
+	if s.FromTime != nil && s.ToTime != nil && *s.ToTime <= *s.FromTime {
+		api.Warn(ctx, "to_time is not after from_time, so no record is selected")
+	}
 	warn(ctx, numberNotes(now, b.FromTime, b.ToTime))
 	return s, err
 }

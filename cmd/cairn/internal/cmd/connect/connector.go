@@ -5,10 +5,12 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
+	"net/url"
 	"slices"
 
 	"cairn/cmd/cairn/internal/cli"
 	"cairn/engine/api"
+	"cairn/internal/loss"
 
 	"github.com/spf13/cobra"
 )
@@ -23,13 +25,13 @@ func Command() *cobra.Command {
 	}
 	cli.AddHTTP(c)
 	cli.Group(c)
-	c.AddCommand(connectCreate(), connectUpdate(), connectList(), connectStatus(), connectConfig(), connectTest(), connectTypes(),
+	c.AddCommand(connectCreate(), cli.AddYes(connectUpdate()), connectList(), connectStatus(), connectConfig(), connectTest(), connectTypes(),
 		connectors.Action("pause", "paused", "Pause connectors; retention keeps the records that they have not sent"),
 		connectors.Action("resume", "resumed", "Resume paused or stopped connectors"),
 		connectors.Action("stop", "stopped", "Stop connectors, so that their offsets can be changed"),
 		connectors.Action("restart", "restarted", "Restart the tasks of connectors"),
 		connectors.Action("acknowledge", "acknowledged", "Clear the findings about records that connectors have lost or repeated"),
-		connectors.Action("delete", "deleted", "Delete connectors, with their secrets and positions"))
+		cli.ConfirmingLoss(connectors.Action("delete", "deleted", "Delete connectors, with their secrets and positions"), deletionLoss))
 	return c
 }
 
@@ -98,6 +100,9 @@ func connectUpdate() *cobra.Command {
 			return cli.Usage("specify a change: KEY=VALUE, --from-file or --unset")
 		}
 		change := api.ConnectorUpdate{Set: set, Unset: *unset}
+		if err := cli.ConfirmLoss(c, fetchLoss(c, args[0], http.MethodPost, path+"/loss-previews", change)); err != nil {
+			return err
+		}
 		if err := connectorArea.CallWithSecrets(c, http.MethodPatch, path+"/config", change, nil); err != nil {
 			return fmt.Errorf("update connector %s: %w", args[0], err)
 		}
@@ -199,4 +204,17 @@ func printConnectorTest(p cli.Printer, t *api.ConnectorTest) error {
 		return fmt.Errorf("%d of %s failed", failed, cli.Count(len(t.Checks), "check"))
 	}
 	return nil
+}
+
+func deletionLoss(c *cobra.Command, name string) loss.Loss {
+	return fetchLoss(c, name, http.MethodGet, "/connector-backlogs?name="+url.QueryEscape(name), nil)
+}
+
+// fetchLoss asks for the backlogs that a change abandons. The change itself reports a failure.
+func fetchLoss(c *cobra.Command, name, method, path string, body any) loss.Loss {
+	var backlogs api.Backlogs
+	if cli.Uncounted(connectorArea.CallWithSecrets(c, method, path, body, &backlogs)) {
+		return loss.Loss{Kind: "connector", Name: name, Reasons: []string{"may abandon records"}, Records: loss.Unknown}
+	}
+	return loss.OfBacklogs(name, backlogs.Items)
 }

@@ -9,7 +9,6 @@ import (
 	"cairn/cmd/cairn/internal/cli"
 	"cairn/engine/api"
 	"cairn/engine/api/client"
-	"cairn/internal/loss"
 
 	"github.com/spf13/cobra"
 )
@@ -20,7 +19,7 @@ const connectorCallTime = 2 * time.Minute
 var connectorArea = cli.APIArea{Feature: "connectors", Timeout: connectorCallTime, ResponseBytesMax: cli.AnswerBytesMax, Explain: connectorError}
 
 var connectors = cli.Collection[api.Connector]{
-	Area: connectorArea, Noun: "connector", Backlog: loss.Backlog, Example: "cairn connect %s cloud", Fetch: (*client.Client).Connectors, HasSettings: true,
+	Area: connectorArea, Noun: "connector", Example: "cairn connect %s cloud", Fetch: (*client.Client).Connectors, HasSettings: true,
 }
 
 func isAssignment(arg string) bool { return strings.Contains(arg, "=") }

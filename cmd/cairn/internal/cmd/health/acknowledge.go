@@ -75,10 +75,14 @@ func matches(f api.Finding, words []string) bool {
 }
 
 func notAcknowledgeable(all []api.Finding, words []string) error {
+	var lasting string
 	for _, f := range all {
 		if f.Grade != string(doctor.Fine) && matches(f, words) {
-			return fmt.Errorf("this command cannot clear the finding %s, which says: %s", f.Code, f.Text)
+			lasting += "\n  " + f.Code + ": " + cli.OneLine(f.Text)
 		}
+	}
+	if lasting != "" {
+		return errors.New("these findings last as long as their cause; a connector's loss can be acknowledged once it works again:" + lasting)
 	}
 	return fmt.Errorf("no finding matches %q; `cairn acknowledge` lists those that can be acknowledged", strings.Join(words, " "))
 }

@@ -125,6 +125,7 @@ func (r *logReader) parseSelection(c *cobra.Command) (err error) {
 	key, _ := cli.KeyOf(c)
 	where, _ := c.Flags().GetString("where")
 	r.query["key_filter"], r.query["jq"] = []string{key}, []string{where}
+	var times []int64
 	for _, bound := range []struct {
 		flag, parameter string
 		open            selection.Kind
@@ -142,7 +143,11 @@ func (r *logReader) parseSelection(c *cobra.Command) (err error) {
 		}
 		if p.Kind != bound.open { // a time would leave out the entries without a timestamp
 			r.query.Set(bound.parameter, strconv.FormatInt(p.Millis, 10))
+			times = append(times, p.Millis)
 		}
+	}
+	if len(times) == 2 && times[1] <= times[0] {
+		cli.Note(c, "warning: --until is not after --since, so no entry is selected")
 	}
 	return nil
 }
@@ -176,6 +181,11 @@ func (r *logReader) printStored(ctx context.Context, lines int) (tail string, _ 
 		err := getLogs(ctx, r, r.path, page, func(p *api.LogPage) error {
 			tail = cmp.Or(tail, p.Tail)
 			r.warn(p.Incomplete)
+			if page.Get("after") == "" { // later pages would repeat them
+				for _, warning := range p.Warnings {
+					cli.Note(r.command, "warning: %s", warning)
+				}
+			}
 			if page.Set("after", p.Next); lines < 0 {
 				return r.print(p.Items)
 			}

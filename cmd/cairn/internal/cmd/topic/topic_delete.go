@@ -102,7 +102,7 @@ func topicTrim() *cobra.Command {
 func withReaders(c *cobra.Command, client *kgo.Client, all ...loss.Loss) []loss.Loss {
 	loss.AddGroups(c.Context(), client, all)
 	if slices.ContainsFunc(all, loss.Loss.Loses) {
-		connectors := cli.ConnectorsBesideKafka(c)
+		connectors := cli.BacklogsBesideKafka(c)
 		for i := range all {
 			all[i].AddConnectors(connectors)
 		}

@@ -36,7 +36,7 @@ var transformArea = cli.APIArea{
 }
 
 var (
-	transforms = cli.Collection[api.Transform]{Area: transformArea, Noun: "transform", Example: "cairn transform %s hot", Fetch: (*client.Client).Transforms, Backlog: backlogOf}
+	transforms = cli.Collection[api.Transform]{Area: transformArea, Noun: "transform", Example: "cairn transform %s hot", Fetch: (*client.Client).Transforms}
 	models     = cli.Collection[api.Model]{Area: transformArea, Noun: "model", Example: "cairn model %s faults", Fetch: (*client.Client).Models}
 )
 
@@ -54,15 +54,24 @@ func Command() *cobra.Command {
 		transforms.Action("pause", "paused", "Pause transforms; they keep their positions and their state"),
 		transforms.Action("resume", "resumed", "Resume paused transforms, or restart failed ones"),
 		transforms.Action("acknowledge", "acknowledged", "Clear the findings about records that transforms have lost or altered"),
-		transforms.Action("delete", "deleted", "Delete transforms, with their positions and their state; their topics remain"))
+		cli.ConfirmingLoss(transforms.Action("delete", "deleted", "Delete transforms, with their positions and their state; their topics remain"), positionLoss))
 	return c
 }
 
-func backlogOf(t *api.Transform) int64 {
-	if t.Progress == nil {
-		return loss.Unknown
+// positionLoss counts a transform's lag, which its creator may read without a role.
+func positionLoss(c *cobra.Command, name string) loss.Loss {
+	var t api.Transform
+	path, err := transforms.Path(name)
+	if err == nil {
+		err = transformArea.Send(c, http.MethodGet, path, nil, &t)
 	}
-	return int64(t.Progress.Lag)
+	l := loss.Loss{Kind: "transform", Name: name, Reasons: []string{loss.Abandons}}
+	if t.Progress != nil {
+		l.Records = int64(t.Progress.Lag)
+	} else if err == nil || cli.Uncounted(err) {
+		l.Records = loss.Unknown
+	}
+	return l
 }
 
 func addStepsFlags(c *cobra.Command) {
@@ -224,7 +233,7 @@ func checkUpdate(c *cobra.Command, name, path string, change api.TransformUpdate
 	case key && !jq, jq && !key && strings.Contains(old.Steps, "key_filter = "):
 		return cli.Usage("--key and --jq replace all steps, so give both; --key '' selects every key")
 	case change.From != nil && *change.From != old.From:
-		return transforms.ConfirmAbandon(c, name)
+		return cli.ConfirmLoss(c, positionLoss(c, name))
 	}
 	return nil
 }

@@ -73,11 +73,7 @@ func (c routes) replaceConfig(ctx context.Context, in *struct {
 	return configOf(info, err)
 }
 
-func (c routes) updateConfig(ctx context.Context, in *struct {
-	ConnectorName
-	Body v1.ConnectorUpdate
-},
-) (v1.ConnectorConfig, error) {
+func (c routes) updateConfig(ctx context.Context, in *updateInput) (v1.ConnectorConfig, error) {
 	info, err := c.runtime.Get(ctx, in.Name)
 	if err != nil {
 		return v1.ConnectorConfig{}, ProblemOf(err)

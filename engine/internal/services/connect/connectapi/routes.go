@@ -46,6 +46,8 @@ func Routes(t *api.Table, runtime *connect.Runtime) {
 	api.Handle(t, route("stopConnector", http.MethodPost, one+"/stop", "Stop a connector, so that its offsets can be changed", api.Admins), c.setTarget(connect.Stopped))
 	api.Handle(t, route("restartConnector", http.MethodPost, one+"/restart", "Restart a connector's tasks", api.Admins), c.restart)
 	api.Handle(t, route("acknowledgeConnector", http.MethodPost, one+"/acknowledge", "Clear the findings about a connector's lost or repeated records", api.Admins), c.acknowledge)
+	api.Handle(t, route("listBacklogs", http.MethodGet, "/connector-backlogs", "Count the records that connectors have yet to process", api.Viewers), c.backlogs)
+	api.Handle(t, route("previewConnectorLoss", http.MethodPost, one+"/loss-previews", "Count the backlog that a change of settings would abandon", api.Admins), c.previewLoss)
 	r = route("testConnector", http.MethodPost, one+"/test", "Test a connector's connections and permissions", api.Admins)
 	r.Timeout = testTimeout
 	api.Handle(t, r, c.testStored)

@@ -163,6 +163,7 @@ func (a connectors) check(ctx context.Context, run *resource.Run, c *resource.Ch
 		return resource.Invalid("", "a backup holds the CA's private key: log in as an admin, or set CAIRN_DATA to use the Unix socket")
 	}
 	if c.Have != nil {
+		a.countLoss(ctx, c)
 		return nil
 	}
 	list, err := a.runtime.List(ctx)

@@ -1,6 +1,7 @@
 package connectkinds
 
 import (
+	"context"
 	"slices"
 	"strings"
 
@@ -8,6 +9,7 @@ import (
 	"cairn/engine/internal/servicekit/resource"
 	"cairn/engine/internal/servicekit/settings"
 	"cairn/engine/internal/services/connect/task"
+	"cairn/internal/loss"
 )
 
 // identityKeys returns the settings that choose this site's place at a remote system.
@@ -30,7 +32,7 @@ func (a connectors) loss(have, want resource.Values) string {
 	losses := settingLosses(typ, before, after, have[stateKey] == "" && want[stateKey] != "")
 	losses.Add(true, outbound.TLSLoss(have, want))
 	losses.Add(have["signing.key"] != "" && want["signing.key"] == "", "a restore can no longer detect a forged backup")
-	held, stillHeld := holds(typ, before), holds(typ, after)
+	held, stillHeld := typ.Holding(before), typ.Holding(after)
 	for t := range a.metadata().Topics() {
 		if held(t.Name) && !stillHeld(t.Name) {
 			losses.Add(true, "lets retention delete the records of topic "+t.Name+" that it has not read")
@@ -75,12 +77,16 @@ func lacksAny(list, items []string) bool {
 	return slices.ContainsFunc(items, func(item string) bool { return !slices.Contains(list, item) })
 }
 
-// holds returns a function that tells whether a connector keeps a topic's records from retention.
-func holds(typ *task.Type, config settings.Config) func(topic string) bool {
-	if typ.Holds != nil {
-		if m, err := typ.Holds(config).Compile(); err == nil {
-			return m.Matches
-		}
+// countLoss adds the abandoned records to the loss of a change.
+func (a connectors) countLoss(ctx context.Context, c *resource.Change) {
+	var next map[string]string
+	if c.Loss == "" {
+		return
+	} else if c.Want != nil {
+		next = a.configOf(c.Name, c.Want)
 	}
-	return func(string) bool { return false }
+	backlogs, _ := a.runtime.Backlogs(ctx, c.Name, next) // the loss stands without its count
+	if l := loss.OfBacklogs(c.Name, backlogs); l.Loses() {
+		c.Loss += ": " + l.Extent()
+	}
 }

@@ -145,3 +145,13 @@ func AllowTestWrite(ctx context.Context) context.Context {
 
 // TestMayWrite reports whether a context comes from AllowTestWrite.
 func TestMayWrite(ctx context.Context) bool { return ctx.Value(testWriteKey{}) != nil }
+
+// Holding returns a function that tells whether a connector keeps a topic's records from retention.
+func (t *Type) Holding(config settings.Config) func(topic string) bool {
+	if t.Holds != nil {
+		if m, err := t.Holds(config).Compile(); err == nil {
+			return m.Matches
+		}
+	}
+	return func(string) bool { return false }
+}

@@ -61,7 +61,7 @@ testAlsoDegraded('topics: list, sort, trim, and see the readers', async (t) => {
   await t.link(small).waitFor()
   await t.check('topics')
   await t.field('Filter topics').fill('PLANT.')
-  await t.button('Records').click()
+  await t.button('Records (estimate)').click()
   await t.until('the URL has the filter', async () => t.page.url().includes('PLANT'))
   await t.page.reload()
   await rowsStartWith(t, 'Topics', /^plant\.boilers.* 60 /)

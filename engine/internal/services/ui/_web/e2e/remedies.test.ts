@@ -69,7 +69,14 @@ test('remedies: a disconnected uplink does not look healthy', async (t) => {
     await t.row(/offline-centre.*3 records/).waitFor()
     await t.open('/topics/unsent')
     await t.choose('Topic actions', 'Delete topic')
-    await t.see(/offline-centre reads this topic, and has a backlog of 3 records/)
+    await t.see(/offline-centre has yet to read up to 3 records/)
+    await t.open('/connectors/offline-centre')
+    await t.button(/^Edit/).click()
+    await t.field(/^topics( \(.*)?$/).fill('remedy')
+    await t.button('Save').click()
+    await t.see(/up to 3 records of topic unsent/)
+    await t.submit('Save and abandon')
+    await t.see('Saved connector offline-centre')
   } finally {
     await t.api('DELETE', '/connectors/offline-centre')
   }

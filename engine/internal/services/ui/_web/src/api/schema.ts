@@ -20,6 +20,8 @@ export type AuditPartition = { checkpoint: string; offset: string; origin: strin
 export type AuditProof = { checkpoint?: string; hashes: Array<string>; index?: string; leaf?: string; size: string }
 export type AuditSubtree = { hash: string; level: number; offset: string }
 export type AuditTree = { checkpoint: string; subtrees: Array<AuditSubtree> }
+export type Backlog = { connector: string; records: string; topic: string }
+export type Backlogs = { items: Array<Backlog> }
 export type Bytes = { base64?: string; text?: string }
 export type CARotation = { changed: boolean; current: string; next?: string; offline: Array<number>; pem: string; reissue: Array<string>; retired?: string; sites?: Array<string> }
 export type CARotationRequest = { force?: boolean; step: "replace" | "begin" | "finish" | "cancel" }
@@ -84,7 +86,7 @@ export type LagHistory = { interval_seconds: number; now: number; peak_interval_
 export type LagSeries = { topic: string; values: Array<number | null> }
 export type ListenerSecurity = { address: string; authentication: string; name?: string; service: string; tls: string }
 export type LogEntry = { app?: string; fields?: { [key: string]: string }; host?: string; message: Bytes; offset: string; partition: number; pid?: string; severity?: string; timestamp_ms: string; truncated?: boolean; unreadable?: string }
-export type LogPage = { incomplete?: string; items: Array<LogEntry>; next?: string; remaining: string; scanned_records: string; tail?: string }
+export type LogPage = { incomplete?: string; items: Array<LogEntry>; next?: string; remaining: string; scanned_records: string; tail?: string; warnings?: Array<string> }
 export type LogTailEvent = { entries: Array<LogEntry>; incomplete?: string; next: string }
 export type Login = { password: string; user: string }
 export type LoginState = { error?: Problem; login_required: boolean; session?: Session; waiting?: string }
@@ -308,6 +310,7 @@ export interface Routes {
   "GET /cluster/update": { args: {  }; result: ClusterUpdate }
   "PUT /cluster/update": { args: { body: ClusterUpdateRequest }; result: undefined }
   "POST /cluster/update/files": { args: {  }; result: UpdateFile }
+  "GET /connector-backlogs": { args: { query?: { name?: string } }; result: Backlogs }
   "POST /connector-tests": { args: { body: ConnectorDraft }; result: ConnectorTest }
   "GET /connector-types": { args: {  }; result: ConnectorTypes }
   "POST /connector-validations": { args: { body: ConnectorCreation }; result: undefined }
@@ -319,6 +322,7 @@ export interface Routes {
   "GET /connectors/{name}/config": { args: { path: { name: string } }; result: ConnectorConfig }
   "PATCH /connectors/{name}/config": { args: { path: { name: string }; body: ConnectorUpdate }; result: ConnectorConfig }
   "PUT /connectors/{name}/config": { args: { path: { name: string }; body: ConnectorSettings }; result: ConnectorConfig }
+  "POST /connectors/{name}/loss-previews": { args: { path: { name: string }; body: ConnectorUpdate }; result: Backlogs }
   "POST /connectors/{name}/pause": { args: { path: { name: string } }; result: undefined }
   "POST /connectors/{name}/restart": { args: { path: { name: string } }; result: undefined }
   "POST /connectors/{name}/resume": { args: { path: { name: string } }; result: undefined }

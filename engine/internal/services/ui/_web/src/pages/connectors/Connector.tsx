@@ -2,10 +2,11 @@ import { useState } from 'preact/hooks'
 import { api } from '../../api/client'
 import { useAction, useQuery } from '../../api/hooks'
 import type { ConnectorTask, ConnectorTest, Connector as Status } from '../../api/schema'
-import { bytes, capitalize, count, missing, plural, words } from '../../lib/format'
+import { bytes, capitalize, count, missing, words } from '../../lib/format'
 import { href, navigate, type PageProps } from '../../lib/router'
 import { useSession } from '../../lib/session'
 import { Badge, Button, Card, confirm, Empty, ErrorNotice, Facts, Load, Menu, Page, Stat, Stats, Table, Text, Time, toast } from '../../ui'
+import { Backlogs } from '../kafka/loss'
 import { ConnectorForm } from './ConnectorForm'
 import { backlog, Condition, Findings, State, TestResult, total } from './status'
 
@@ -24,7 +25,12 @@ export function Connector({ params: { name = '' } }: PageProps) {
   const remove = () =>
     confirm({
       title: `Delete connector ${name}?`,
-      body: `Its settings and its position are deleted, and retention no longer keeps the ${connector ? plural(String(total(connector, 'backlog_records')), 'record') : 'records'} that it has not sent. Topics stay.`,
+      body: (
+        <>
+          <p>Its settings and its position are deleted, and retention no longer keeps the records that it has not sent. Topics stay.</p>
+          <Backlogs name={name} />
+        </>
+      ),
       action: 'Delete connector',
       typed: name,
       run: async () => {

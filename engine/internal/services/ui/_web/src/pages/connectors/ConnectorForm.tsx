@@ -4,6 +4,7 @@ import { useAction, useQuery } from '../../api/hooks'
 import type { ConnectorConfig, ConnectorSetting, ConnectorTest } from '../../api/schema'
 import { capitalize } from '../../lib/format'
 import { Button, ErrorNotice, FormDialog, Load, Message, Row, Select, TextArea, TextField, toast } from '../../ui'
+import { confirmBacklogs } from '../kafka/loss'
 import { TestResult } from './status'
 
 type Config = Record<string, string>
@@ -49,6 +50,7 @@ export function ConnectorForm({
     setResult(await validated(api('POST /connector-tests', { body: { ...body, name: existing?.name } })))
   })
   async function save() {
+    if (existing && !(await confirmBacklogs(name, existing.config, body.config))) return false
     const saved = await validated(
       existing
         ? api('PUT /connectors/{name}/config', { path: { name }, body })
@@ -56,6 +58,7 @@ export function ConnectorForm({
     )
     toast(`Saved connector ${saved.name}`)
     onSaved(saved.name)
+    return true
   }
   function change(next: Config) {
     setValues(next)
