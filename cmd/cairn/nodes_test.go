@@ -95,7 +95,7 @@ func TestEveryReaderSkipsADeadNode(t *testing.T) {
 			eventually(t, "", "status"+flags, "running on 2 of its 3 nodes: node 1 is down")
 			eventually(t, "", "mqtt retained"+flags, "on")
 			// These commands report what the cluster has, or lacks, with an exit code.
-			failures := map[string]string{"doctor ": "node 1 at", "scrub --status": "node 1: not verified", "token list ": "DELEGATION_TOKEN_", "transaction describe x": "does not exist"}
+			failures := map[string]string{"acl list ": "SECURITY_DISABLED", "doctor ": "node 1 at", "scrub --status": "node 1: not verified", "token list ": "DELEGATION_TOKEN_", "transaction describe x": "does not exist"}
 			for _, line := range readingCommands(t) {
 				r := cairn(map[string]string{"diff -": "[topic.plain]\n", "schema check s - --type avro": `{"type":"long"}`}[line], strings.Fields(strings.Replace(line, "KEY", key, 1)+flags)...)
 				if want := failures[line]; r.code != cli.ExitOK && (want == "" || !strings.Contains(r.out+r.errs, want)) {

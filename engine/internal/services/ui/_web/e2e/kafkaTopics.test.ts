@@ -123,6 +123,6 @@ test('topics: a live tail continues while a leader is killed, and offline partit
   await t.field('Follow').check()
   await t.see(/^Live$/)
   await t.open('/topics')
-  await t.see(/^Records\s*–$/) // not the sum of the other topics
+  await t.see(/^Records \(estimate\)\s*–$/) // not the sum of the other topics
   await t.until('the topic is deleted', () => t.api('DELETE', '/topics/fragile').then(() => true))
 })
