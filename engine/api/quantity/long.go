@@ -36,11 +36,12 @@ func LongDuration(text string) (time.Duration, error) {
 	if !known {
 		return 0, errLongDuration
 	}
-	asSeconds, err := Duration(strings.TrimSuffix(text, word) + "s")
-	if err == nil && asSeconds > math.MaxInt64/(unit/time.Second) {
+	count, err := Duration(strings.TrimSuffix(text, word) + "s") // as if the unit were seconds
+	factor := int64(unit / time.Second)
+	if err == nil && int64(count) > math.MaxInt64/factor {
 		return 0, ErrTooLarge
 	}
-	return asSeconds * (unit / time.Second), err
+	return time.Duration(int64(count) * factor), err
 }
 
 // Words spells a duration for people, exactly to the millisecond, as in "1 day 12 hours".
