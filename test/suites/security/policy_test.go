@@ -47,7 +47,7 @@ func TestPolicyDecidesWhoIsServed(t *testing.T) {
 	// One column per client, in the order above. Kafka: plaintext, TLS, SASL, TLS and SASL, a
 	// certificate, a wrong password. ZooKeeper: plaintext, TLS, a certificate, a four-letter word.
 	for _, step := range []struct{ command, served string }{
-		{"status", "+-----++++"},
+		{"status", "+++++-++++"},
 		{"enable --transition", "+++++-++++"},
 		{"enable --yes --no-tls", "--+++---+-"},
 		{"enable --transition", "--+++---+-"},
