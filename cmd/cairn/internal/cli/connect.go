@@ -19,7 +19,6 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -109,7 +108,7 @@ func Kafka(c *cobra.Command, opts ...kgo.Opt) (*kgo.Client, error) {
 		return nil, err
 	}
 	addresses, _ := c.Flags().GetString("bootstrap") // selectSocket may have set it
-	logins, err := kafkaLogins(c)
+	login, err := loginOf(c)
 	if err != nil {
 		return nil, err
 	}
@@ -130,24 +129,24 @@ func Kafka(c *cobra.Command, opts ...kgo.Opt) (*kgo.Client, error) {
 		kgo.AlwaysRetryEOF(), // EOF may mean a restarting node, not a misconfigured client
 		kgo.RetryTimeout(2 * DialTime),
 	}, opts...)
-	ctx, cancel := context.WithTimeout(c.Context(), DialTime)
-	defer cancel()
-	var failure error
-	for _, login := range logins {
-		client, err := kgo.NewClient(slices.Concat(opts, login)...)
-		if err != nil {
-			return nil, fmt.Errorf("connect to Kafka at %s: %w", addresses, err)
+	ca, _ := c.Flags().GetString("ca")
+	var client *kgo.Client
+	failure := tryKafkaLogins(login, ca != "", func(sasl ...kgo.Opt) (err error) {
+		if client, err = kgo.NewClient(slices.Concat(opts, sasl)...); err != nil {
+			return err
 		}
-		if err = ping(ctx, client, seeds); err == nil {
-			return client, nil
+		ctx, cancel := context.WithTimeout(c.Context(), DialTime)
+		defer cancel()
+		if err = ping(ctx, client, seeds); err != nil {
+			client.Close()
 		}
-		client.Close()
-		if failure == nil || isThrottledLogin(err) {
-			failure = err
-		}
-		if !errors.Is(err, kerr.SaslAuthenticationFailed) || isThrottledLogin(err) {
-			break
-		}
+		return err
+	})
+	switch {
+	case failure == nil:
+		return client, nil
+	case client == nil: // an option is invalid
+		return nil, fmt.Errorf("connect to Kafka at %s: %w", addresses, failure)
 	}
 	if refused := loginRefused(c, addresses, failure); refused != nil {
 		return nil, refused

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"cairn/platform/terminal"
@@ -82,18 +83,27 @@ func loginFileHint(c *cobra.Command) string {
 	return "use --password-file"
 }
 
-// kafkaLogins returns the sets of SASL options that a Kafka client should try, in order. Without
-// --user, there is one empty set.
+// tryKafkaLogins calls connect with one SASL mechanism at a time, because Kafka closes the connection
+// after it has refused a mechanism. Without a user, it calls connect once, with no option.
 //
-// The client uses the first mechanism that the broker supports. But the user may have a credential
-// only for SCRAM-SHA-512, which the broker reports like a wrong password.
-func kafkaLogins(c *cobra.Command) ([][]kgo.Opt, error) {
-	l, err := loginOf(c)
-	if err != nil || l.User == "" {
-		return [][]kgo.Opt{nil}, err
+// A user may have a credential only for SCRAM-SHA-512, which the broker reports like a wrong password.
+// PLAIN reveals the password to the broker, so it is only for a broker with TLS and without SCRAM.
+func tryKafkaLogins(l Login, hasTLS bool, connect func(...kgo.Opt) error) error {
+	if l.User == "" {
+		return connect()
 	}
 	auth := scram.Auth{User: l.User, Pass: l.Password}
-	return [][]kgo.Opt{{kgo.SASL(auth.AsSha256Mechanism(), auth.AsSha512Mechanism())}, {kgo.SASL(auth.AsSha512Mechanism())}}, nil
+	err := connect(kgo.SASL(auth.AsSha256Mechanism()))
+	unsupported := errors.Is(err, kerr.UnsupportedSaslMechanism)
+	if unsupported || errors.Is(err, kerr.SaslAuthenticationFailed) && !isThrottledLogin(err) {
+		if second := connect(kgo.SASL(auth.AsSha512Mechanism())); second == nil || unsupported || isThrottledLogin(second) {
+			err = second
+		}
+	}
+	if hasTLS && errors.Is(err, kerr.UnsupportedSaslMechanism) {
+		return connect(kgo.SASL(plain.Auth{User: l.User, Pass: l.Password}.AsMechanism()))
+	}
+	return err
 }
 
 // isThrottledLogin reports whether a cairn node has rejected a Kafka login because of its limit on
@@ -113,6 +123,8 @@ func loginRefused(c *cobra.Command, addresses string, err error) error {
 		return fmt.Errorf("Kafka at %s rejected the login of %s after too many failed logins, whether or not the password is right: try again in 30 seconds", addresses, user)
 	case errors.Is(err, kerr.SaslAuthenticationFailed):
 		return fmt.Errorf("Kafka at %s rejected the login of %s: wrong user name or password", addresses, user)
+	case errors.Is(err, kerr.UnsupportedSaslMechanism):
+		return &ExitError{ExitUnready, fmt.Errorf("Kafka at %s enables no SASL mechanism that --user supports: SCRAM-SHA-256, SCRAM-SHA-512, or PLAIN over TLS", addresses)}
 	case errors.Is(err, kerr.IllegalSaslState):
 		return Usage("Kafka at %s does not use authentication on this connection: omit --user, or add --ca if the cluster has users", addresses)
 	case !errors.Is(err, io.EOF):
