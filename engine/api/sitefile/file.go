@@ -28,6 +28,8 @@ type Sources struct {
 	// ReadFile reads at most one byte more than bytesMax. The name is relative to the site file.
 	ReadFile  func(name string, bytesMax int64) ([]byte, error)
 	LookupEnv func(name string) (string, bool)
+	// AllowUnused, if not nil, reports whether one of Variables may be missing from the file.
+	AllowUnused func(variable string) bool
 }
 
 // File is a parsed site file.
@@ -86,7 +88,11 @@ func Parse(name string, content []byte, sources Sources) (*File, error) {
 			return nil, err
 		}
 	}
-	if unused := slices.Sorted(maps.Keys(f.variables.unused)); unused != nil {
+	unused := slices.Sorted(maps.Keys(f.variables.unused))
+	if sources.AllowUnused != nil {
+		unused = slices.DeleteFunc(unused, sources.AllowUnused)
+	}
+	if len(unused) > 0 {
 		return nil, f.errorAt("", fmt.Errorf("the file has no variable %s", strings.Join(unused, ", ")))
 	}
 	return f, nil

@@ -6,13 +6,14 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
-
-	"github.com/spf13/cobra"
 
 	"cairn/cmd/cairn/internal/cli"
 	"cairn/engine/api/sitefile"
 	"cairn/platform/plaintext"
+
+	"github.com/spf13/cobra"
 )
 
 // Loader reads one site file, possibly for several sites in turn.
@@ -21,7 +22,8 @@ type Loader struct {
 	Site, VariableFile string
 
 	variables []string
-	content   []byte // standard input can be read only once
+	warned    []string // unused variables
+	content   []byte   // standard input can be read only once
 }
 
 // AddVariables adds the flag --var.
@@ -68,5 +70,19 @@ func (l *Loader) load(c *cobra.Command, name string) (*sitefile.File, error) {
 		}
 		l.content = content
 	}
+	sources.AllowUnused = func(variable string) bool { return l.allowUnused(c, name, variable) }
 	return sitefile.Parse(name, l.content, sources)
+}
+
+// allowUnused implements sitefile.Sources.AllowUnused. A site's own variables serve all files that
+// are pushed to it, whereas --var and --var-file are meant for this file.
+func (l *Loader) allowUnused(c *cobra.Command, name, variable string) bool {
+	if l.Site == "" || slices.ContainsFunc(l.variables, func(text string) bool { return strings.HasPrefix(text, variable+"=") }) {
+		return false
+	}
+	if !slices.Contains(l.warned, variable) {
+		l.warned = append(l.warned, variable)
+		cli.Note(c, "warning: %s sets the variable %q, which %s does not use", l.VariableFile, variable, name)
+	}
+	return true
 }
