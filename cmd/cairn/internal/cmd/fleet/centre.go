@@ -5,16 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
-
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cairn/cmd/cairn/internal/kafkaops"
 	"cairn/engine/api/fleet"
 	"cairn/engine/api/fleet/order"
-	"cairn/engine/api/kafkaadmin"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 const (
@@ -35,8 +33,7 @@ type centre struct {
 
 // createTopic only checks the request if validateOnly is set.
 func (c centre) createTopic(ctx context.Context, site string, validateOnly bool) error {
-	topic := kafkaadmin.NewTopic(fleet.TopicPrefix+site, 1, -1, fleet.TopicSettings())
-	return failed("create its topic", kafkaops.Named(kafkaadmin.CreateTopic(ctx, c.kafka, topic, 15*time.Second, validateOnly)))
+	return failed("create its topic", kafkaops.Named(negotiateTopic(ctx, c.kafka, fleet.TopicPrefix+site, fleet.TopicSettings(), validateOnly)))
 }
 
 // ensureTopic needs the right to create a topic only if that is missing.
@@ -44,7 +41,7 @@ func (c centre) ensureTopic(ctx context.Context, name string, settings map[strin
 	if exists, err := c.exists(ctx, name); exists || err != nil {
 		return err
 	}
-	err := kafkaadmin.CreateTopic(ctx, c.kafka, kafkaadmin.NewTopic(name, 1, -1, settings), 15*time.Second, false)
+	err := negotiateTopic(ctx, c.kafka, name, settings, false)
 	if errors.Is(err, kerr.TopicAlreadyExists) {
 		return nil
 	}

@@ -14,6 +14,7 @@ import (
 	"cairn/engine/internal/servicekit/kafkaclient"
 	"cairn/engine/internal/services/connect/delivery"
 	"cairn/engine/internal/services/connect/task"
+	"cairn/internal/negotiation"
 )
 
 const (
@@ -98,7 +99,7 @@ func alternatives(settings map[string]string) (list []map[string]string) {
 }
 
 // concessions says how an agreement falls short of its proposal. It is empty if it does not.
-func concessions(p delivery.Proposal, a delivery.Agreement) string {
+func concessions(p delivery.Proposal, a negotiation.Agreement) string {
 	var parts []string
 	for _, name := range []string{policySetting, sizeSetting} {
 		switch want, got := p.Settings[0][name], p.Settings[a.Choice][name]; {
@@ -112,7 +113,7 @@ func concessions(p delivery.Proposal, a delivery.Agreement) string {
 	if len(parts) > 0 {
 		parts[len(parts)-1] += fmt.Sprintf(", which the target refuses (%v)", a.Refusal)
 	}
-	if a.Replicas > 0 && a.Replicas < delivery.UsualReplicas {
+	if a.Replicas > 0 && a.Replicas < negotiation.UsualReplicas {
 		parts = append(parts, fmt.Sprintf("with replication factor %d, the target's number of brokers", a.Replicas))
 	}
 	return strings.Join(parts, " and ")

@@ -1,4 +1,4 @@
-package delivery
+package negotiation
 
 import (
 	"errors"
@@ -14,7 +14,7 @@ func TestNegotiationKeepsTheBestSettings(t *testing.T) {
 		for _, forSetting := range []error{kerr.PolicyViolation, kerr.InvalidConfig, kerr.InvalidRequest} {
 			for i := range 18 {
 				best, factor, settingsFirst := i%3, factors[i/3%3], i >= 9
-				a, err := negotiate(3, factors, func(a Agreement) error {
+				a, err := Topic(3, factors, func(a Agreement) error {
 					switch {
 					case a.Choice < best && (settingsFirst || a.Replicas == factor):
 						return forSetting
@@ -33,7 +33,7 @@ func TestNegotiationKeepsTheBestSettings(t *testing.T) {
 
 func TestAnOutageCostsNoSetting(t *testing.T) {
 	for _, outage := range []error{io.EOF, kerr.NotController, kerr.InvalidReplicationFactor} {
-		_, err := negotiate(2, []int16{-1, 3}, func(a Agreement) error {
+		_, err := Topic(2, []int16{-1, 3}, func(a Agreement) error {
 			if a.Choice == 0 {
 				return outage
 			}
