@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"maps"
 	"os/exec"
 	"regexp"
 	"slices"
@@ -28,16 +29,26 @@ var continuation = regexp.MustCompile(`\n {7,}`)
 
 var fallbackText = regexp.MustCompile(`\(default (.*)\)$`)
 
-// readHelp asks a build for the help of every command.
-func readHelp(ctx context.Context, binary string) (commands, error) {
+// readHelp asks a build for the help of every command that it lists, and of every released command,
+// which it may have hidden.
+func readHelp(ctx context.Context, binary string, released commands) (commands, error) {
 	all := commands{}
-	return all, all.read(ctx, binary, "")
+	err := all.read(ctx, binary, "")
+	for _, path := range slices.Sorted(maps.Keys(released)) {
+		if err == nil && all[path] == nil {
+			err = all.read(ctx, binary, path)
+		}
+	}
+	return all, err
 }
 
 func (c commands) read(ctx context.Context, binary, path string) error {
 	text, err := exec.CommandContext(ctx, binary, append(strings.Fields(path), "--help")...).Output()
 	if err != nil {
 		return fmt.Errorf("cairn %s --help: %w", path, err)
+	}
+	if !strings.Contains(string(text), "Usage:\n  cairn "+path) { // an unknown command shows its parent's help
+		return fmt.Errorf("cairn %s is missing", path)
 	}
 	one, below := parseHelp(string(text))
 	if path != "" && !strings.Contains(string(text), "Global Flags:") {

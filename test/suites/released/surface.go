@@ -87,7 +87,7 @@ func (s *suite) checkSurface(ctx context.Context) error {
 // help reads a build's help only once, because each page costs a process.
 func (s *suite) help(ctx context.Context, binary string) (_ commands, err error) {
 	if s.helps[binary] == nil {
-		s.helps[binary], err = readHelp(ctx, binary)
+		s.helps[binary], err = readHelp(ctx, binary, s.helps[s.old])
 	}
 	return s.helps[binary], err
 }
