@@ -20,7 +20,9 @@ func hourly(n int) (lines string) {
 	return lines
 }
 
-func testLossIsCounted(t *testing.T, s *testNode) {
+func TestLossIsCounted(t *testing.T) {
+	t.Parallel()
+	s := serveBox(t) // other tests change the default retention of the shared node
 	s.tell([]step{
 		{line: "topic create kept retention.ms=6mo", out: []string{"Retention: 180 days."}},
 		{line: "produce kept --input-format records", in: hourly(10)},

@@ -76,7 +76,7 @@ func TestRecordsAndAdministration(t *testing.T) {
 	for name, test := range map[string]func(*testing.T, *testNode){
 		"keys": testKeysAndTombstones, "files": testFiles, "export": testExportAndImport, "positions": testPositions,
 		"gaps": testEndsWithoutRecords, "trim": testTrimAsks, "habits": testHabits,
-		"loss": testLossIsCounted, "questions": testOnlyAPersonIsAsked, "ambiguous": testAmbiguousPositions, "markers": testAGroupPassesMarkers,
+		"questions": testOnlyAPersonIsAsked, "ambiguous": testAmbiguousPositions, "markers": testAGroupPassesMarkers,
 		"period": testConsumeAPeriod, "jq": testConsumeJQ, "CSV": testConsumeCSV,
 		"settings": testSettings, "transactions": testTransactions, "znode ACLs": testZnodeACLs,
 	} {

@@ -23,7 +23,7 @@ var kafkaRows = []row{
 	{ID: "addPartitions", Path: "/topics/roles/partitions", Body: `{"partition_count":2}`, Want: changing, Prepare: prepareTopic},
 	{ID: "setReplicationFactor", Path: "/topics/roles/replication-factor", Body: `{"replication_factor":1}`, Want: reading, Prepare: prepareTopic},
 	{ID: "trimTopic", Path: "/topics/roles/trim", Body: `{"all":true}`, Want: reading, Prepare: prepareTopic},
-	{ID: "previewLoss", Path: "/loss-previews", Body: `{"topic":"roles","set":{"retention.ms":"1d"}}`, Want: changing, Prepare: prepareTopic},
+	{ID: "previewLoss", Path: "/loss-previews", Body: `{"topic":"roles","set":{"retention.ms":"1d"}}`, Want: reading, Prepare: prepareTopic},
 	{ID: "deleteTopic", Path: "/topics/roles", Want: changing, Prepare: prepareTopic},
 
 	{ID: "produceValue", Path: "/topics/roles/value", Body: `{"t":1}`, Want: reading, Prepare: prepareTopic},
