@@ -39,6 +39,9 @@ type topicCreation struct {
 	// missing later, it was deleted in the meantime and must not be created again.
 	found  bool
 	result *CreatedTopic
+	// immediate skips awaitBrokers. Clients see an automatic creation as UNKNOWN_TOPIC_OR_PARTITION, and
+	// franz-go fails its records after a few such responses.
+	immediate bool
 }
 
 func newCreation(req CreateTopics, done func([]CreatedTopic)) *creation {
@@ -134,7 +137,7 @@ func (t *topicCreation) step(w *work, f *facts, trial bool) (result *CreatedTopi
 	if err != nil {
 		return refused(err)
 	}
-	if f.awaitBrokers(w.now, t.req) {
+	if !t.immediate && f.awaitBrokers(w.now, t.req) {
 		return nil, false
 	}
 	replicas, auto, err := assignNew(w.now, f, t)
@@ -163,7 +166,12 @@ func (f *facts) awaitBrokers(s *catalog.Snapshot, req NewTopic) bool {
 	if f.now >= deadline {
 		return false
 	}
-	members := len(f.nodes(s))
+	members := 0
+	for _, n := range f.nodes(s) {
+		if !f.removed(n.ID) { // a witness counts as removed
+			members++
+		}
+	}
 	if s.BrokerCount() >= min(members, max(int(req.ReplicationFactor), settings.AutoReplication(members))) {
 		return false
 	}
@@ -385,7 +393,7 @@ func (e *ensuring) step(w *work, f *facts) outcome {
 		return again
 	}
 	if e.creation == nil {
-		e.creation = &topicCreation{req: NewTopic{Name: e.name, Partitions: -1, ReplicationFactor: -1}}
+		e.creation = &topicCreation{req: NewTopic{Name: e.name, Partitions: -1, ReplicationFactor: -1}, immediate: true}
 		if catalog.IsInternal(e.name) {
 			if t == nil && f.awaitBrokers(w.now, e.creation.req) {
 				e.creation = nil // its settings depend on the number of brokers

@@ -9,7 +9,7 @@ import (
 )
 
 func TestANewTopicWaitsForTheBrokersOfAStartingCluster(t *testing.T) {
-	for _, name := range []string{"new", "__consumer_offsets"} {
+	for _, name := range []string{"requested", "automatic", "__consumer_offsets"} {
 		for _, c := range []struct {
 			members, brokers int
 			waited           bool
@@ -19,13 +19,22 @@ func TestANewTopicWaitsForTheBrokersOfAStartingCluster(t *testing.T) {
 			for id := c.brokers; id < 5; id++ {
 				s.set("down", fmt.Sprint(id))
 			}
-			s.f.features = func() feature.Nodes { return make(feature.Nodes, c.members) }
+			const witness = 9
+			s.f.features = func() feature.Nodes { return append(make(feature.Nodes, c.members), feature.Node{ID: witness}) }
+			s.f.removed = func(id int32) bool { return id == witness }
 			s.f.newID = func() (catalog.UUID, error) { return catalog.UUID{9}, nil }
 			s.f.electedAt = s.f.now - electionGrace + 1
 			if c.waited {
 				s.f.electedAt--
 			}
-			(&ensuring{name: name}).step(s.w, s.f)
+			if name == "requested" {
+				(&topicCreation{req: NewTopic{Name: name, Partitions: -1, ReplicationFactor: -1}}).step(s.w, s.f, false)
+			} else {
+				(&ensuring{name: name}).step(s.w, s.f)
+			}
+			if name == "automatic" { // never waits
+				c.replicas = c.brokers
+			}
 			replicas := 0
 			if topic := s.w.now.Topic(name); topic != nil {
 				replicas = topic.ReplicationFactor()
