@@ -38,6 +38,7 @@ func TestTheExamplesForGettingDataOut(t *testing.T) {
 	add("NA", 9, `{"temp":250,"serial":9007199254740993,"Note, short":"late"}`)
 	n.Cluster.File("plant.jsonl", input.String())
 	n.shell("cairn topic create plant --partitions 2 --config retention.ms=-1; cairn produce plant --file plant.jsonl --input-format records")
+	n.shell(`cairn produce mqtt --key tele/pump/SENSOR '{"power":150}' '{"power":50}'; cairn produce mqtt --key stat/pump '{"power":200}'`)
 
 	local := strings.NewReplacer("localhost:9600", n.HTTP)
 	printed := ""
@@ -51,7 +52,7 @@ func TestTheExamplesForGettingDataOut(t *testing.T) {
 		out, _ := n.shell(script)
 		printed += out
 	}
-	if !strings.HasPrefix(printed, `{"machine":"NA","temp":250}`+"\nkey\n") {
+	if !strings.HasPrefix(printed, `{"power":150}`+"\n"+`{"machine":"NA","temp":250}`+"\nkey\n") {
 		t.Errorf("the examples print\n%s", printed)
 	}
 	if got, _ := n.shell("wc -l <day.csv; grep -c ';23,5;' hours.csv"); got != "50\n1\n" {
