@@ -2,7 +2,6 @@ package kafkaapi
 
 import (
 	"context"
-	"strconv"
 
 	"cairn/engine/internal/servicekit/api"
 	"cairn/internal/loss"
@@ -41,10 +40,12 @@ func (s *shared) previewLoss(ctx context.Context, client *kgo.Client, in *struct
 		return LossPreview{}, api.Invalid("give a topic with either delete or settings, or else only broker settings")
 	case b.Delete:
 		return previewOf(ctx, client, loss.OfDeletion(ctx, client, b.Topic)), nil
-	case b.Node != nil:
-		kind, name = kmsg.ConfigResourceTypeBroker, strconv.Itoa(int(*b.Node))
 	case b.Topic == "":
-		kind = kmsg.ConfigResourceTypeBroker
+		broker, err := brokerResource(ctx, client, b.Node)
+		if err != nil {
+			return LossPreview{}, err
+		}
+		kind, name = kmsg.ConfigResourceTypeBroker, broker
 	}
 	change := SettingsChange{Set: b.Set, Unset: b.Unset, DryRun: true}
 	if err := alterSettings(ctx, client, kind, name, change); err != nil {

@@ -75,14 +75,20 @@ type changeBrokerSettingsInput struct {
 }
 
 func changeBrokerSettings(ctx context.Context, client *kgo.Client, in *changeBrokerSettingsInput) (api.None, error) {
-	name := ""
-	if in.Node != nil {
-		if _, err := liveBroker(ctx, client, in.Node); err != nil {
-			return api.None{}, err
-		}
-		name = strconv.Itoa(int(*in.Node))
+	name, err := brokerResource(ctx, client, in.Node)
+	if err != nil {
+		return api.None{}, err
 	}
 	return api.None{}, alterSettings(ctx, client, kmsg.ConfigResourceTypeBroker, name, in.Body)
+}
+
+// brokerResource returns the resource name of a live broker's settings, or of the cluster's for nil.
+func brokerResource(ctx context.Context, client *kgo.Client, node *int32) (string, error) {
+	if node == nil {
+		return "", nil
+	}
+	id, err := liveBroker(ctx, client, node)
+	return strconv.Itoa(int(id)), err
 }
 
 // liveBroker checks that a node is a live broker. For nil, it returns the first live broker.
