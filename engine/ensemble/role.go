@@ -36,8 +36,10 @@ func (o *owner) changeRole(s *raft.SoftState) {
 		o.elections.beginLeaderless()
 	}
 	if led && !leads {
+		// During a transfer, a later term is the successor's election, which a campaign would disrupt.
+		transferred := len(o.elections.leaving.done) > 0 && o.node.BasicStatus().HardState.GetTerm() > o.writes.ledTerm
 		o.elections.resigned()
-		if s.Lead == raft.None {
+		if s.Lead == raft.None && !transferred {
 			// This node has just stepped down, and there is no new leader. Campaign at once: the
 			// vote requests tell the former followers that they have no leader any more.
 			o.elections.campaignAt = o.now.Mono

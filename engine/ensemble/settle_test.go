@@ -115,3 +115,27 @@ func TestAJointConfigurationEndsAfterAFailedTransfer(t *testing.T) {
 	a.stop(1, 2) // a majority of the old voters
 	a.put("/after")
 }
+
+// The response to a heartbeat can depose the leader before its successor's vote request arrives.
+func TestAResigningLeaderDoesNotCampaignAgainstItsSuccessor(t *testing.T) {
+	a := newAsking(t, 2660, 1, 2, 3)
+	a.begin(1, 2, 3)
+	a.s.RunFor(5 * time.Second)
+	leader, campaigned, deposed := a.leader(t), false, false
+	a.loses = func(from, _ uint64, message []byte) bool {
+		m := &pb.Message{}
+		if message[0] != frameRaft || proto.Unmarshal(message[1:], m) != nil {
+			return false
+		}
+		campaigned = campaigned || from == leader.cfg.Box && m.GetType() == pb.MsgPreVote
+		return m.GetType() == pb.MsgVote
+	}
+	leader.Resign(func() {})
+	for i := 0; i < 100 && !deposed; i++ {
+		leader.onLoop(func(o *owner) { deposed = !o.raft.Leads() })
+		a.s.RunFor(20 * time.Millisecond)
+	}
+	if !deposed || campaigned {
+		t.Errorf("deposed: %t, campaigned: %t", deposed, campaigned)
+	}
+}
