@@ -121,6 +121,8 @@ type Deps struct {
 	Random   io.Reader
 	Listen   func(network, address string) (net.Listener, error)
 	Logins   *admission.Budget // nil means no limit
+	// Dial connects to the issuers of OAuth tokens. If it is nil, net.Dialer is used.
+	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 	// Syncer flushes the device of the data directory.
 	Syncer *syncer.Syncer
 	// Tree is the replicated znode tree. Follows is called after the catalog subscribes to Tree.

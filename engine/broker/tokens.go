@@ -43,7 +43,7 @@ func startIssuer(ctx context.Context, l settings.Listener, values map[string]str
 	if err != nil {
 		return nil, err
 	}
-	issuer, err := oauth.New(l.Name, asked, oauth.Deps{Log: deps.Observer.Log, Now: func() (time.Time, bool) {
+	issuer, err := oauth.New(l.Name, asked, oauth.Deps{Dial: deps.Dial, Log: deps.Observer.Log, Now: func() (time.Time, bool) {
 		now := deps.Clock.Now()
 		return now.ForCredentials(), deps.KeptClock(now)
 	}})

@@ -113,7 +113,9 @@ type Deps struct {
 	// ListenNow is like Listen, but returns discovery.ErrNotYet instead of blocking. It is used for
 	// listeners whose address an ensemble reconfiguration can change. If it is nil, Listen is used.
 	ListenNow func(network, address string) (net.Listener, error)
-	Dial      func(ctx context.Context, network, address string) (net.Conn, error)
+	// Dial opens every outbound connection: to other nodes, and for connectors, notifications and
+	// fleet reports. If it is nil, the node uses the machine's network.
+	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 	// Socket opens the Unix socket, on which local programs need no login; nil disables it.
 	Socket func() (net.Listener, error)
 	// Link creates the transport between nodes. If it is nil, link.New is used with Listen and

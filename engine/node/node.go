@@ -38,6 +38,7 @@ import (
 	"cairn/engine/internal/storage/scrub"
 	"cairn/engine/internal/storage/smallfile"
 	"cairn/platform/admission"
+	"cairn/platform/discovery"
 	"cairn/platform/door"
 	"cairn/platform/identity"
 	"cairn/platform/syncer"
@@ -129,6 +130,9 @@ func (e *ListenError) Unwrap() error { return e.Err }
 // version wrote the data, a *ListenError, or the error of a component.
 func Open(cfg Config, deps Deps) (*Node, error) {
 	deps.Observer = logtap.Observer(deps.Observer)
+	if deps.Dial == nil {
+		deps.Dial = new(discovery.Network).DialContext
+	}
 	n := newNode(cfg, deps)
 	n.logins = admission.New(cfg.CPUs, cfg.Limits.LoginsWaitingMax(), deps.Observer.Metrics)
 	n.disks, n.deps.FS = diskguard.Open(diskguard.Config{Data: cfg.Data, Kafka: cfg.Kafka, Timeout: cfg.DiskTimeout}, deps.Runtime, deps.FS, deps.Observer.Log)

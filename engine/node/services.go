@@ -24,7 +24,7 @@ func (n *Node) openServices() error {
 	cfg := n.cfg.services()
 	cfg.NodeID, cfg.ClusterID, cfg.NewDirectory = n.id.Number, n.id.Cluster, n.id.HTTPData
 	env := service.Env{
-		Clock: n.deps.Clock, FS: n.deps.FS, Observer: n.deps.Observer, Machine: n.deps.Host, Appliance: n.appliance(), Ready: n.ready,
+		Clock: n.deps.Clock, FS: n.deps.FS, Observer: n.deps.Observer, Dial: n.deps.Dial, Machine: n.deps.Host, Appliance: n.appliance(), Ready: n.ready,
 		Ensemble: n.ensemble, Broker: n.broker, ZooKeeper: n.zookeeper, Pipes: n.pipes,
 		Accounts: n.accounts, Backups: n.backups, Cluster: n.cluster, Endpoints: n.endpoints, Features: n.features,
 		Health: n.health, Monitor: n.host, Scrubber: n.scrub, Security: n.security, Time: n.time, Listeners: n.listeners,

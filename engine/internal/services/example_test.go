@@ -52,7 +52,7 @@ func (p probe) set(ctx context.Context, in *struct{ Body probeSettings }) (api.N
 func (p probe) run(ctx context.Context, _ *struct{}) (api.None, error) {
 	config, err := p.store.Config("")
 	if err == nil {
-		remote := outbound.Remote{Config: config, Clock: p.env.Clock, Log: p.env.Observer.Log}
+		remote := p.env.Remote(config)
 		err = remote.Send(ctx, http.MethodGet, config.String("url"), nil, nil)
 	}
 	return api.None{}, api.ChangeProblem(err)

@@ -35,7 +35,9 @@ var Site discovery.Network
 // Web is the HTTP client for connections without TLS.
 var Web = func() *http.Client {
 	t := http.DefaultTransport.(*http.Transport).Clone()
-	t.DialContext = Site.DialContext
+	t.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
+		return networkOf(ctx)(ctx, network, address)
+	}
 	return &http.Client{Transport: t}
 }()
 
@@ -191,13 +193,6 @@ func preferSeed(ctx context.Context, client *kgo.Client, seeds []string, i int) 
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), DialTime)
 	defer cancel()
 	return backoff.Await(ctx, func(done func(error)) { go func() { done(client.Ping(ctx)) }() })
-}
-
-// dial connects to a server with a timeout of DialTime.
-func dial(ctx context.Context, network, address string) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, DialTime)
-	defer cancel()
-	return Site.DialContext(ctx, network, address)
 }
 
 // Admin returns an admin client for the Kafka cluster that the flags select.

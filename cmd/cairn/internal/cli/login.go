@@ -145,6 +145,7 @@ func loginRefused(c *cobra.Command, addresses string, err error) error {
 
 // dialer returns a dial function, which uses TLS if the flags enable it.
 func dialer(c *cobra.Command) (func(ctx context.Context, network, address string) (net.Conn, error), error) {
+	dial := plainDialer(c.Context())
 	secure, err := tlsOf(c)
 	if err != nil || secure == nil {
 		return dial, err

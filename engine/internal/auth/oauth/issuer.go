@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net"
 	"sync/atomic"
 	"time"
 
@@ -35,6 +36,8 @@ type Deps struct {
 	// Now returns the wall clock's time, and whether the clock is synchronized.
 	Now func() (now time.Time, synchronized bool)
 	Log *slog.Logger
+	// Dial connects to the issuer. If it is nil, net.Dialer is used.
+	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
 // Issuer validates access tokens against the cached keys of their issuer. Its methods are safe for
@@ -59,7 +62,7 @@ type state struct {
 // New returns the Issuer of a listener, which has no keys until Start is called. It returns an
 // error if the trust store for the issuer's HTTPS server cannot be read.
 func New(listener string, cfg settings.Tokens, deps Deps) (*Issuer, error) {
-	source, err := newSource(cfg)
+	source, err := newSource(cfg, deps)
 	if err != nil {
 		return nil, err
 	}

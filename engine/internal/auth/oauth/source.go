@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/url"
 	"os"
@@ -30,9 +31,10 @@ const (
 type source struct {
 	url   *url.URL
 	trust *keystore.Keys // the operator's CAs for the HTTPS server; may be empty
+	dial  func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
-func newSource(cfg settings.Tokens) (*source, error) {
+func newSource(cfg settings.Tokens, deps Deps) (*source, error) {
 	u, err := url.Parse(cfg.Keys)
 	if err != nil {
 		return nil, fmt.Errorf("sasl.oauthbearer.jwks.endpoint.url: %w", err)
@@ -41,7 +43,7 @@ func newSource(cfg settings.Tokens) (*source, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cairn.oauthbearer.truststore: %w", err)
 	}
-	return &source{u, trust}, nil
+	return &source{u, trust, deps.Dial}, nil
 }
 
 // String returns the URL without its password.
@@ -82,7 +84,7 @@ func (s *source) download(ctx context.Context) (io.ReadCloser, error) {
 	if err != nil {
 		return nil, err
 	}
-	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true}
+	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, DialContext: s.dial, DisableKeepAlives: true}
 	if s.url.Scheme == "https" {
 		_, _ = s.trust.Refresh() // a trust store that has become unreadable keeps its previous content
 		transport.TLSClientConfig = &tls.Config{RootCAs: s.trust.Pool()}

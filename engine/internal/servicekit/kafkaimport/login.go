@@ -68,7 +68,9 @@ func connect(source Config) (_ *kgo.Client, logsIn bool, _ error) {
 	parsed, err := schema.Parse(values, true)
 	var cfg kafkaclient.Config
 	if err == nil {
-		err = remotekafka.Configure(outbound.Remote{Config: parsed, Clock: clock.System(), Log: slog.New(slog.DiscardHandler)}, &traffic.Meter{Bytes: new(atomic.Int64), Connections: new(atomic.Int64)}, &cfg)
+		// An import runs in a command, which has no node.
+		remote := outbound.Remote{Config: parsed, Clock: clock.System(), Log: slog.New(slog.DiscardHandler), Dial: new(net.Dialer).DialContext}
+		err = remotekafka.Configure(remote, &traffic.Meter{Bytes: new(atomic.Int64), Connections: new(atomic.Int64)}, &cfg)
 	}
 	if err != nil {
 		return nil, false, fmt.Errorf("the settings for Kafka: %w", err)

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"cairn/engine/limits"
-	"cairn/platform/discovery"
 )
 
 const idleTimeout = 90 * time.Second
@@ -21,7 +20,7 @@ const retryAfterMax = time.Hour
 // through the proxy of the settings.
 func (r Remote) HTTPClient(u *url.URL, dial DialFunc) (_ *http.Client, err error) {
 	if dial == nil {
-		dial = ProxyDialer(r.Config, new(discovery.Network).DialContext)
+		dial = ProxyDialer(r.Config, r.Connect)
 	}
 	transport := &http.Transport{
 		Proxy: http.ProxyFromEnvironment, DialContext: dial, TLSHandshakeTimeout: DialTimeout, IdleConnTimeout: idleTimeout,

@@ -5,6 +5,7 @@ package outbound
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -29,6 +30,15 @@ type Remote struct {
 	Config settings.Config
 	Clock  clock.Clock
 	Log    *slog.Logger
+	// Dial is the node's dialer.
+	Dial DialFunc
+}
+
+// Connect opens a connection within DialTimeout. It ignores the proxy settings.
+func (r Remote) Connect(ctx context.Context, network, address string) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, DialTimeout)
+	defer cancel()
+	return r.Dial(ctx, network, address)
 }
 
 // ParseURL parses the URL of a server. Its errors do not quote the text, which may contain a password.

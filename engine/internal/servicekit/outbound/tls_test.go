@@ -122,5 +122,5 @@ func remote(t *testing.T, schema settings.Schema, values map[string]string) outb
 	if err != nil {
 		t.Fatal(err)
 	}
-	return outbound.Remote{Config: config, Clock: clock.System(), Log: slog.New(slog.DiscardHandler)}
+	return outbound.Remote{Config: config, Clock: clock.System(), Log: slog.New(slog.DiscardHandler), Dial: new(net.Dialer).DialContext}
 }

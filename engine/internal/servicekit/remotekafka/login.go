@@ -113,7 +113,7 @@ func Client(remote outbound.Remote, meter *traffic.Meter, cfg kafkaclient.Config
 // Configure sets the fields of cfg that say how to connect and to log in.
 func Configure(remote outbound.Remote, meter *traffic.Meter, cfg *kafkaclient.Config) error {
 	c := remote.Config
-	proxied := outbound.ProxyDialer(c, func(ctx context.Context, _, address string) (net.Conn, error) { return meter.Dial(ctx, address) })
+	proxied := outbound.ProxyDialer(c, meter.Dialer(remote.Dial))
 	dial := func(ctx context.Context, address string) (net.Conn, error) { return proxied(ctx, "tcp", address) }
 	cfg.Seeds, cfg.Dial = c.List("bootstrap.servers"), dial
 	var base *tls.Config

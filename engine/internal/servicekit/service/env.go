@@ -25,7 +25,9 @@ import (
 	"cairn/engine/internal/servicekit/host"
 	"cairn/engine/internal/servicekit/lookup"
 	"cairn/engine/internal/servicekit/offer"
+	"cairn/engine/internal/servicekit/outbound"
 	"cairn/engine/internal/servicekit/resource"
+	"cairn/engine/internal/servicekit/settings"
 	"cairn/engine/internal/servicekit/shutdowns"
 	"cairn/engine/internal/storage/scrub"
 	"cairn/engine/limits"
@@ -81,6 +83,8 @@ type Env struct {
 	Clock    clock.Clock
 	FS       vfs.FS
 	Observer *observe.Observer
+	// Dial opens every connection to a system outside the cluster.
+	Dial outbound.DialFunc
 	// Machine is the root of /proc and /sys, or "" if the machine is not monitored.
 	Machine   machine.Root
 	Appliance *status.Operations // nil unless the node runs the cairn image
@@ -118,6 +122,11 @@ type Env struct {
 	Scrubber  *scrub.Scrubber
 	Security  *security.Service
 	Time      *clustertime.Keeper
+}
+
+// Remote returns the way from this node to the system that some settings describe.
+func (e *Env) Remote(config settings.Config) outbound.Remote {
+	return outbound.Remote{Config: config, Clock: e.Clock, Log: e.Observer.Log, Dial: e.Dial}
 }
 
 // Require returns nil if all nodes support a feature. Otherwise the error names a node and says what

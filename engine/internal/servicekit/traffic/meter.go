@@ -11,7 +11,7 @@ import (
 	"cairn/engine/internal/servicekit/outbound"
 )
 
-// Meter opens TCP connections, counts the bytes that they send and receive, and limits their rate.
+// Meter counts the bytes that TCP connections send and receive, and limits their rate.
 // It counts below TLS, and does not see the headers of TCP and IP. It is safe for concurrent use.
 type Meter struct {
 	// BytesPerSecond limits the sum of both directions and all connections. Zero means no limit.
@@ -26,13 +26,19 @@ type Meter struct {
 	conns map[*meteredConn]bool
 }
 
-// Dial connects to an address. It sends no keep-alive probes, which an idle link would pay for.
-func (m *Meter) Dial(ctx context.Context, address string) (net.Conn, error) {
-	c, err := (&net.Dialer{KeepAlive: -1}).DialContext(ctx, "tcp", address)
-	if err != nil {
-		return nil, err
+// Dialer returns a function that meters the connections of dial. They send no keep-alive probes,
+// which an idle link would pay for.
+func (m *Meter) Dialer(dial outbound.DialFunc) outbound.DialFunc {
+	return func(ctx context.Context, network, address string) (net.Conn, error) {
+		c, err := dial(ctx, network, address)
+		if err != nil {
+			return nil, err
+		}
+		if tcp, ok := c.(*net.TCPConn); ok {
+			_ = tcp.SetKeepAlive(false) // if the connection has failed, its first use reports that
+		}
+		return m.Wrap(c), nil
 	}
-	return m.Wrap(c), nil
 }
 
 // Wrap takes over a TCP connection that the caller has opened.

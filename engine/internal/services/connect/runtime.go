@@ -14,6 +14,7 @@ import (
 	"cairn/engine/ensemble/jute"
 	"cairn/engine/internal/control/metastore"
 	"cairn/engine/internal/servicekit/holder"
+	"cairn/engine/internal/servicekit/outbound"
 	"cairn/engine/internal/services/connect/governor"
 	"cairn/engine/internal/services/connect/ledger"
 	"cairn/engine/internal/services/connect/stored"
@@ -40,6 +41,8 @@ type Deps struct {
 	Ensemble *ensemble.Ensemble
 	Clock    clock.Clock
 	Log      *slog.Logger
+	// Dial connects to systems outside the cluster.
+	Dial outbound.DialFunc
 	// ClockSynchronised reports whether the wall clock is reliable.
 	ClockSynchronised func() bool
 	// Ready is closed when the node has started.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"regexp"
@@ -122,7 +123,7 @@ func newRig(t *testing.T, c chat) *rig {
 		t.Fatal(err)
 	}
 	r.sender = &sender{
-		target: parsed, client: target.Client{Clock: clock.System()}, log: slog.New(slog.DiscardHandler), pace: outbox.Pace{Rate: parsed.Rate()},
+		target: parsed, client: target.Client{Clock: clock.System(), Dial: new(net.Dialer).DialContext}, log: slog.New(slog.DiscardHandler), pace: outbox.Pace{Rate: parsed.Rate()},
 		blank: func() v1.Notification { return v1.Notification{Site: "Werk Süd"} },
 		now:   func() time.Duration { return r.advance(0) },
 		sleep: func(_ context.Context, d time.Duration) bool { return r.advance(d) > 0 },

@@ -87,7 +87,7 @@ func Open(cfg service.Config, env *service.Env) (service.Service, error) {
 	lockHeld, lockErr := restart.Follow(store)
 	saved, booksErr := openBooks(&cfg, env, store)
 	s := &notifier{node: &node{
-		id: cfg.NodeID, env: env, started: env.Clock.Now().Mono, client: target.Client{Clock: env.Clock, Log: env.Observer.Log},
+		id: cfg.NodeID, env: env, started: env.Clock.Now().Mono, client: target.Client{Clock: env.Clock, Log: env.Observer.Log, Dial: env.Dial},
 		books: saved, siteName: siteName, lockHeld: lockHeld,
 	}}
 	targets := target.NewStore(env)

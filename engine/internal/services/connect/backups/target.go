@@ -13,7 +13,6 @@ import (
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/internal/storage/bucket"
 	"cairn/engine/internal/storage/objects"
-	"cairn/platform/discovery"
 	"cairn/platform/vfs"
 )
 
@@ -37,7 +36,7 @@ func openTarget(env *task.Env) (target, error) {
 		return target{}, err
 	}
 	meter := &traffic.Meter{BytesPerSecond: c.Int(traffic.RateSetting), Bytes: &env.Meters.NetworkBytes, Connections: &env.Meters.Connections}
-	client, err := env.Remote().HTTPClient(u, outbound.ProxyDialer(c, meteredDial(meter)))
+	client, err := env.Remote().HTTPClient(u, outbound.ProxyDialer(c, meteredDial(env.Remote(), meter)))
 	if err != nil {
 		return target{}, err
 	}
@@ -52,12 +51,10 @@ func openTarget(env *task.Env) (target, error) {
 	return target{store, u.Scheme + "://" + u.Host + u.Path, client.CloseIdleConnections, meter.Progress}, err
 }
 
-// meteredDial also resolves mDNS names.
-func meteredDial(meter *traffic.Meter) outbound.DialFunc {
+// meteredDial keeps TCP's keep-alive probes, unlike Meter.Dialer.
+func meteredDial(remote outbound.Remote, meter *traffic.Meter) outbound.DialFunc {
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
-		ctx, cancel := context.WithTimeout(ctx, outbound.DialTimeout)
-		defer cancel()
-		c, err := new(discovery.Network).DialContext(ctx, network, address)
+		c, err := remote.Connect(ctx, network, address)
 		if err != nil {
 			return nil, err
 		}

@@ -15,7 +15,6 @@ import (
 	"cairn/engine/api/backoff"
 	"cairn/engine/internal/servicekit/outbound"
 	"cairn/engine/internal/services/connect/task"
-	"cairn/platform/discovery"
 )
 
 // outageGrace is how long an outage lasts before it counts as a problem.
@@ -48,9 +47,7 @@ func (p *Peer) Dial(ctx context.Context, network, address string) (net.Conn, err
 }
 
 func (p *Peer) dialDirectly(ctx context.Context, network, address string) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, outbound.DialTimeout)
-	defer cancel()
-	c, err := new(discovery.Network).DialContext(ctx, network, address)
+	c, err := p.env.Remote().Connect(ctx, network, address)
 	if err != nil {
 		return nil, err
 	}

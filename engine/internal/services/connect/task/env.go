@@ -45,6 +45,8 @@ type Env struct {
 	Stored func(typeName string) []Peer
 	// Running returns the running tasks of a type, on all nodes. It may be nil in tests.
 	Running func(ctx context.Context, typeName string) ([]Running, error)
+	// Dial is the node's dialer.
+	Dial outbound.DialFunc
 	// ClusterID and NodeID identify this cluster and this node.
 	ClusterID string
 	NodeID    int32
@@ -91,7 +93,7 @@ type Env struct {
 
 // Remote returns the task's way to its remote system.
 func (e *Env) Remote() outbound.Remote {
-	return outbound.Remote{Config: e.Config, Clock: e.Clock, Log: e.Log}
+	return outbound.Remote{Config: e.Config, Clock: e.Clock, Log: e.Log, Dial: e.Dial}
 }
 
 // Schemas is a schema registry, with full access.

@@ -16,6 +16,7 @@ import (
 	"cairn/engine/internal/auth/policy"
 	"cairn/engine/internal/feature"
 	"cairn/engine/internal/servicekit/host"
+	"cairn/engine/internal/servicekit/outbound"
 	"cairn/engine/internal/servicekit/records"
 	"cairn/engine/internal/servicekit/settings"
 	"cairn/engine/internal/services/connect/transform/child"
@@ -31,6 +32,8 @@ type Deps struct {
 	Host  Host
 	Users *access.Users
 	Clock clock.Clock
+	// Dial connects a preview to inference servers.
+	Dial outbound.DialFunc
 	// Children gets its Bytes from the limits.
 	Children child.Launcher
 	// Catalog returns the cluster's metadata. It is nil if this node does not serve Kafka.

@@ -93,7 +93,7 @@ func (n *Node) Preview(ctx context.Context, c *Caller, config settings.Config, i
 		if !c.Admin {
 			return nil, denied(s.textSetting, "only admins can name an inference server")
 		}
-		if v.inference, err = inference.NewClient(&task.Env{Config: config, Clock: n.deps.Clock}, s.Outline.URLs()); err != nil {
+		if v.inference, err = inference.NewClient(&task.Env{Config: config, Clock: n.deps.Clock, Dial: n.deps.Dial}, s.Outline.URLs()); err != nil {
 			return nil, err
 		}
 		defer v.inference.Transport.CloseIdleConnections()

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"cairn/engine/api/fleet/order"
-	"cairn/engine/internal/servicekit/outbound"
 	"cairn/engine/internal/servicekit/settings"
 	"cairn/engine/internal/services/fleet/centreclient"
 	"cairn/engine/internal/services/fleet/link"
@@ -91,5 +90,5 @@ func (r *Reporter) connect(use func(*centreclient.Client) error) error {
 }
 
 func (r *Reporter) clientOf(config settings.Config) *centreclient.Client {
-	return centreclient.New(outbound.Remote{Config: config, Clock: r.env.Clock, Log: r.env.Observer.Log}, &r.networkBytes)
+	return centreclient.New(r.env.Remote(config), &r.networkBytes)
 }

@@ -2,6 +2,7 @@ package target
 
 import (
 	"encoding/json"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"regexp"
@@ -52,7 +53,7 @@ func TestFailureInTheBody(t *testing.T) {
 		teams + "429 with s3cret": {outbox.Throttled, false}, teams + "413": {outbox.Refused, false},
 	} {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.Write([]byte(body)) }))
-		c, chat := Client{Clock: clock.System()}, mustParse(t, keyValues{"url": server.URL, "ping.url": server.URL})
+		c, chat := Client{Clock: clock.System(), Dial: new(net.Dialer).DialContext}, mustParse(t, keyValues{"url": server.URL, "ping.url": server.URL})
 		message, ping := c.Send(t.Context(), chat, api.Notification{}), c.Ping(t.Context(), chat)
 		if OutcomeOf(message) != want.message || (ping == nil) != want.pingOK || (ping != nil && strings.Contains(ping.Error(), "s3cret")) {
 			t.Errorf("%q: the message gives %v, and the ping %v", body, message, ping)

@@ -19,6 +19,7 @@ import (
 type Client struct {
 	Clock clock.Clock
 	Log   *slog.Logger
+	Dial  outbound.DialFunc
 }
 
 // Prepare loads the system's root CAs, so that a request need not read them from a disk that has
@@ -67,5 +68,5 @@ func (c Client) Ping(ctx context.Context, t *Target) error {
 }
 
 func (c Client) remote(t *Target) outbound.Remote {
-	return outbound.Remote{Config: t.config, Clock: c.Clock, Log: c.Log}
+	return outbound.Remote{Config: t.config, Clock: c.Clock, Log: c.Log, Dial: c.Dial}
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"log"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"slices"
@@ -71,7 +72,7 @@ func TestRequests(t *testing.T) {
 	server.Config.ErrorLog = log.New(io.Discard, "", 0)
 	server.StartTLS()
 	defer server.Close()
-	c, values := Client{Clock: clock.System()}, keyValues{"url": server.URL + "/s3cret", "ping.url": server.URL + "/moved", "format": "text", "token": "tk"}
+	c, values := Client{Clock: clock.System(), Dial: new(net.Dialer).DialContext}, keyValues{"url": server.URL + "/s3cret", "ping.url": server.URL + "/moved", "format": "text", "token": "tk"}
 	message := api.Notification{Site: "Süd", Events: []api.NotificationEvent{{State: "opened", Code: "c", Subject: "node/1", Text: "a < b"}}}
 	err := c.Send(t.Context(), mustParse(t, values), message)
 	if err == nil || !strings.Contains(err.Error(), "ssl.truststore.certificates") || strings.Contains(err.Error(), "s3cret") {

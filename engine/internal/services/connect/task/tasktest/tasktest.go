@@ -8,6 +8,7 @@ import (
 	"errors"
 	"log/slog"
 	"maps"
+	"net"
 	"slices"
 	"sync"
 	"testing"
@@ -30,7 +31,7 @@ func NewEnv(t testing.TB, typ *task.Type, settings map[string]string, brokers ..
 	env := &task.Env{
 		Name: "test", Config: config, ClusterID: "test-cluster", NodeID: 1, Clock: clock.System(), MemoryBytes: 4 << 20,
 		Log: slog.New(slog.NewTextHandler(t.Output(), nil)), State: &State{}, Meters: &task.Meters{},
-		Origin: "test-cluster", Ledger: ledger.NewAccount(),
+		Origin: "test-cluster", Ledger: ledger.NewAccount(), Dial: new(net.Dialer).DialContext,
 		Kafka: func(options ...kgo.Opt) (*kgo.Client, error) {
 			if len(brokers) == 0 {
 				return nil, errors.New("this test has no broker")

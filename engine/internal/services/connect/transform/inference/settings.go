@@ -2,7 +2,6 @@ package inference
 
 import (
 	"errors"
-	"net"
 	"net/http"
 	"slices"
 	"time"
@@ -47,7 +46,7 @@ func NewClient(env *task.Env, urls []string) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	dial := outbound.ProxyDialer(env.Config, new(net.Dialer).DialContext)
+	dial := outbound.ProxyDialer(env.Config, env.Remote().Connect)
 	return &Client{
 		Transport: &http.Transport{DialContext: dial, TLSClientConfig: config, IdleConnTimeout: time.Minute},
 		URLs:      urls,
