@@ -92,7 +92,7 @@ var bans = []ban{
 	{"cairn", "cairn/engine/internal/services/mqtt/devicetest", "it is for tests and is not shipped"},
 	{"cairn", "cairn/engine/internal/nodetest", "it is for tests and is not shipped"},
 	{"cairn", "cairn/engine/internal/scripttest", "it is for tests and is not shipped"},
-	{"cairn", "cairn/engine/internal/timetest", "it is for tests and is not shipped"},
+	{"cairn", "cairn/internal/timetest", "it is for tests and is not shipped"},
 	{"cairn", "cairn/engine/internal/services/connect/connecttest", "it is for tests and is not shipped"},
 	{"cairn", "cairn/engine/internal/servicekit/outbound/peertest", "it is for tests and is not shipped"},
 	{"cairn", "cairn/engine/internal/services/connect/task/tasktest", "it is for tests and is not shipped"},

@@ -18,7 +18,7 @@ var layers = [][]string{
 	// The scrub is the one part of storage that works on running replicas.
 	{"engine/broker", "engine/ensemble", "engine/console", "engine/link", "engine/datadir", "engine/internal/storage/scrub"},
 	{"engine/internal/storage", "engine/internal/auth", "engine/access"},
-	{"internal", "engine/api", "engine/limits", "engine/strain", "engine/ordered", "engine/invariant", "engine/internal/feature", "engine/internal/plural", "engine/internal/scripttest", "engine/internal/timetest"},
+	{"internal", "engine/api", "engine/limits", "engine/strain", "engine/ordered", "engine/invariant", "engine/internal/feature", "engine/internal/plural", "engine/internal/scripttest"},
 	{"platform"},
 }
 

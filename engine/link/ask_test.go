@@ -6,7 +6,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"cairn/engine/internal/timetest"
+	"cairn/internal/timetest"
 )
 
 // Whoever reaches the door may ask; only peers may do more.

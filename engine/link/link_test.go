@@ -15,7 +15,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"cairn/engine/internal/timetest"
+	"cairn/internal/timetest"
 	"cairn/platform/observe"
 )
 

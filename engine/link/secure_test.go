@@ -17,7 +17,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"cairn/engine/internal/timetest"
+	"cairn/internal/timetest"
 	"cairn/platform/identity"
 )
 

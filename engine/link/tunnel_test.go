@@ -12,7 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"cairn/engine/internal/timetest"
+	"cairn/internal/timetest"
 )
 
 func TestRequestsNeedNoDescriptor(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"cairn/engine/access"
-	"cairn/engine/internal/timetest"
+	"cairn/internal/timetest"
 	"cairn/platform/identity"
 )
 

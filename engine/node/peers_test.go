@@ -16,8 +16,8 @@ import (
 
 	"cairn/engine/ensemble/quorum"
 	"cairn/engine/formation"
-	"cairn/engine/internal/timetest"
 	"cairn/engine/link"
+	"cairn/internal/timetest"
 	"cairn/platform/discovery"
 	"cairn/platform/loopback"
 	"cairn/platform/observe"

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"cairn/engine/broker/catalog"
-	"cairn/engine/internal/timetest"
+	"cairn/internal/timetest"
 )
 
 // linear fails the test if f costs much more than linear work on n items. Quadratic work would cost

@@ -16,7 +16,7 @@ import (
 	"cairn/engine/broker/remote"
 	"cairn/engine/broker/replica"
 	"cairn/engine/broker/seglog"
-	"cairn/engine/internal/timetest"
+	"cairn/internal/timetest"
 	"cairn/platform/clock"
 	"cairn/platform/mailbox"
 

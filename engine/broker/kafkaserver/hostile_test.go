@@ -13,8 +13,8 @@ import (
 
 	"cairn/engine/broker/batch"
 	"cairn/engine/broker/wire"
-	"cairn/engine/internal/timetest"
 	"cairn/engine/limits"
+	"cairn/internal/timetest"
 	"cairn/platform/clock"
 
 	"github.com/twmb/franz-go/pkg/kerr"

@@ -13,7 +13,7 @@ import (
 
 	"cairn/engine/access"
 	"cairn/engine/broker/wire"
-	"cairn/engine/internal/timetest"
+	"cairn/internal/timetest"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"

@@ -14,7 +14,7 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
-	"cairn/engine/internal/timetest"
+	"cairn/internal/timetest"
 )
 
 type quiet struct{}

@@ -13,7 +13,7 @@ import (
 
 	"cairn/engine/ensemble"
 	"cairn/engine/ensemble/jute"
-	"cairn/engine/internal/timetest"
+	"cairn/internal/timetest"
 )
 
 func TestBlueThrottleFills(t *testing.T) {

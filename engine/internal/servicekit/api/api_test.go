@@ -19,8 +19,8 @@ import (
 	"cairn/engine/access"
 	"cairn/engine/console"
 	"cairn/engine/internal/servicekit/host"
-	"cairn/engine/internal/timetest"
 	"cairn/engine/limits"
+	"cairn/internal/timetest"
 	"cairn/platform/observe"
 )
 

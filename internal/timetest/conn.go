@@ -27,6 +27,11 @@ type conn struct {
 	readBy, writeBy time.Time
 }
 
+// Pipe returns the two ends of a connection that has the same addresses as c.
+func Pipe(c net.Conn) (near, far net.Conn) {
+	return connect(netip.MustParseAddrPort(c.LocalAddr().String()), netip.MustParseAddrPort(c.RemoteAddr().String()))
+}
+
 func connect(from, to netip.AddrPort) (near, far *conn) {
 	changed := sync.NewCond(new(sync.Mutex))
 	near, far = &conn{at: from, changed: changed}, &conn{at: to, changed: changed}

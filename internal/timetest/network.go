@@ -15,10 +15,15 @@ import (
 // backlog is the number of connections that can wait for Accept.
 const backlog = 1024
 
-// Ports are unique across bubbles, so that parallel tests do not meet.
-var (
+// Network connects listeners and clients in memory. The zero value is ready for use.
+type Network struct {
 	listeners sync.Map // *listener by address
-	lastPort  atomic.Uint32
+}
+
+// Ports are unique across bubbles, so that parallel tests do not meet on the shared network.
+var (
+	shared   Network
+	lastPort atomic.Uint32
 )
 
 // Run runs f as a subtest in its own bubble.
@@ -35,6 +40,11 @@ func Listen(network, address string) (net.Listener, error) {
 	if !InBubble() {
 		return net.Listen(network, address)
 	}
+	return shared.Listen(network, address)
+}
+
+// Listen is like net.Listen. The address must have an IP address.
+func (n *Network) Listen(network, address string) (net.Listener, error) {
 	at, err := netip.ParseAddrPort(address)
 	if err != nil {
 		return nil, err
@@ -42,8 +52,8 @@ func Listen(network, address string) (net.Listener, error) {
 	if at.Port() == 0 {
 		at = withNewPort(at)
 	}
-	l := &listener{at: at, waiting: make(chan net.Conn, backlog)}
-	if _, taken := listeners.LoadOrStore(at.String(), l); taken {
+	l := &listener{network: n, at: at, waiting: make(chan net.Conn, backlog)}
+	if _, taken := n.listeners.LoadOrStore(at.String(), l); taken {
 		return nil, &net.OpError{Op: "listen", Net: network, Err: syscall.EADDRINUSE}
 	}
 	return l, nil
@@ -63,10 +73,15 @@ func DialContext(ctx context.Context, network, address string) (net.Conn, error)
 	if !InBubble() {
 		return new(net.Dialer).DialContext(ctx, network, address)
 	}
+	return shared.DialContext(ctx, network, address)
+}
+
+// DialContext connects to a listener of this network.
+func (n *Network) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	found, _ := listeners.Load(address)
+	found, _ := n.listeners.Load(address)
 	if l, ok := found.(*listener); ok {
 		if near, far := connect(withNewPort(l.at), l.at); l.offer(far) {
 			return near, nil
@@ -76,6 +91,7 @@ func DialContext(ctx context.Context, network, address string) (net.Conn, error)
 }
 
 type listener struct {
+	network *Network
 	at      netip.AddrPort
 	waiting chan net.Conn
 
@@ -107,7 +123,7 @@ func (l *listener) Close() error {
 		return net.ErrClosed
 	}
 	l.closed = true
-	listeners.Delete(l.at.String())
+	l.network.listeners.Delete(l.at.String())
 	close(l.waiting)
 	for c := range l.waiting {
 		_ = c.Close()
