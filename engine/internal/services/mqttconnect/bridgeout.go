@@ -72,11 +72,11 @@ func (e *exporter) open(ctx context.Context) error {
 		e.stored.Retained = 0
 	}
 	if e.stored.Sending && feed.End() > max(e.at.Offset, feed.Offset) {
-		e.env.Incident(task.Incident{Code: task.CodeDeliveryRepeated, Effect: task.Repeated,
+		e.env.Incident(task.Incident{Code: task.CodeDeliveryRepeated, Effect: task.Repeated, Allowed: true,
 			Text: "the bridge was interrupted, and sends the messages of its last seconds to " + e.target + " again"})
 	}
 	if e.stored.Sending && e.bridge.link.hasEchoes() {
-		e.env.Incident(task.Incident{Code: task.CodeDeliveryRepeated, Effect: task.Repeated,
+		e.env.Incident(task.Incident{Code: task.CodeDeliveryRepeated, Effect: task.Repeated, Allowed: true,
 			Text: "the bridge was interrupted, so the messages of its last seconds may reach " + e.target + " again, and return from there as echoes"})
 	}
 	e.at.Offset = max(e.at.Offset, feed.Offset)

@@ -150,7 +150,7 @@ func (s *exportSender) settle(b *sink.Batch, done int) {
 	s.env.Settle(outcome)
 	s.exporter.sent.Add(outcome.Delivered)
 	if open := int64(len(b.Records) - done); open > 0 {
-		s.env.Incident(task.Incident{Code: task.CodeDeliveryRepeated, Effect: task.Repeated, Records: min(open, s.env.Config.Int(inFlightSetting)),
+		s.env.Incident(task.Incident{Code: task.CodeDeliveryRepeated, Effect: task.Repeated, Allowed: true, Records: min(open, s.env.Config.Int(inFlightSetting)),
 			Text: fmt.Sprintf("the bridge stopped before %s had acknowledged them, so it sends them again", s.Name)})
 	}
 }

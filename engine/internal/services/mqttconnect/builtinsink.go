@@ -101,7 +101,7 @@ func (s *localPublisher) attempt(ctx context.Context, messages []server.Message)
 		uncertain-- // the refused one
 	}
 	if err != nil && uncertain > 0 && !errors.Is(err, server.ErrStopping) {
-		s.env.Incident(task.Incident{Code: task.CodeDeliveryRepeated, Effect: task.Repeated, Records: int64(uncertain),
+		s.env.Incident(task.Incident{Code: task.CodeDeliveryRepeated, Effect: task.Repeated, Allowed: true, Records: int64(uncertain),
 			Text: fmt.Sprintf("%s did not acknowledge them, so they were published again: %v", builtinName, err)})
 	}
 	return err

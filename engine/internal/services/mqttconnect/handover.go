@@ -9,7 +9,7 @@ import (
 
 const (
 	// After a crash or a broken connection, the MQTT broker sent unacknowledged messages again.
-	// Some may have been stored already. Grade: bad.
+	// Some may have been stored already. Grade: note.
 	codeRedelivered task.Code = "mqtt-redelivered"
 	// An MQTT connection that carried messages with QoS 0 was interrupted. Such messages are
 	// neither queued nor sent again. Grade: bad.
@@ -72,7 +72,7 @@ func (s *source) arrived(d *mqttclient.Delivery, stored bool) error {
 		s.recent = s.recent.with(fingerprintOf(d))
 	}
 	if d.Duplicate && stored && (s.redelivering || s.inherited.contains(d)) {
-		s.env.Incident(task.Incident{Code: codeRedelivered, Effect: task.Repeated, Records: 1,
+		s.env.Incident(task.Incident{Code: codeRedelivered, Effect: task.Repeated, Allowed: true, Records: 1,
 			Text: s.Name + " sent them again, because a crash or a broken connection left them unacknowledged"})
 	}
 	qos0 := s.handover.QoS0 || d.QoS == 0 && !d.Retain && stored

@@ -148,7 +148,7 @@ func (d *Dispatcher) overtaken(id recordID) bool {
 
 func (d *Dispatcher) repeated(records int) {
 	if records > 0 {
-		d.env.Incident(task.Incident{Code: task.CodeDeliveryRepeated, Effect: task.Repeated, Records: int64(records),
+		d.env.Incident(task.Incident{Code: task.CodeDeliveryRepeated, Effect: task.Repeated, Allowed: true, Records: int64(records),
 			Text: fmt.Sprintf("they were sent to %s again, after a failure in which it may have stored them", d.peer.Name)})
 	}
 }

@@ -33,6 +33,8 @@ type Entry struct {
 	Place string `json:"place,omitempty"`
 	// Total is the value of the latest incident that had task.Incident.Total.
 	Total int64 `json:"total,omitempty"`
+	// Allowed is the number of incidents since the last one without task.Incident.Allowed.
+	Allowed int64 `json:"allowed,omitempty"`
 	// Stamp is zero until the latest incident is stored.
 	Stamp expiry.Stamp `json:"stamp,omitzero"`
 }
@@ -63,6 +65,11 @@ func (b Book) add(i task.Incident) (added int64, changed bool) {
 		}
 		if added == 0 {
 			e.Uncounted++
+		}
+		if i.Allowed {
+			e.Allowed++
+		} else {
+			e.Allowed = 0
 		}
 	}
 	b[i.Code] = e
@@ -116,7 +123,7 @@ func (b Book) Findings(marks Marks, command string) (list []task.Finding) {
 			text += ", most recently at " + e.Stamp.Time.UTC().Format("2006-01-02 15:04 MST")
 		}
 		list = append(list, task.Finding{
-			Code: code, Effect: e.Effect, Records: records, Bad: true,
+			Code: code, Effect: e.Effect, Records: records, Bad: e.Incidents-m.Incidents > e.Allowed,
 			Text: text + ": " + e.Text + "; `" + command + "` clears this finding",
 		})
 	}

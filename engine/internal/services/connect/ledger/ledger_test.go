@@ -128,3 +128,21 @@ func TestRestartLoop(t *testing.T) {
 		}
 	}
 }
+
+func TestAllowedIncidentsHideNoOther(t *testing.T) {
+	book, marks := Book{}, Marks{}
+	add := func(allowed bool, wantRecords int64, wantBad bool) {
+		t.Helper()
+		book = book.With(task.Incident{Code: task.CodeDeliveryRepeated, Effect: task.Repeated, Records: 1, Allowed: allowed})
+		if f := book.Findings(marks, "")[0]; f.Records != wantRecords || f.Bad != wantBad {
+			t.Fatalf("got %+v, want %d records and bad=%v", f, wantRecords, wantBad)
+		}
+	}
+	add(true, 1, false)
+	add(true, 2, false)
+	add(false, 3, true)
+	add(true, 4, true)
+	marks = book.Closed(marks, book.Open(marks))
+	add(true, 1, false)
+	add(false, 2, true)
+}

@@ -77,7 +77,7 @@ func (r *runner) countCrash(ctx context.Context) {
 func (r *runner) countRepeated(n int64) {
 	if n > 0 {
 		r.env.Incident(task.Incident{
-			Code: task.CodeDeliveryRepeated, Effect: task.Repeated, Records: n,
+			Code: task.CodeDeliveryRepeated, Effect: task.Repeated, Allowed: true, Records: n,
 			Text: "the task ended before it had stored their delivery",
 		})
 	}

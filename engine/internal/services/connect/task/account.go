@@ -15,7 +15,8 @@ const (
 	// `cairn.durability=replicated`. The connector continued where the log was truncated.
 	// Grade: bad.
 	CodeInputTruncated Code = "input-truncated"
-	// The outcome of a delivery is unknown, so the connector sent its records again. Grade: bad.
+	// The outcome of a delivery is unknown, so the connector sent its records again. This is
+	// a note where delivery is at least once, as in a sink. Grade: note or bad.
 	CodeDeliveryRepeated Code = "delivery-repeated"
 	// The connector resumed from a backup. It may repeat what the original delivered after the
 	// backup. Grade: bad.
@@ -52,6 +53,9 @@ type Incident struct {
 	// Total means that Records is the sum over the connector's life, which the type stores itself. Only
 	// its growth counts, so the task can report it after each commit and again when it starts.
 	Total bool
+	// Allowed means that the connector's guarantee covers the incident, like a repeat after a crash in
+	// at-least-once delivery. A finding that has only such incidents is a note.
+	Allowed bool
 }
 
 // Incident records an incident without blocking, and adds it to Meters.Lost or Meters.Repeated. It

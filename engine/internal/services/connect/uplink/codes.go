@@ -112,7 +112,7 @@ func (r *runner) reportRepeats() {
 		if !r.target.Idempotent {
 			text = "a request failed, and the link has no idempotent producer"
 		}
-		r.env.Incident(task.Incident{Code: task.CodeDeliveryRepeated, Effect: task.Repeated, Records: n, Text: text})
+		r.env.Incident(task.Incident{Code: task.CodeDeliveryRepeated, Effect: task.Repeated, Allowed: !r.target.Idempotent, Records: n, Text: text})
 		r.dirty, r.urgent = true, true
 	}
 	r.tally.repeated = r.sender.PossiblyTwice
