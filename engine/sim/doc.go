@@ -51,7 +51,7 @@
 //   - The inter-node link is simulated (link_test.go). It drops, holds and delays messages
 //     according to the seed, but keeps the guarantees of link.Link.
 //   - The clients are test code that speaks the wire protocols and records what it observes.
-//   - The raft log is stored in real files. All other files are in memory (disks_test.go).
+//   - The raft log is stored in real files. All other files are in memory (timetest.Disks).
 //   - A stalled disk holds back background jobs, but never blocks an event loop (slow_test.go).
 //
 // A killed node keeps everything that it has written, and restarts from a copy of its files. A node

@@ -11,6 +11,7 @@ import (
 	"cairn/engine/ensemble/raftlog"
 	"cairn/engine/internal/storage/damage"
 	"cairn/engine/internal/storage/smallfile"
+	"cairn/internal/timetest"
 	"cairn/platform/vfs"
 )
 
@@ -48,7 +49,7 @@ func (o *ownFlips) schedule() {
 func (o *ownFlips) flip() {
 	w, r := o.f.w, o.f.w.rand()
 	b := w.boxes[w.ids[r.IntN(len(w.ids))]]
-	fs := disks{w.dir, vfs.OS(), b.mem}
+	fs := timetest.Disks{Real: w.dir, OS: vfs.OS(), Mem: b.mem}
 	var files []vfs.Info
 	for _, dir := range []string{dataDir, b.dir, b.dir + "/snap", b.dir + "/wal"} {
 		entries, _ := fs.List(dir) // a lost disk has none
@@ -81,7 +82,7 @@ func (o *ownFlips) flip() {
 	}
 	o.f.count("own file flipped", b.id, path.Base(name))
 	for at := position; at < position+bytes; at++ {
-		if err := vfs.FlipBit(fs.of(name), name, at, bit); err != nil {
+		if err := vfs.FlipBit(fs.Of(name), name, at, bit); err != nil {
 			w.failf("%v", err)
 		}
 	}

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"cairn/engine/ensemble/zkserver"
+	"cairn/internal/timetest"
 )
 
 var (
@@ -56,7 +57,7 @@ func TestMain(m *testing.M) {
 func simulate(t *testing.T, cfg config) *world {
 	t.Helper()
 	cryptotest.SetGlobalRandom(t, cfg.seed)
-	t.Chdir(tempDir(t))
+	t.Chdir(timetest.TempDir(t))
 	var w *world
 	synctest.Test(t, func(t *testing.T) {
 		w = newWorld(t, cfg)

@@ -13,6 +13,7 @@ import (
 	"cairn/engine/broker/replica"
 	"cairn/engine/ensemble/raftlog/powercut"
 	"cairn/engine/node"
+	"cairn/internal/timetest"
 	"cairn/platform/vfs"
 )
 
@@ -38,24 +39,24 @@ type diskFault struct {
 // sharedDisk reports the space of the node's simulated disk for the raft log too, while shared
 // returns true. Otherwise the raft log's disk is empty, whatever the real machine's is.
 type sharedDisk struct {
-	disks
+	timetest.Disks
 	shared func() bool
 }
 
 // Usage implements vfs.FS.
 func (d sharedDisk) Usage(dir string) (vfs.Usage, error) {
 	switch {
-	case !strings.HasPrefix(dir, d.real):
-		return d.mem.Usage(dir)
+	case !strings.HasPrefix(dir, d.Real):
+		return d.Mem.Usage(dir)
 	case d.shared():
-		return d.mem.Usage("/")
+		return d.Mem.Usage("/")
 	}
 	return vfs.Usage{Total: 1 << 40, Free: 1 << 40, Device: memDevice + 1}, nil
 }
 
 // disk returns the file system of a node's next process.
 func (s *singleFault) disk(b *box) vfs.FS {
-	d := disks{b.w.dir, vfs.OS(), b.mem}
+	d := timetest.Disks{Real: b.w.dir, OS: vfs.OS(), Mem: b.mem}
 	if s == nil {
 		return d
 	}

@@ -603,13 +603,3 @@ func (w *world) judge() {
 		w.failf("%v", v)
 	}
 }
-
-// tempDir is a directory in memory where there is one.
-func tempDir(t *testing.T) string {
-	dir, err := os.MkdirTemp("/dev/shm", "sim")
-	if err != nil {
-		return t.TempDir()
-	}
-	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	return dir
-}
