@@ -53,11 +53,12 @@ type copied struct {
 // copies is a range of a target partition. Its methods are pure.
 type copies struct {
 	seed maphash.Seed
-	// clusters has the IDs of the source cluster. Only copies from the last one can match: before an
+	// clusters has the IDs of the source cluster. Of these, only the last one can match: before an
 	// earlier restore, the same offsets had other records.
 	clusters []string
 	// exclusive means that the topic is this site's alone. A copy from an unknown cluster may then be
-	// from another restore of the same backup, so it does not count as foreign.
+	// from another restore of the same backup, so it does not count as foreign. It matches only with
+	// its own timestamp, because that cluster has also sent new records.
 	exclusive bool
 	// merged means that several source partitions write here. Only a record with a key and its own
 	// timestamp is then told from an equal one of another partition.
@@ -103,7 +104,7 @@ func (c *copies) add(offset int64, r *delivery.Record, stamped bool) {
 	switch i := slices.Index(c.clusters, origin); {
 	case origin == "", i < 0 && !c.exclusive:
 		c.foreign++
-	case i >= 0 && i == len(c.clusters)-1:
+	case i >= 0 && i == len(c.clusters)-1, i < 0 && !stamped:
 		c.list = append(c.list, copied{fingerprintOf(c.seed, r), offset, c.foreign, stamped})
 	}
 }

@@ -77,6 +77,17 @@ func TestAnEqualValueIsNotAlwaysACopy(t *testing.T) {
 	}
 }
 
+func TestCopyFromAnotherRestoreMatchesOnlyInAnExclusiveTopic(t *testing.T) {
+	record := delivery.Record{Timestamp: 100, Value: []byte("on")}
+	for _, exclusive := range []bool{true, false} {
+		c := copies{seed: maphash.MakeSeed(), clusters: []string{"original"}, exclusive: exclusive}
+		c.read(&batch.Streamer{}, appendCopy(nil, 0, "sibling", record), 1<<10)
+		if got := c.take(&record); got != exclusive {
+			t.Errorf("with exclusive=%t, the match is %t", exclusive, got)
+		}
+	}
+}
+
 func TestAnotherLinkCanShareTheTarget(t *testing.T) {
 	for _, test := range []struct {
 		topics, template string
