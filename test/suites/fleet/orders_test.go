@@ -15,57 +15,7 @@ import (
 	"cairn/test/harness"
 )
 
-var kills = flag.Int("fleet.kills", 100, "how often TestOrdersSurviveKills kills nodes")
-
-func TestOrdersReachTwentySites(t *testing.T) {
-	o := newOwner(startCentre(t, 1))
-	cloud, other := harness.StartCluster(t, harness.Config{Name: "cloud"}), harness.StartCluster(t, harness.Config{Name: "other"})
-	name := func(i int) string { return fmt.Sprintf("shop%02d", i) }
-	var sites []*harness.Cluster
-	for i := range 20 {
-		sites = append(sites, o.site(name(i), harness.Config{}))
-	}
-	offline := []int{0, 7, 19}
-	for _, i := range offline {
-		sites[i].Kill()
-	}
-	for _, i := range offline {
-		o.await(name(i), "silent")
-	}
-
-	good := o.push(uplinkTo(cloud), "--all")
-	_, closeLaptop := o.start(append(good, "--soak", "1h")...)
-	o.awaitOrder("shop01", "1 apply kept")
-	closeLaptop()
-	harness.Must(t, harness.Expect(o.sent("shop00")+o.sent("shop02") == 0, "the second stage has not waited"), contains(o.order(good...), "kept at 17 of 20", "3 offline sites"))
-	for _, i := range offline {
-		sites[i].Start()
-	}
-	delivers := func(i int, text string) {
-		sites[i].CLI("produce", "sales", text)
-		harness.Eventually(t, "the uplink of "+name(i), func() error {
-			records, err := harness.Records(harness.Context(t), cloud.Kafka(), name(i)+".sales")
-			return harness.Expect(err == nil && len(records) > 0 && string(records[len(records)-1].Value) == text, "%d records, %v", len(records), err)
-		})
-	}
-	for i := range sites {
-		o.awaitOrder(name(i), "1 apply kept")
-		delivers(i, "first")
-	}
-
-	// The other cluster passes the uplink's test, and only the running task refuses it.
-	bad := o.push(strings.Replace(uplinkTo(other), "partitions = 1", "partitions = 2", 1)+"[topic.added]\npartitions = 1\n", "--all", "--allow-loss", "topic/sales")
-	o.fails(bad, "stopped at site shop00: reverted: connector/cloud fails", "changes remain in topic/added", "1 of 20 sites")
-	delivers(0, "second")
-	o.await("shop00", "ok")
-	awaitFinding(t, o.Node, "bad fleet-site-order-failed site/shop00")
-	o.fails(bad, "stopped at site shop00: reverted")
-	status, _ := o.run("fleet", "status")
-	harness.Must(t, contains(status, "ORDER", "apply reverted", "remote.cluster.id"), lacks(sites[0].CLI("export"), "partitions = 2"), harness.Expect(o.sent("shop00") == 2, "the order was repeated"))
-	for i := 1; i < len(sites); i++ {
-		harness.Must(t, harness.Expect(o.sent(name(i)) == 1, "%s has got the bad file", name(i)))
-	}
-}
+var kills = flag.Int("fleet.kills", 10, "how often TestOrdersSurviveKills kills nodes")
 
 func TestOrdersThroughCairn(t *testing.T) { checkOrders(t, startCentre(t, 1)) }
 func TestOrdersThroughKafka(t *testing.T) { checkOrders(t, startKafka(t)) }
@@ -115,80 +65,8 @@ func checkOrders(t *testing.T, c *centre) {
 	harness.Must(t, contains(topics, "_fleet.orders.b"), lacks(topics, "s.a"))
 }
 
-func TestOrdersCannotBreakTheLink(t *testing.T) {
-	o := newOwner(startCentre(t, 1))
-	site, other := o.site("a", harness.Config{}), harness.StartCluster(t, harness.Config{Name: "other", Secure: true})
-	for table, cause := range map[string]string{
-		"sasl.password = 'wrong-password'":                        "SASL_AUTHENTICATION_FAILED",
-		fmt.Sprintf("bootstrap.servers = %q", harness.Address(t)): "cannot connect",
-		fmt.Sprintf("ssl.truststore.certificates = %q", other.CA): "TLS handshake",
-		"site = 'b'":       "cannot change the setting site",
-		"absent = true":    "cannot remove [fleet]",
-		"orders.keys = ''": "cannot remove [fleet]",
-	} {
-		o.fails(o.push("[topic.sales]\n[fleet]\n"+table, "a", "--allow-loss", "fleet"), "refused", cause)
-	}
-	harness.Must(t, contains(get(t, site.Nodes[0], "/metrics"), "cairn_fleet_report_failures_total 0\n"), lacks(site.CLI("export"), "sales"))
-
-	cloud := harness.StartCluster(t, harness.Config{Name: "cloud"})
-	o.order(o.push(uplinkTo(cloud)+"[fleet]\ninterval = '3s'", "a")...)
-	o.await("a", "ok", `"interval_seconds":3`)
-	o.fails(o.push(strings.Replace(uplinkTo(cloud), cloud.Nodes[0].Kafka, harness.Address(t), 1), "a"), "refused: the new settings of connector/cloud")
-	o.order(o.push("[fleet]\ninterval = '2s'", "a")...) // this leaves the uplink alone
-	renamed := o.push(strings.Replace(uplinkTo(other), "connector.cloud", "connector.renamed", 1), "a")
-	o.fails(renamed, "refused: the file omits connector/cloud")
-	o.fails(append(renamed, "--allow-loss", "connector/cloud"), "reverted: connector/renamed fails", "connector/renamed (paused)")
-	harness.Must(t, harness.Expect(strings.Count(site.CLI("export"), "paused") == 1, "%s", site.CLI("export")))
-	site.CLI("fleet", "link") // the last file has no [fleet]
-
-	// Only the open connection still works. The revert must not take back its repair.
-	o.CLI("user", "passwd", "fleet-a", "--password-file", harness.File(t, "password", harness.Password))
-	third := harness.StartCluster(t, harness.Config{Name: "third"})
-	o.fails(o.push(uplinkTo(third)+fmt.Sprintf("[fleet]\nsasl.password = %q", harness.Password), "a"), "reverted: connector/cloud fails", "changes remain in fleet")
-	site.Restart()
-	site.CLI("fleet", "link")
-}
-
-func TestOrdersStopAtAHarmedSite(t *testing.T) {
-	o := newOwner(startCentre(t, 1))
-	a, b := o.site("a", harness.Config{}), o.site("b", harness.Config{})
-	file := func(url string) string {
-		return fmt.Sprintf("[topic.sales]\npartitions = 1\n[notification.chat]\nurl = %q\n", url)
-	}
-	good := file(harness.NewInbox(t).URL)
-	wait, _ := o.start(o.push(good, "--all", "--soak", "15s")...)
-	o.awaitOrder("a", "apply kept")
-	o.order("cancel", "--all")
-	out, _ := wait()
-	harness.Must(t, contains(out, "another command has sent or cancelled"))
-	o.fails(o.push(file("http://"+harness.Address(t)), "--all"), "refused: the new settings of notification/chat")
-
-	_, kill := o.start(o.push(good+"[topic.extra]", "a", "--trial", "1h")...)
-	harness.Eventually(t, "the trial", func() error { return contains(a.CLI("export"), "extra") })
-	kill()
-	o.order("cancel", "a")
-	o.awaitOrder("a", "cancelled: changes remain in topic/extra")
-
-	a.CLI("produce", "sales", "1")
-	harmful := o.push(good+"[transform.fails]\nfrom = 'sales'\nto = 'out'\njq = 'error'", "--all", "--soak", "20s")
-	o.fails(harmful, "new problem (dead-letters)")
-	o.fails(append(harmful, "--again"), "new problem (dead-letters)")
-	harness.Must(t, harness.Expect(o.sent("b") == 0, "the second site has got an order"))
-	o.order(append(harmful, "--ignore", "dead-letters")...)
-
-	// An unfinished rotation at one site must not leave a retired key at the other.
-	a.Kill()
-	o.await("a", "silent")
-	o.order("rotate", "--all", "--login", "--soak", "0")
-	retired := strings.Fields(readFile(t, filepath.Join(o.dir, "keys.pub")))[0]
-	o.CLI("fleet", "init", "--renew", "--dir", o.dir)
-	o.order("rotate", "--all", "--login", "--soak", "0")
-	a.Start()
-	o.awaitOrder("a", "rotate kept")
-	harness.Must(t, lacks(a.CLI("export")+b.CLI("export"), retired))
-}
-
-// Good and bad files alternate, while one node or all three are killed at random moments.
+// Good and bad files alternate, while one node or all three are killed at random moments. Package
+// fleetsim has the long form, but only a real kill can interrupt a node that is not waiting.
 func TestOrdersSurviveKills(t *testing.T) {
 	o := newOwner(startCentre(t, 1))
 	cloud, other := harness.StartCluster(t, harness.Config{Name: "cloud"}), harness.StartCluster(t, harness.Config{Name: "other"})

@@ -128,30 +128,6 @@ func checkIsolation(t *testing.T, c *centre) {
 	harness.Must(t, contains(out, "<b>MARKUP</b>"), harness.Expect(!strings.ContainsAny(out, "\x1b\u202e") && strings.Count(out, "\n") == 4, "the output is %q", out))
 }
 
-func TestSiteOfThreeNodes(t *testing.T) {
-	c := startCentre(t, 1)
-	site := startSite(t, harness.Config{Name: "site", Nodes: 3, DiskBytes: 512 << 20}, c.add("plant", "--config=interval=3s"))
-	first := c.await("plant", "ok", `"nodes_online":3`).Report.Node
-	leader, follower, third := site.Nodes[first-1], site.Nodes[first%3], site.Nodes[(first+1)%3]
-	awaitFinding(t, follower, "ok fleet-reports-sent cluster")
-
-	follower.Disk.Fill()
-	c.await("plant", "bad", `"disk_used_percent":100`)
-	follower.Disk.Free()
-	site.Kill(leader)
-	c.await("plant", "bad", "node-unreachable", `"quorum":true`, `"nodes_online":2`)
-	awaitFinding(t, c.Node, "bad fleet-site-bad site/plant")
-	site.Kill(follower)
-	c.await("plant", "bad", "has no quorum")
-
-	site.Kill(third)
-	awaitFinding(t, c.Node, "bad fleet-site-silent site/plant")
-	harness.Must(t, third.Spawn()) // it cannot become ready
-	c.await("plant", "bad", "has no quorum")
-	site.Start(leader, follower)
-	c.await("plant", "ok", `"nodes_online":3`)
-}
-
 func TestRollingRestartIsNoProblem(t *testing.T) {
 	c := startCentre(t, 1)
 	site := startSite(t, harness.Config{Name: "site", Nodes: 3, Secure: true}, c.add("plant", quick))

@@ -1,0 +1,167 @@
+package fleetsim
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"cairn/engine/api"
+	"cairn/engine/api/fleet/order"
+)
+
+// newOrder returns the command line for a new site file, or for a change of the link alone.
+func (s *scenario) newOrder(l *laptop, shop *trackedShop) []string {
+	var text string
+	if shop.isOnline() && s.random.IntN(3) == 0 {
+		s.latest.interval++
+		shop.wanted.interval, text = s.latest.interval, fmt.Sprintf("[fleet]\ninterval = '%ds'", s.latest.interval)
+	} else {
+		s.latest.version++
+		shop.wanted.version, text = s.latest.version, shop.file(s.latest.version)
+	}
+	s.note("the owner wants %+v at %s", shop.wanted, shop.name)
+	return l.push(text, shop.name, "--trial", "10s")
+}
+
+func (s *scenario) order(shop *trackedShop) {
+	l := s.anyLaptop()
+	l.run(s.newOrder(l, shop)...)
+	if shop.isOnline() {
+		s.settle(shop)
+	}
+}
+
+func (s *scenario) orderOffline(shop *trackedShop) {
+	s.disconnect(shop)
+	for range 1 + s.random.IntN(2) {
+		s.order(shop)
+	}
+}
+
+// orderDuringFault closes the laptop and causes a fault at any stage of an order. The owner then
+// repeats the command. If a long outage has made the trial fail, that takes --again.
+func (s *scenario) orderDuringFault(shop *trackedShop) {
+	s.reconnect(shop)
+	l := s.anyLaptop()
+	push := s.newOrder(l, shop)
+	_, closeLaptop := l.background(push...)
+	s.pause(30 * time.Second)
+	s.fault(shop)
+	closeLaptop()
+	s.awaitIdle(shop)
+	if strings.Contains(l.orders(shop.name), "reverted") {
+		push = append(push, "--again")
+	}
+	l.run(push...)
+	s.settle(shop)
+}
+
+// cancel withdraws the orders that wait for an offline shop, from either laptop.
+func (s *scenario) cancel(shop *trackedShop) {
+	if shop.wanted == shop.applied {
+		s.orderOffline(shop)
+	}
+	s.note("cancel: %s", s.anyLaptop().run("fleet", "cancel", shop.name))
+	shop.wanted = shop.applied
+}
+
+func (s *scenario) toggleLink(shop *trackedShop) {
+	if shop.isOnline() {
+		s.disconnect(shop)
+	} else {
+		s.reconnect(shop)
+	}
+}
+
+func (s *scenario) disconnect(shop *trackedShop) {
+	s.note("%s is offline", shop.name)
+	shop.setOnline(false)
+	time.Sleep(4 * time.Duration(shop.applied.interval) * time.Second)
+	s.laptops[0].await(shop.name, "silent")
+}
+
+func (s *scenario) reconnect(shop *trackedShop) {
+	if !shop.isOnline() {
+		s.note("%s is online", shop.name)
+		shop.setOnline(true)
+		s.settle(shop)
+	}
+}
+
+// settle waits until an online shop has finished its orders, and has the wanted settings.
+func (s *scenario) settle(shop *trackedShop) {
+	s.eventually(shop.name+" has the wanted settings", func() error { return shop.hasSettings(shop.wanted) })
+	s.awaitIdle(shop)
+	s.must(shop.hasSettings(shop.wanted))
+	shop.applied = shop.wanted
+}
+
+// awaitIdle waits until a shop has fetched its orders, and reports that it is well and has none left.
+func (s *scenario) awaitIdle(shop *trackedShop) {
+	interval := time.Duration(s.latest.interval) * time.Second
+	time.Sleep(2 * interval)
+	s.eventually(shop.name+" is idle", func() error {
+		site := s.laptops[0].await(shop.name, "ok")
+		busy := slices.ContainsFunc(site.Report.Orders, func(o api.FleetOrder) bool { return order.Active(o.State) })
+		return expect(!busy, "the orders are %v", site.Report.Orders)
+	})
+}
+
+// fault cuts the power or the link of a shop or the centre, or both, for a while.
+func (s *scenario) fault(shop *trackedShop) {
+	victim := []*cluster{shop.cluster, s.centre}[s.random.IntN(2)]
+	wasOnline, kind := victim.isOnline(), s.random.IntN(3)
+	if kind != 0 {
+		s.note("the link of %s fails", victim.name)
+		victim.setOnline(false)
+	}
+	if kind != 1 {
+		victim.cutPower()
+	}
+	s.pause(5 * time.Minute)
+	victim.start()
+	victim.setOnline(wasOnline)
+	s.note("the fault of %s has ended", victim.name)
+}
+
+func (s *scenario) backUpShop(shop *trackedShop) {
+	s.note("%s is backed up", shop.name)
+	shop.backup = shopBackup{shop.backUp(), slices.Clone(shop.kept), shop.applied}
+}
+
+// restoreShop replaces a shop's machine. Its waiting orders are for the old cluster, and must not run.
+func (s *scenario) restoreShop(shop *trackedShop) {
+	s.note("%s is restored", shop.name)
+	shop.restore(shop.backup.file)
+	shop.kept, shop.applied, shop.wanted = slices.Clone(shop.backup.records), shop.backup.settings, shop.backup.settings
+	shop.setOnline(true)
+	if s.random.IntN(2) == 0 {
+		shop.sell(2) // these take offsets that the old cluster has used
+	}
+	shop.run("connect", "resume", "centre")
+	shop.run("connect", "resume", "web")
+	time.Sleep(time.Minute)
+	shop.run("acknowledge", "connector/web") // the sink may repeat records, but the uplink must not
+	s.settle(shop)
+}
+
+func (s *scenario) backUpCentre(*trackedShop) {
+	s.note("the centre is backed up")
+	s.centreBackup = s.centre.backUp()
+}
+
+// restoreCentre replaces the centre's machine. The backup may have outdated orders for offline shops,
+// and lack newer ones, so the owner cancels them all.
+func (s *scenario) restoreCentre(*trackedShop) {
+	s.note("the centre is restored")
+	s.centre.restore(s.centreBackup)
+	for _, shop := range s.shops {
+		if shop.isOnline() {
+			s.settle(shop)
+			continue
+		}
+		s.note("cancel: %s", s.anyLaptop().run("fleet", "cancel", shop.name))
+		shop.wanted = shop.applied
+	}
+}
