@@ -120,7 +120,7 @@ var pure = []string{
 	"cairn/engine/broker/catalog", "cairn/engine/ensemble/jute", "cairn/engine/ensemble/znode", "cairn/engine/ensemble/keeper", "cairn/engine/ensemble/zkdata",
 	"cairn/engine/ensemble/quorum", "cairn/engine/ensemble/repair", "cairn/engine/broker/internal/share", "cairn/engine/broker/internal/sharegroup",
 	"cairn/engine/access", "cairn/engine/access/acl", "cairn/engine/access/authority", "cairn/engine/ordered", "cairn/engine/limits", "cairn/engine/strain", "cairn/engine/doctor", "cairn/engine/formation", "cairn/engine/invariant", "cairn/engine/rollout", "cairn/engine/sim/history",
-	"cairn/engine/internal/services/audit", "cairn/engine/internal/storage/bitflip", "cairn/engine/internal/storage/damage", "cairn/engine/internal/storage/hold", "cairn/engine/internal/plural", "cairn/engine/internal/auth/policy",
+	"cairn/engine/internal/services/audit", "cairn/engine/internal/storage/bitflip", "cairn/engine/internal/storage/damage", "cairn/engine/internal/storage/hold", "cairn/engine/internal/storage/lineage", "cairn/engine/internal/services/connect/align", "cairn/engine/internal/plural", "cairn/engine/internal/auth/policy",
 	"cairn/engine/broker/internal/delays",
 	"cairn/engine/internal/services/notify/alert", "cairn/engine/internal/services/notify/outbox", "cairn/engine/internal/feature", "cairn/engine/internal/control/clustertime/agreement",
 	"cairn/internal/mqtt/topic", "cairn/engine/internal/services/mqtt/packet", "cairn/engine/internal/services/mqtt/state", "cairn/engine/internal/services/mqtt/hub",

@@ -189,6 +189,7 @@
 //	    connect/backups     the type backup: its schedule, its checks of the target, its findings
 //	    connect/httpsink    the type http-sink
 //	    connect/uplink      the types uplink and downlink
+//	    connect/align       finds where an uplink continues in a restored target; pure
 //	    connect/translate   replaces the schema IDs in the records of a link
 //	    connect/delivery    writes to Kafka exactly once, as an idempotent producer that is stored
 //	    connect/syslog      the type syslog: UDP, TCP, TLS and RELP
@@ -265,6 +266,7 @@
 //	storage/objects         stores the objects of scheduled backups in a directory
 //	storage/bucket          stores them in an S3 bucket
 //	storage/budget          one memory limit per node for producer, transaction and group state
+//	storage/lineage         which offsets a restored topic shares with earlier topics; pure
 //	storage/hold            retention holds: what they cover, and how losses are counted; pure
 //	storage/keyindex        a partition's index of keys, and the conditions of appends
 //	storage/journal         the files of a log directory's commit journal, and the pacing of commits

@@ -16,3 +16,11 @@ func (s *Snapshot) ProducerIDFloor() int64 {
 	}
 	return max(s.ProducerIDs.Start-ProducerIDGap/2, 0)
 }
+
+// Loading reports whether the restore of this single topic is running or was interrupted. Every
+// release gives the topic these settings until its records are complete.
+func (t *Topic) Loading() bool {
+	o := t.Overrides
+	return o["max.message.bytes"] == "0" && o["retention.ms"] == "-1" && o["retention.bytes"] == "-1" &&
+		o["cairn.full"] == "refuse" && o["cairn.durability"] == "flushed"
+}

@@ -26,7 +26,8 @@ import (
 //
 // Until a new leader's high watermark reaches the start of its epoch, it can neither report the
 // latest offset nor rule out a match for a timestamp. It returns OFFSET_NOT_AVAILABLE, or
-// LEADER_NOT_AVAILABLE before version 5 (Partition.scala, fetchOffsetForTimestamp).
+// LEADER_NOT_AVAILABLE before version 5 (Partition.scala, fetchOffsetForTimestamp). A topic that is
+// being restored cannot rule out a match either.
 //
 // The handler runs on the connection's reader goroutine. It reads the indexes and, for a timestamp,
 // part of the log.
@@ -115,7 +116,7 @@ func (s *Server) listOffset(version int16, committed bool, t *catalog.Topic, in 
 		limit = v.LastStable
 	}
 	unknown := codeNone // the error code if nothing is found
-	if !caughtUp(v) {
+	if !caughtUp(v) || (in.Timestamp >= 0 && t.Loading()) {
 		unknown = kerr.OffsetNotAvailable.Code
 		if version < 5 {
 			unknown = kerr.LeaderNotAvailable.Code

@@ -24,7 +24,7 @@
 //  4. Create the topics without retention and compaction (topics.go). Append the records at their
 //     original offsets (load.go, pack.go).
 //  5. Apply the log start offsets, the topics' own settings and the committed offsets. Make the
-//     schema registry skip IDs (schemas.go).
+//     schema registry skip IDs (schemas.go). Record the topics' origins (lineage.go).
 //  6. Write the ACLs, quotas, users and connectors. Then write the CA and the security policy, and
 //     delete the marker, in one transaction (package ownstate).
 //

@@ -83,6 +83,7 @@ func (s *Service) beginExport(ctx context.Context, stored standIn) (_ *export, e
 		if err == nil {
 			p.describe(&e.manifest)
 			e.topics, e.notes = p.topics, p.notes
+			err = s.addAncestors(e.manifest.Topics)
 		}
 		return err
 	})

@@ -22,7 +22,7 @@ import (
 const topicMarkers = "/cairn/restoring"
 
 // sizeLimit is 0 while such a topic is loaded. Brokers of every release then refuse its producers,
-// but not the restore.
+// but not the restore. Together with loadSettings, it makes catalog.Topic.Loading true.
 const sizeLimit = "max.message.bytes"
 
 // topicRestore is the restore of one topic into a cluster that keeps serving.
@@ -178,6 +178,7 @@ func (r *topicRestore) load(ctx context.Context) error {
 		func() error { return l.appendRecords(ctx) },
 		stillOurs,
 		func() error { return l.moveStarts(ctx) },
+		func() error { return l.recordLineage(ctx) },
 		func() error { return r.protectSchemaIDs(ctx) },
 		func() error {
 			if anyDiskCrowded(ctx, b) {

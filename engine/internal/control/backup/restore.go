@@ -210,6 +210,7 @@ func (r *restore) restoreKafka(ctx context.Context) error {
 		func() (err error) { l.ids, err = createTopics(ctx, b, m, r.plan.topics); return err },
 		func() error { return l.appendRecords(ctx) },
 		func() error { return l.moveStarts(ctx) },
+		func() error { return l.recordLineage(ctx) },
 		func() error { return l.commitOffsets(ctx) },
 		func() error { return l.restoreShareGroups(ctx, r.plan.shares) },
 		func() error { return r.restoreTopicSettings(ctx) },

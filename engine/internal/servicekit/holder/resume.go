@@ -17,6 +17,7 @@ import (
 // Resume returns the position from which a task can read a partition, and the unsent records that
 // were deleted before it. Call it for an unseen partition, when a position is below the log start
 // offset, and when the topic is gone. The task must store the new position and the loss together.
+// In a deleted topic, the new position is the end of the log.
 //
 // All errors are transient, except ErrNoHold.
 func (k *Holder) Resume(ctx context.Context, p hold.Position) (next hold.Position, lost hold.Loss, err error) {
@@ -36,7 +37,9 @@ func (k *Holder) Resume(ctx context.Context, p hold.Position) (next hold.Positio
 	t := s.TopicByID(p.TopicID)
 	switch {
 	case t == nil:
-		return p, hold.ResumeDeleted(p, h.table().Marks(held.ID, p.Partition)), nil
+		marks := h.table().Marks(held.ID, p.Partition)
+		next, _ = hold.Resume(p, hold.Anchor(p, marks, 0, hold.Free))
+		return next, hold.ResumeDeleted(p, marks), nil
 	case t.Deleting:
 		return p, lost, fmt.Errorf("topic %s is being deleted: %w", t.Name, kerr.LeaderNotAvailable)
 	case t.Partition(p.Index) == nil:

@@ -45,6 +45,8 @@ type call struct {
 	versionMax int16
 	// body, if not nil, replaces the encoding of req.
 	body [][]byte
+	// bodyByID, if not nil, replaces the body of a produce request if the broker has produceByID.
+	bodyByID [][]byte
 	// wait is how long the broker may hold the request back on purpose.
 	wait time.Duration
 	// extraTime is added to Config.Stall.
@@ -180,6 +182,9 @@ func (cn *conn) exchange(ctx context.Context, c call) (kmsg.Response, error) {
 		theirs, ok := cn.versions[key]
 		if high = min(high, theirs[1]); !ok || high < max(low, theirs[0]) {
 			return nil, fmt.Errorf("%w %s", ErrUnsupported, kmsg.NameForKey(key))
+		}
+		if c.bodyByID != nil && theirs[1] >= produceByID {
+			high, c.body = produceByID, c.bodyByID
 		}
 		c.req.SetVersion(high)
 	}

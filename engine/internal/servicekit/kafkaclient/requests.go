@@ -19,6 +19,9 @@ const (
 // produceResponseBytesMax is far above what a thousand batches need.
 const produceResponseBytesMax = 512 << 10
 
+// produceByID is the first version of Produce that has topic IDs (KIP-516).
+const produceByID = 13
+
 // ErrOmitted means that a response lacks a partition of the request.
 var ErrOmitted = errors.New("the broker's response omits the partition")
 
@@ -31,7 +34,9 @@ type Partition struct {
 // Batch is a record batch for a partition. Data is borrowed until the request returns.
 type Batch struct {
 	Partition
-	Data []byte
+	// TopicID, if not zero, makes a topic with another ID refuse the batch. See Client.Produce.
+	TopicID [16]byte
+	Data    []byte
 	// ExtraTime is added to the time for which the request may make no progress.
 	ExtraTime time.Duration
 }
@@ -56,14 +61,20 @@ func (c *Client) Supports(ctx context.Context, key kmsg.Key, version int16) (boo
 
 // Produce sends batches for distinct partitions to their leader, with acks=all, and returns their
 // results in order. With explain, the broker says why it refuses a batch. That takes a message for
-// each invalid record, which for a large batch is many times the size of the request.
+// each invalid record, which for a large batch is many times the size of the request. Topic IDs apply
+// if all batches have one and the broker supports them, and they imply explain.
 func (c *Client) Produce(ctx context.Context, broker int32, batches []Batch, explain bool) []Ack {
 	request := call{req: kmsg.NewPtrProduceRequest(), versionMax: 7, body: produceBody(batches, c.cfg.Stall*2/3), bytesMax: produceResponseBytesMax}
+	names := map[[16]byte]string{}
 	for _, b := range batches {
+		names[b.TopicID] = b.Topic
 		request.extraTime = max(request.extraTime, b.ExtraTime)
 	}
 	if explain {
 		request.versionMax = 8
+	}
+	if _, anonymous := names[[16]byte{}]; !anonymous {
+		request.bodyByID = produceBodyByID(batches, c.cfg.Stall*2/3)
 	}
 	resp, err := c.do(ctx, broker, request)
 	found := map[Partition]Ack{}
@@ -75,7 +86,7 @@ func (c *Client) Produce(ctx context.Context, broker int32, batches []Batch, exp
 				if len(p.ErrorRecords) > 0 && p.ErrorRecords[0].ErrorMessage != nil {
 					message = p.ErrorRecords[0].ErrorMessage
 				}
-				found[Partition{t.Topic, p.Partition}] = Ack{p.BaseOffset, Error(p.ErrorCode, message)}
+				found[Partition{cmp.Or(t.Topic, names[t.TopicID]), p.Partition}] = Ack{p.BaseOffset, Error(p.ErrorCode, message)}
 			}
 		}
 	}
@@ -104,6 +115,24 @@ func produceBody(batches []Batch, timeout time.Duration) (parts [][]byte) {
 		}
 	}
 	return parts
+}
+
+// produceBodyByID is produceBody for the version produceByID. Each structure ends with a zero, the
+// number of its tagged fields.
+func produceBodyByID(batches []Batch, timeout time.Duration) (parts [][]byte) {
+	appendLength := func(b []byte, n int) []byte { return binary.AppendUvarint(b, uint64(n)+1) }
+	topics := GroupBy(batches, func(b Batch) [16]byte { return b.TopicID })
+	b := []byte{0, 0xff, 0xff} // no transactional ID, and acks=-1
+	b = appendLength(binary.BigEndian.AppendUint32(b, uint32(timeout.Milliseconds())), len(topics))
+	for _, topic := range topics {
+		b = appendLength(append(b, topic[0].TopicID[:]...), len(topic))
+		for _, batch := range topic {
+			b = appendLength(binary.BigEndian.AppendUint32(b, uint32(batch.Index)), len(batch.Data))
+			parts, b = append(parts, b, batch.Data), []byte{0}
+		}
+		b = append(b, 0)
+	}
+	return append(parts, append(b, 0))
 }
 
 // Read asks for the records of a partition.

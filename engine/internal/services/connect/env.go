@@ -57,6 +57,7 @@ func (r *Runtime) call(ctx context.Context, name string, config settings.Config,
 		},
 	}
 	if k := r.deps.Kafka; k != nil {
+		env.Lineages = lineages{r}
 		env.HasTargetLife = func() bool { return k.Catalog().Settings.Int("cairn.flash.life.years") > 0 }
 	}
 	if s := r.latest.Load(); s != nil && s.connectors[name] != nil {

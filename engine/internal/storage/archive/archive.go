@@ -11,6 +11,8 @@ import (
 	"errors"
 	"slices"
 	"time"
+
+	"cairn/engine/internal/storage/lineage"
 )
 
 // Magic is the start of an unencrypted full backup. Its last character is the format's version.
@@ -84,7 +86,12 @@ type Topic struct {
 	// from the topic or from the broker.
 	Retention  map[string]string `json:"retention,omitempty"`
 	Partitions []Range           `json:"partitions"`
+	// Ancestors is set if the topic was itself restored. Older releases ignore it.
+	Ancestors []lineage.Ancestor `json:"ancestors,omitempty"`
 }
+
+// Lineage returns the topic's origin.
+func (t *Topic) Lineage() lineage.Topic { return lineage.Topic{ID: t.ID, Ancestors: t.Ancestors} }
 
 // Range holds a partition's log start offset and log end offset.
 type Range struct {

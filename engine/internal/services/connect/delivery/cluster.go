@@ -20,6 +20,9 @@ const (
 	// ExplainedCountMax is the largest number of records in a request for which the target is asked
 	// why it refuses them.
 	ExplainedCountMax = 64
+	// IdentifiedCountMax is the most records in a request with topic IDs. The refusal of such a
+	// request has a message for each record, and must fit in a response.
+	IdentifiedCountMax = 1024
 )
 
 // Cluster is a Target that is a Kafka cluster. It is not safe for concurrent use.
@@ -27,6 +30,8 @@ type Cluster struct {
 	Client *kafkaclient.Client
 	// Idempotent is false if batches carry no producer ID. NewProducer clears it if the cluster has none.
 	Idempotent bool
+	// ByID makes a replaced topic refuse requests of up to IdentifiedCountMax records, if it can.
+	ByID bool
 	// RequestBytes is the size up to which batches share a request, and Connections the number of
 	// concurrent requests.
 	RequestBytes, Connections int
@@ -96,6 +101,11 @@ func (c *Cluster) Produce(ctx context.Context, flights []*Flight) []kafkaclient.
 	var panicked atomic.Pointer[any]
 	slots := make(chan struct{}, max(c.Connections, 1))
 	for _, r := range c.pack(flights) {
+		if c.ByID && r.records <= IdentifiedCountMax {
+			for j, i := range r.flights {
+				r.batches[j].TopicID = flights[i].TopicID
+			}
+		}
 		slots <- struct{}{}
 		sending.Go(func() {
 			defer func() {

@@ -13,6 +13,8 @@ type Partition interface {
 	base() *Cursor
 	// Unread returns the offset of the next fetch. A task that reads ahead overrides it.
 	Unread() int64
+	// Attempted returns the end of the records whose delivery has an unknown outcome, or 0.
+	Attempted() int64
 }
 
 // Cursor is a position in one partition of one topic, and what is known of that partition's log.
@@ -52,6 +54,9 @@ func (c *Cursor) String() string { return fmt.Sprintf("%s-%d", c.Name.Topic, c.N
 
 // Unread implements Partition.
 func (c *Cursor) Unread() int64 { return c.At.Offset }
+
+// Attempted implements Partition.
+func (c *Cursor) Attempted() int64 { return 0 }
 
 // Follow takes the metadata of the cursor's topic, which is nil while the topic is missing. It reports
 // whether the leader has changed, in which case the task must discard what it has read ahead.

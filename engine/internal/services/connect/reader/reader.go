@@ -2,6 +2,7 @@
 // positions valid. A task embeds a Cursor in its record of each partition, and repeats these steps:
 //
 //  1. Give each cursor its topic's metadata (Cursor.Follow), and retire deleted topics (Reader.Retire).
+//     Ask where to begin in each new topic, which may have been restored (Reader.Continue).
 //  2. Check the positions against new leaders, and move those that a log has lost (Reader.Repair).
 //  3. Fetch the readable partitions (Reader.Fetch, or Reader.Watch and Reader.Finish).
 //  4. Advance Cursor.At, and store it with Cursor.Proof.
@@ -11,7 +12,7 @@
 // incidents about a task's input are raised here (incidents.go).
 //
 // The task's goroutine owns the reader and the cursors. Each long poll has a goroutine that touches
-// neither. The package stores nothing, and leaves retries to the task.
+// neither. The package stores only positions in deleted topics, and leaves retries to the task.
 package reader
 
 import (
@@ -28,6 +29,8 @@ type Config struct {
 	Client *kafkaclient.Client
 	// Holder counts deleted records exactly. If it is nil, each missing offset counts as a record.
 	Holder task.Holder
+	// Lineages lets the task continue a restored topic. It is nil for another cluster.
+	Lineages task.Lineages
 	// Metered sizes fetches so that few bytes are transferred twice, at the cost of round trips.
 	Metered bool
 	// Rewind makes an offset that an operator has set beyond the log's end continue at the log's start,

@@ -164,24 +164,6 @@ func (r *Reader[P]) skipDeleted(ctx context.Context, c *Cursor, start int64) (Po
 	return Stored(next.Offset, -1, next.Records), r.deleted(loss, fmt.Sprintf("%s was deleted up to offset %d", c, next.Offset)), nil
 }
 
-// Retire accounts for all partitions of a topic that the metadata lacks, or lists with another ID. The
-// task then forgets them. It fails if the hold shows that the metadata is stale.
-func (r *Reader[P]) Retire(ctx context.Context, topic string, partitions []P) (Harm, error) {
-	total := hold.Loss{Exact: true, Deleted: true}
-	for _, p := range partitions {
-		c := p.base()
-		loss, err := hold.Loss{Records: max(c.Latest-max(c.At.Offset, 0), 0), Deleted: true}, error(nil)
-		if r.Holder != nil {
-			_, loss, err = r.Holder.Resume(ctx, c.Held())
-		}
-		if err != nil || !loss.Deleted {
-			return Harm{}, fmt.Errorf("find topic %s: %w", topic, cmp.Or(err, error(kerr.UnknownTopicID)))
-		}
-		total.Records, total.Exact = total.Records+loss.Records, total.Exact && loss.Exact
-	}
-	return r.deleted(total, "topic "+topic+" was deleted"), nil
-}
-
 // Measure updates Cursor.Latest without fetching records. It returns the first error.
 func (r *Reader[P]) Measure(ctx context.Context, partitions []P) (err error) {
 	lookups := make([]*kafkaclient.Lookup, len(partitions))

@@ -69,7 +69,7 @@ func Run(ctx context.Context, env *task.Env, target Target) (err error) {
 		return err
 	}
 	defer r.catalog.client.Close()
-	r.input = reader.New[*partition](reader.Config{Env: env, Client: r.catalog.client, Holder: env.Holder, Rewind: true})
+	r.input = reader.New[*partition](reader.Config{Env: env, Client: r.catalog.client, Holder: env.Holder, Lineages: env.Lineages, Rewind: true})
 	defer r.input.Stop()
 	stored, err := loadTopics(env.State)
 	if err != nil {
@@ -164,7 +164,7 @@ func (r *runner) refresh(ctx context.Context) error {
 	if len(missing) > 0 || len(found) == 0 {
 		r.refreshAt = time.Now().Add(2 * retryInterval)
 	}
-	r.adopt(found)
+	err = r.adopt(ctx, found)
 	if r.restoring {
 		if err := r.restore(ctx); err != nil {
 			return err
@@ -175,7 +175,7 @@ func (r *runner) refresh(ctx context.Context) error {
 			err = cmp.Or(err, r.retire(ctx, t))
 		}
 	}
-	r.adopt(found) // again, for the topics that were restored or recreated
+	err = cmp.Or(err, r.adopt(ctx, found)) // again, for the topics that were restored or recreated
 	err = cmp.Or(err, r.repair(ctx))
 	if r.started = r.started || err == nil; r.crashed {
 		r.countCrash(ctx)
@@ -184,10 +184,10 @@ func (r *runner) refresh(ctx context.Context) error {
 }
 
 // adopt adds new topics and partitions, and gives all partitions their leaders.
-func (r *runner) adopt(found map[string]*kafkaclient.Topic) {
+func (r *runner) adopt(ctx context.Context, found map[string]*kafkaclient.Topic) (err error) {
 	for name, l := range found {
 		if r.topics[name] == nil {
-			r.topics[name] = newTopic(name, l.ID)
+			err = cmp.Or(err, r.addTopic(ctx, l))
 		}
 	}
 	for name, t := range r.topics {
@@ -204,6 +204,26 @@ func (r *runner) adopt(found map[string]*kafkaclient.Topic) {
 			}
 		}
 	}
+	return err
+}
+
+// addTopic begins a new topic, or continues a restored one. That gets a new stream too, because new
+// records take the offsets that its backup lacks.
+func (r *runner) addTopic(ctx context.Context, l *kafkaclient.Topic) error {
+	continued, err := r.input.Continue(ctx, l)
+	if err != nil {
+		return err
+	}
+	t := newTopic(l.Name, l.ID)
+	r.topics[l.Name] = t
+	if continued != nil {
+		t.grow(len(continued.Offsets))
+		for i, offset := range continued.Offsets {
+			t.partitions[i].At = reader.At(offset)
+		}
+		r.countLoss(t, -min(continued.Recovered, r.lost))
+	}
+	return nil
 }
 
 func (r *runner) repair(ctx context.Context) (err error) {
@@ -227,11 +247,11 @@ func (r *runner) repair(ctx context.Context) (err error) {
 
 // retire drops the state of a topic that the metadata lacks, unless the metadata is stale.
 func (r *runner) retire(ctx context.Context, t *topic) error {
-	harm, err := r.input.Retire(ctx, t.name, t.partitions)
+	harm, err := r.input.Retire(ctx, t.name, t.partitions, nil)
 	if err != nil {
 		return err
 	}
-	r.env.Log.Info("a topic was deleted; a new topic of that name is read from its start", "topic", t.name)
+	r.env.Log.Info("a topic was deleted; a new topic of that name is read from its start, unless it is restored", "topic", t.name)
 	delete(r.topics, t.name)
 	r.countLoss(t, harm.Lost.Records)
 	r.changed[t.name] = nil

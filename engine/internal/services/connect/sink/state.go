@@ -102,6 +102,9 @@ func (t *topic) encode() []byte {
 	return data
 }
 
+// Attempted implements reader.Partition.
+func (p *partition) Attempted() int64 { return max(p.planned.Offset, p.delivering) }
+
 func (p *partition) hasPlan() bool { return p.planned.Offset > 0 }
 
 // plan sets the end of the planned batch. There is none unless the end is after the position.

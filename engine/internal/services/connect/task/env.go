@@ -74,6 +74,8 @@ type Env struct {
 	// Broker(id).Request sends a raw request to one broker. The client is closed when the call that
 	// got this Env returns, and stays usable until then.
 	Kafka func(...kgo.Opt) (*kgo.Client, error)
+	// Lineages tells where this cluster's topics came from. It may be nil in tests.
+	Lineages Lineages
 	// Schemas is this cluster's schema registry. It may be nil in tests.
 	Schemas Schemas
 	// NodeCertificate returns this node's certificate from the cluster's CA, which it creates if needed.

@@ -32,17 +32,20 @@ type partition struct {
 // input is the topic that a session reads.
 type input struct {
 	*reader.Reader[*partition]
-	id         [16]byte
+	id    [16]byte
+	topic *kafkaclient.Topic // as the session first saw it
+	// continued is not nil if the input was restored since the last checkpoint.
+	continued  *reader.Continuation
 	partitions []*partition
 	growth     growth
 }
 
 func newInput(env *task.Env, client *kafkaclient.Client, t *kafkaclient.Topic) *input {
-	cfg := reader.Config{Env: env, Client: client}
+	cfg := reader.Config{Env: env, Client: client, Lineages: env.Lineages}
 	if env.Config.Bool(HoldSetting) {
 		cfg.Holder = env.Holder
 	}
-	in := &input{Reader: reader.New[*partition](cfg), id: t.ID, growth: growth{ordered: len(t.Leaders)}}
+	in := &input{Reader: reader.New[*partition](cfg), id: t.ID, topic: t, growth: growth{ordered: len(t.Leaders)}}
 	in.follow(t)
 	return in
 }
@@ -127,9 +130,9 @@ func (s *session) resume(last *checkpoint) (applies bool, err error) {
 		}
 	}
 	if stored[0].TopicID != s.input.id {
-		harm, err := s.input.Retire(s.ctx, last.Topic, stored)
-		s.totals.Lost += harm.Lost.Records
-		return false, err
+		if applies, err = s.replaceInput(stored); !applies {
+			return false, err
+		}
 	}
 	if len(stored) > len(s.input.partitions) {
 		return false, errRestart // the metadata is older than the checkpoint
@@ -141,6 +144,22 @@ func (s *session) resume(last *checkpoint) (applies bool, err error) {
 		p.waiting = p.waiting || p.unconfirmed // an edit may have removed the step
 	}
 	return true, nil
+}
+
+// replaceInput retires the deleted input of a checkpoint. It reports whether the steps' state still
+// applies, because the input was restored with all its partitions.
+func (s *session) replaceInput(stored []*partition) (applies bool, err error) {
+	in := s.input
+	harm, err := in.Retire(s.ctx, s.spec.From, stored, nil)
+	if err != nil {
+		return false, err
+	}
+	s.totals.Lost += harm.Lost.Records
+	if in.continued, err = in.Continue(s.ctx, in.topic); in.continued == nil {
+		return false, err
+	}
+	s.totals.Lost -= min(in.continued.Recovered, s.totals.Lost)
+	return slices.Equal(in.continued.Previous, stored[0].TopicID[:]) && len(stored) <= len(in.partitions), nil
 }
 
 // position sets the offsets of the partitions that the last checkpoint lacks, and stores them.
@@ -160,11 +179,20 @@ func (s *session) position(last *checkpoint, applies bool) error {
 		for _, p := range s.input.partitions {
 			p.At = start
 		}
+	}
+	if s.input.continued != nil {
+		clear(s.suspects)
+		for i, offset := range s.input.continued.Offsets {
+			s.input.partitions[i].At = reader.At(offset)
+		}
+	}
+	moved := !applies || s.input.continued != nil
+	if moved {
 		if err := s.repair(); err != nil {
 			return err
 		}
 	}
-	if !applies || len(last.Offsets) < len(s.input.partitions) || last.restored(s.stateID) {
+	if moved || len(last.Offsets) < len(s.input.partitions) || last.restored(s.stateID) {
 		s.input.Resumed(s.repeated)
 		if err := s.commit(); err != nil { // a crash must not make the next session choose other offsets
 			return err

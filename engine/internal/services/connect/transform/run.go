@@ -174,7 +174,7 @@ func (r *runner) awaitTopics(ctx context.Context, id *identity) (*kafkaclient.To
 			return nil, err
 		}
 		source := topics[r.spec.From]
-		if source.Err == nil {
+		if source.Err == nil && r.isComplete(ctx, source) {
 			return source, id.createOutputs(ctx, &r.spec, topics)
 		}
 		if errors.Is(source.Err, kerr.UnknownTopicOrPartition) {
@@ -184,6 +184,18 @@ func (r *runner) awaitTopics(ctx context.Context, id *identity) (*kafkaclient.To
 			return nil, ctx.Err()
 		}
 	}
+}
+
+// isComplete reports whether the input can be read, which it cannot while it is being restored.
+func (r *runner) isComplete(ctx context.Context, input *kafkaclient.Topic) bool {
+	if r.env.Lineages == nil {
+		return true
+	}
+	_, err := r.env.Lineages.Current(ctx, input.Name, input.ID)
+	if err != nil {
+		r.status.set(noteInput, "waiting for the input: "+err.Error())
+	}
+	return err == nil
 }
 
 func (r *runner) stateTopic() string { return stateTopic(r.env.Name, r.env.Instance) }

@@ -48,8 +48,8 @@ const (
 	// In the last week, a link has created a target topic without a setting that the target
 	// refuses, or with fewer than three replicas. Grade: note.
 	codeSettingRefused task.Code = "link-setting-refused"
-	// In the last week, a downlink's local topic has lost acknowledged records, for example in a
-	// power cut with `cairn.durability=replicated`. The downlink has copied them again.
+	// In the last week, a link has copied records again that its target had lost: an uplink after a
+	// restore of the target, or a downlink after a power cut with `cairn.durability=replicated`.
 	// Grade: note.
 	codeTargetRefilled task.Code = "link-target-refilled"
 )
@@ -66,8 +66,9 @@ const (
 	// the records that were waiting. Grade: bad.
 	codeRestoreSkipped task.Code = "link-restore-skipped"
 	// A link's target has lost acknowledged records that the link does not copy again by itself, for
-	// example in an unclean leader election, or because its target topic or cluster was
-	// replaced. Lower the connector's offsets to copy them again. Grade: bad.
+	// example in an unclean leader election, or because its target topic was deleted. Lower the
+	// connector's offsets to copy them again. After a restore of an uplink's target, it counts the
+	// records that the site no longer has. Grade: bad.
 	codeTargetGap task.Code = "link-target-gap"
 	// A link has sent records that are older than the target topic's retention, so the target may
 	// delete them at once. Without `DescribeConfigs` on that topic, the link assumes seven days.
@@ -102,6 +103,14 @@ func (r *runner) store(e event) {
 	e.Time = r.env.Clock.Now().Wall.UTC().Truncate(time.Second)
 	r.events = append(slices.Clone(r.events[max(len(r.events)+1-eventsMax, 0):]), e)
 	r.dirty, r.urgent = true, true
+}
+
+// countRepeats reports records that are sent although the target may have them.
+func (r *runner) countRepeats(code task.Code, records int64, text string) {
+	if records > 0 {
+		r.sender.PossiblyTwice, r.tally.repeated = r.sender.PossiblyTwice+records, r.tally.repeated+records
+		r.env.Incident(task.Incident{Code: code, Effect: task.Repeated, Records: records, Text: text})
+	}
 }
 
 // reportRepeats reports what the sender has counted. It waits for the end of a round, because the

@@ -56,6 +56,8 @@ type copies struct {
 	// clusters has the IDs of the source cluster. Of these, only the last one can match: before an
 	// earlier restore, the same offsets had other records.
 	clusters []string
+	// anyCluster lets the copies from all of them match.
+	anyCluster bool
 	// exclusive means that the topic is this site's alone. A copy from an unknown cluster may then be
 	// from another restore of the same backup, so it does not count as foreign. It matches only with
 	// its own timestamp, because that cluster has also sent new records.
@@ -104,7 +106,7 @@ func (c *copies) add(offset int64, r *delivery.Record, stamped bool) {
 	switch i := slices.Index(c.clusters, origin); {
 	case origin == "", i < 0 && !c.exclusive:
 		c.foreign++
-	case i >= 0 && i == len(c.clusters)-1, i < 0 && !stamped:
+	case i >= 0 && (c.anyCluster || i == len(c.clusters)-1), i < 0 && !stamped:
 		c.list = append(c.list, copied{fingerprintOf(c.seed, r), offset, c.foreign, stamped})
 	}
 }

@@ -109,12 +109,12 @@ func testPriorities(t *testing.T, s *scene) {
 		s.edge.produce(s.topic+name, noise(1500, 1000)...)
 		s.center.create(s.target+name, 1)
 	}
-	var order []string
+	var ids [][16]byte
 	s.proxy.set(func() {
 		s.proxy.intercept = func(req kmsg.Request) kmsg.Response {
 			if r, ok := req.(*kmsg.ProduceRequest); ok {
 				for _, topic := range r.Topics {
-					order = append(order, strings.TrimPrefix(topic.Topic, s.target))
+					ids = append(ids, topic.TopicID)
 				}
 			}
 			return nil
@@ -126,7 +126,15 @@ func testPriorities(t *testing.T, s *scene) {
 	s.edge.create(s.topic+".later", 1)
 	s.edge.produce(s.topic+".later", "a")
 	l.await(sent(3001))
+	names := map[[16]byte]string{}
+	for name, topic := range must(s.center.admin.ListTopics(t.Context()))(t) {
+		names[topic.ID] = strings.TrimPrefix(name, s.target)
+	}
 	s.proxy.set(func() {
+		var order []string
+		for _, id := range ids {
+			order = append(order, names[id])
+		}
 		if len(order) < 5 || !slices.Equal(slices.Compact(order), []string{".urgent", ".bulk", ".later"}) {
 			t.Errorf("the order of the batches is %q", order)
 		}

@@ -110,7 +110,7 @@ func (r *runner) discover(ctx context.Context) error {
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(listed)) {
-		err := r.adopt(listed[name], &partitions)
+		err := r.adopt(ctx, listed[name], &partitions)
 		if err != nil && len(r.notes) < findingsMax {
 			r.notes = append(r.notes, sourceFinding(name, err))
 		}
@@ -180,7 +180,7 @@ func (r *runner) scheduleDiscovery(settled bool) {
 }
 
 // adopt follows a topic that the source has listed.
-func (r *runner) adopt(meta *kafkaclient.Topic, partitions *int) error {
+func (r *runner) adopt(ctx context.Context, meta *kafkaclient.Topic, partitions *int) error {
 	if meta.Err != nil {
 		return meta.Err
 	}
@@ -197,6 +197,11 @@ func (r *runner) adopt(meta *kafkaclient.Topic, partitions *int) error {
 		return nil // its predecessor is not retired yet
 	case added > 0 && (*partitions+added > limits.UplinkPartitionsMax || r.topics[t.name] == nil && len(r.topics) >= limits.UplinkTopicsMax):
 		return fmt.Errorf("a connector copies at most %d topics and %d partitions; divide them among several connectors", limits.UplinkTopicsMax, limits.UplinkPartitionsMax)
+	}
+	if r.topics[t.name] == nil {
+		if err := r.continueRestored(ctx, t, meta); err != nil {
+			return err
+		}
 	}
 	*partitions += added
 	t.grow(len(meta.Leaders), r.startOffset(t.name))
@@ -235,12 +240,12 @@ func (r *runner) retire(ctx context.Context, t *topic, recreated bool) bool {
 	if t.inFlight() || r.direction == down && !recreated {
 		return !t.inFlight()
 	}
-	harm, err := r.source.Retire(ctx, t.name, t.streams)
+	harm, err := r.source.Retire(ctx, t.name, t.streams, t.retired())
 	if err != nil {
 		return false
 	}
 	if recreated {
-		harm.Cause += " and created again, and the new topic is copied from its start"
+		harm.Cause += " and created again"
 	}
 	r.remove(t)
 	r.noteHarm(harm)

@@ -10,9 +10,10 @@
 //  4. Store all plans, and the results of the previous round, in one write (state.go).
 //  5. Send the batches on another goroutine, and meanwhile build the next ones.
 //
-// Four mechanisms apply only in special cases: the trial of a batch that gets no response (trial.go),
+// Some mechanisms apply only in special cases: the trial of a batch that gets no response (trial.go),
 // the order of merged partitions (order.go), the resumption from a backup (restore.go, overlap.go),
-// and the refill of a downlink's truncated topic (refill.go).
+// a restored source topic (continued.go), the refill of an uplink's restored target (realign.go), and
+// that of a downlink's truncated topic (refill.go).
 //
 // The link reports records that the target loses after acknowledging them (gaps.go, verify.go), and
 // timestamps that are too old or too new by the target's time (retention.go, skew.go).

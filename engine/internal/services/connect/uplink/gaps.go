@@ -6,15 +6,14 @@ import (
 	"slices"
 	"time"
 
-	"cairn/engine/internal/servicekit/kafkaclient"
 	"cairn/engine/internal/servicekit/settings"
 	"cairn/engine/internal/services/connect/delivery"
 	"cairn/engine/internal/services/connect/task"
 )
 
-// gapDetector reports the acknowledged records that an uplink's target has lost. An uplink does not
-// refill them as a downlink does: its hold has released them, and it may lack the permission to
-// compare. It does not use leader epochs either, because they are reliable only with a metadata
+// gapDetector reports the acknowledged records that an uplink's target has lost, unless it was
+// restored (realign.go). Such a loss shows only after later batches have arrived, so a refill would
+// break their order. It does not use leader epochs, because they are reliable only with a metadata
 // request for each batch. For a downlink, it reports only a replaced topic.
 type gapDetector struct {
 	direction direction
@@ -25,8 +24,10 @@ type gapDetector struct {
 	// touch marks streams for the next write of the state.
 	touch    func(...*stream)
 	unassign func(*topic)
-	incident func(task.Incident)
-	config   settings.Config
+	// unalignRestored reports whether a target topic was restored, and if so prepares its refill.
+	unalignRestored func(*topic) bool
+	incident        func(task.Incident)
+	config          settings.Config
 	// hasAllowance reports whether the monthly allowance has bytes left.
 	hasAllowance func() bool
 	// verifyAt is when all streams are verified again, and retryAt when the unverified ones are.
@@ -84,27 +85,6 @@ func (g *gapDetector) checkReplacement(ctx context.Context, t *topic) error {
 		g.reportGap(lost, fmt.Sprintf("target topic %s was replaced", t.target))
 	}
 	return nil
-}
-
-// checkNewCluster checks all topics at once, because an idle topic never reaches assign.
-func (g *gapDetector) checkNewCluster(ctx context.Context) {
-	if g.direction == down {
-		return
-	}
-	sent := slices.DeleteFunc(slices.Clone(g.streams()), func(s *stream) bool { return !s.hasSent() })
-	unavailable := g.target.refresh(ctx, sent)
-	for _, s := range slices.CompactFunc(sent, func(a, b *stream) bool { return a.topic == b.topic }) {
-		err := unavailable
-		if err == nil {
-			err = g.checkReplacement(ctx, s.topic)
-		}
-		if err != nil {
-			g.reportGap(0, fmt.Sprintf("target topic %s could not be checked in the new cluster (%v)", s.topic.target, err))
-		}
-		if kafkaclient.Is(err, kafkaclient.ErrStalled, context.DeadlineExceeded) {
-			unavailable = err // one timeout stands for the rest
-		}
-	}
 }
 
 // hasSent reports whether the target partition is expected to have records of the stream.

@@ -35,7 +35,6 @@ func (s *scene) deliverThree() *link {
 func TestTargetGaps(t *testing.T) {
 	runScenes(t, map[string]func(*testing.T, *scene){
 		"lower-offset": testLowerOffset, "lower-sequence": testLowerSequence, "idle-topic": testIdleTopicInOtherCluster,
-		"older-copy": replacedTarget("a"), "complete-copy": replacedTarget("a", "b", "c"),
 		"idle-truncated": testIdleTruncatedPartition, "filled-while-stopped": testFilledWhileStopped,
 		"idle-local-topic": testIdleLocalTopicIsDeleted, "former-target": testFormerTargetIsDeleted,
 		"filled-while-running": changedFirstBatch(4, func(p *fetched) { p.RecordBatches[producerIDPosition]++ }),
@@ -87,28 +86,13 @@ func testLowerSequence(_ *testing.T, s *scene) {
 	l.wantIncident("link-target-gap", 2)
 }
 
-func replacedTarget(kept ...string) func(*testing.T, *scene) {
-	return func(_ *testing.T, s *scene) {
-		state := s.deliverThree().shutDown()
-		s.center.delete(s.target)
-		s.center.create(s.target, 1)
-		s.center.produce(s.target, kept...)
-		s.edge.produce(s.topic, "d")
-		l := s.start(state, nil)
-		l.await(sent(4))
-		l.wantIncident("link-target-gap", int64(3-len(kept)))
-	}
-}
-
 func testIdleTopicInOtherCluster(t *testing.T, s *scene) {
 	state := s.deliverThree().shutDown()
 	s.proxy.set(func() { s.proxy.upstream = s.edge.address })
 	l := s.start(state, keyValues{"remote.cluster.id": must(s.edge.admin.Metadata(t.Context()))(t).Cluster})
-	l.await(says("cluster has changed"))
-	l.wantIncident("link-target-gap", 3)
-	s.edge.produce(s.topic, "d")
-	l.await(sent(4))
-	l.wantIncident("link-target-gap", 3)
+	l.await(sent(6))
+	s.edge.want(s.target, "a", "b", "c")
+	l.wantIncident("link-target-gap", 0)
 }
 
 func testIdleTruncatedPartition(_ *testing.T, s *scene) {

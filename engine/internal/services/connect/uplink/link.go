@@ -62,7 +62,7 @@ func (r *runner) connect(ctx context.Context) error {
 		return task.Permanent(fmt.Errorf("bootstrap.servers leads to cluster %s instead of %s; correct the address, or set remote.cluster.id=%s to continue with that cluster", id, want, id))
 	}
 	if id != r.RemoteCluster {
-		r.switchCluster(ctx, id)
+		r.switchCluster(id)
 	}
 	if r.link.failures > 0 {
 		if r.schemas.translator != nil { // the remote cluster may have been restored meanwhile
@@ -77,16 +77,12 @@ func (r *runner) connect(ctx context.Context) error {
 	return nil
 }
 
-func (r *runner) switchCluster(ctx context.Context, id string) {
+func (r *runner) switchCluster(id string) {
 	if r.RemoteCluster != "" {
-		r.gaps.checkNewCluster(ctx)
 		r.note(codeChanged, fmt.Sprintf("the remote cluster has changed from %s to %s", r.RemoteCluster, id))
 		for _, t := range r.topics {
-			for _, s := range t.streams {
-				if s.flight != nil && r.direction == up { // its producer ID may belong to another producer there
-					s.flight, s.piece = nil, nil
-					r.touch(s)
-				}
+			if r.direction == up {
+				r.unalign(t)
 			}
 		}
 	}

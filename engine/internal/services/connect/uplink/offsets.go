@@ -66,6 +66,10 @@ func alterOffsets(ctx context.Context, env *task.Env, list []task.Offset) error 
 		t := st.topics[p.Topic]
 		t.grow(int(*p.Partition)+1, reader.Earliest)
 		s := t.streams[*p.Partition]
+		s.history = history{Floor: min(s.history.Floor, max(offset, 0))}
+		if offset > s.At.Offset {
+			s.history.Floor = max(offset, 0)
+		}
 		s.At, s.flight, s.written, s.overlap, s.refill = reader.At(offset), nil, unknownOffset, overlap{}, nil
 		s.receipt, s.series = receipt{}, nil
 		st.touch(s)

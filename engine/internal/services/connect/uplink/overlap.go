@@ -90,11 +90,7 @@ func (r *runner) resend(s *stream, bound int64, cause string) int64 {
 		end = s.Latest
 	}
 	n := max(min(bound, end-s.At.Offset), 0)
-	if n > 0 {
-		r.sender.PossiblyTwice, r.tally.repeated = r.sender.PossiblyTwice+n, r.tally.repeated+n
-		r.env.Incident(task.Incident{Code: code, Effect: task.Repeated, Records: n,
-			Text: fmt.Sprintf("after %s, records are sent to topic %s again, because %s", event, s.topic.target, cause)})
-	}
+	r.countRepeats(code, n, fmt.Sprintf("after %s, records are sent to topic %s again, because %s", event, s.topic.target, cause))
 	s.overlap, r.urgent = overlap{}, true
 	r.touch(s)
 	r.serve(s)
@@ -123,7 +119,7 @@ func (r *runner) compare(ctx context.Context, s *stream) error {
 	}
 	c.merged = slices.ContainsFunc(r.streams, func(other *stream) bool { return other != s && other.destination() == s.destination() })
 	data, err := r.target.Read(ctx, end.Partition, from, r.requestBytes, nil)
-	if delivery.Withheld(err) || delivery.Unanswered(err) && s.failures > 2*failuresShown {
+	if s.cannotRead(err) {
 		return r.infer(ctx, s, unexplained, c.merged || o.foreign > 0)
 	}
 	if err != nil {
@@ -151,6 +147,11 @@ func (r *runner) compare(ctx context.Context, s *stream) error {
 		r.resend(s, end.Offset-s.written-o.foreign, unmatched)
 	}
 	return nil
+}
+
+// cannotRead reports whether a failed fetch from the target is not worth a retry.
+func (s *stream) cannotRead(err error) bool {
+	return delivery.Withheld(err) || (delivery.Unanswered(err) && s.failures > 2*failuresShown)
 }
 
 // sharesTarget reports whether the link copies another source topic to the same target topic.

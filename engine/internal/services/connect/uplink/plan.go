@@ -69,10 +69,11 @@ func (r *runner) transfer(ctx context.Context) (progress bool, err error) {
 	turn, m := r.turn, r.newRoom(contenders(due))
 	sending, err := r.recoverFlights(ctx, &m)
 	if err == nil && r.link.up {
+		r.realignTargets(ctx)
 		r.resolveOverlaps(ctx)
 		var planned []*stream
 		planned, err = r.plan(ctx, &m)
-		sending = append(sending, planned...)
+		sending = slices.DeleteFunc(append(sending, planned...), func(s *stream) bool { return s.flight == nil }) // see unalign
 	}
 	if err == nil && len(sending) > 0 && ctx.Err() == nil {
 		err = r.send(ctx, sending, m.batchBytes)
@@ -91,6 +92,12 @@ func (r *runner) serve(s *stream) {
 func (r *runner) recoverFlights(ctx context.Context, m *room) (sending []*stream, err error) {
 	due := r.byUrgency(func(s *stream) bool { return s.flight != nil && !s.waiting() })
 	r.describeTargets(ctx, due)
+	for _, s := range due {
+		if s.flight != nil {
+			r.unalignRestored(s.topic)
+		}
+	}
+	due = slices.DeleteFunc(due, func(s *stream) bool { return s.flight == nil })
 	var uncertain []*delivery.Flight
 	for _, s := range due {
 		if f := s.flight; f.Stage == delivery.Uncertain && r.canExamine(ctx, s) {
@@ -117,6 +124,9 @@ func (r *runner) recoverFlights(ctx context.Context, m *room) (sending []*stream
 func (r *runner) canExamine(ctx context.Context, s *stream) bool {
 	meta, err := r.locate(ctx, s.topic)
 	abandoned := s.topic.target != targetName(r.env.Config, s.topic.name) && kafkaclient.Is(err, kerr.UnknownTopicOrPartition, kerr.TopicAuthorizationFailed)
+	if r.direction == up && err == nil && meta.ID == s.topic.createdID && meta.ID != s.flight.TopicID {
+		s.flight.Stage, abandoned = delivery.Ready, true // the new topic cannot have the batch
+	}
 	if abandoned || err == nil && int(s.partition) >= len(meta.Leaders) {
 		s.flight.Err = nil
 		r.sender.Drop(s.flight)
@@ -167,6 +177,7 @@ func (r *runner) plan(ctx context.Context, m *room) (planned []*stream, err erro
 		}
 	}
 	built := r.gather(ctx, r.byUrgency(func(s *stream) bool { return s.flight == nil && s.hasWork() && s.readable() }), m, taken)
+	r.forgetIdleTargets(built)
 	r.describeTargets(ctx, slices.DeleteFunc(slices.Clone(built), func(s *stream) bool { return s.next.data == nil }))
 	for _, s := range built {
 		switch p := s.next; {
@@ -198,6 +209,21 @@ func (r *runner) plan(ctx context.Context, m *room) (planned []*stream, err erro
 	return planned, nil
 }
 
+// forgetIdleTargets makes an uplink check the topic IDs before a request that is too large to name
+// them. Its batches would otherwise overtake the refill of a restored topic.
+func (r *runner) forgetIdleTargets(built []*stream) {
+	const idleTime = time.Second / 4
+	records := 0
+	for _, s := range built {
+		records += s.next.count
+	}
+	for _, s := range built {
+		if r.direction == up && records > delivery.IdentifiedCountMax && time.Since(s.topic.deliveredAt) > idleTime {
+			r.target.Forget(s.topic.target)
+		}
+	}
+}
+
 // gather gives the most urgent streams a next piece, while the round has room, and returns them. It
 // trims the pieces of all other streams, so that memory is bounded. It does not use the target.
 func (r *runner) gather(ctx context.Context, candidates []*stream, m *room, taken map[kafkaclient.Partition]bool) (built []*stream) {
@@ -208,7 +234,7 @@ func (r *runner) gather(ctx context.Context, candidates []*stream, m *room, take
 			break
 		}
 		target := s.destination().Partition
-		if s.partition >= 0 && (taken[target] || claimed[target]) || s.overlap.end > 0 || s.cursor().Offset >= s.turnEnd() {
+		if s.partition >= 0 && (taken[target] || claimed[target]) || s.overlap.end > 0 || s.unaligned() || s.cursor().Offset >= s.turnEnd() {
 			continue
 		}
 		if s.next == nil || s.next.from != s.cursor() {

@@ -198,7 +198,7 @@ func batchesOf(req kmsg.Request) (list [][]byte) {
 func refuse(req kmsg.Request, code *kerr.Error) kmsg.Response {
 	resp := &kmsg.ProduceResponse{}
 	for _, t := range req.(*kmsg.ProduceRequest).Topics {
-		topic := kmsg.ProduceResponseTopic{Topic: t.Topic}
+		topic := kmsg.ProduceResponseTopic{Topic: t.Topic, TopicID: t.TopicID}
 		for _, p := range t.Partitions {
 			topic.Partitions = append(topic.Partitions, kmsg.ProduceResponseTopicPartition{Partition: p.Partition, ErrorCode: code.Code})
 		}

@@ -35,7 +35,11 @@ func (r *runner) noteHarm(harm reader.Harm) {
 // repair gives a position in the source's log to each stream that lacks one. A stream with a flight
 // waits until that is settled, so that only one of the two changes its position.
 func (r *runner) repair(ctx context.Context) {
-	for _, res := range r.source.Repair(ctx, r.byUrgency((*stream).needsRepair)) {
+	due, skipping := r.byUrgency((*stream).needsRepair), map[*stream]bool{}
+	for _, s := range due {
+		skipping[s] = r.direction == up && s.At.Offset == reader.Latest
+	}
+	for _, res := range r.source.Repair(ctx, due) {
 		s := res.Partition
 		if res.Err != nil {
 			r.sourceFailed(s, res.Err)
@@ -50,6 +54,10 @@ func (r *runner) repair(ctx context.Context) {
 		}
 		if res.Rewound { // the following offsets have new records
 			s.overlap = overlap{}
+			s.history.truncate(s.At.Offset)
+		}
+		if skipping[s] {
+			s.history.Floor = s.At.Offset
 		}
 		if res.Cause != "" {
 			r.noteHarm(res.Harm)

@@ -131,6 +131,19 @@ func (c *retentionChecker) checkAge(ctx context.Context, t *topic, f *delivery.F
 	c.incident(task.Incident{Code: codeOldRecords, Effect: task.Gap, Records: int64(f.Count), Text: text})
 }
 
+// cutoff returns the timestamp below which a target topic is known to delete records, or 0.
+func (c *retentionChecker) cutoff(ctx context.Context, t *topic) int64 {
+	c.updateSkew(ctx)
+	if t.retention.askedAt.IsZero() {
+		c.describe(ctx, t)
+	}
+	now := c.clock.Now()
+	if !t.retention.known || (!c.skew.known && now.Guessed()) {
+		return 0
+	}
+	return max(c.skew.targetMilli(now), t.retention.milli) - t.retention.milli
+}
+
 // describe updates a topic's retention. After a failure, the last result stays.
 func (c *retentionChecker) describe(ctx context.Context, t *topic) {
 	if !c.link.up {

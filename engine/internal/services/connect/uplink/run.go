@@ -136,8 +136,8 @@ func newRunner(env *task.Env, d direction) (r *runner, local *kafkaclient.Client
 		return nil, nil, err
 	}
 	r.source = &source{fetchBytes: 256 << 10, budget: governor.Ample, failed: r.sourceFailed, stashes: map[*stream]bool{}}
-	input := reader.Config{Env: env, Client: local, Holder: env.Holder}
-	r.target.Cluster = &delivery.Cluster{Client: r.remote, Idempotent: c.Bool("enable.idempotence"), Connections: int(c.Int("max.connections"))}
+	input := reader.Config{Env: env, Client: local, Holder: env.Holder, Lineages: env.Lineages}
+	r.target.Cluster = &delivery.Cluster{Client: r.remote, ByID: d == up, Idempotent: c.Bool("enable.idempotence"), Connections: int(c.Int("max.connections"))}
 	if d == down {
 		input, r.source.fetchBytes, r.target.Client = reader.Config{Env: env, Client: r.remote, Metered: true}, 1<<20, local
 	}
@@ -162,7 +162,7 @@ func newRunner(env *task.Env, d direction) (r *runner, local *kafkaclient.Client
 	r.link = link{counter: traffic.NewCounter(&env.Meters.NetworkBytes), saved: r.Usage.Bytes}
 	r.gaps = gapDetector{
 		direction: d, target: r.target, sender: r.sender,
-		streams: func() []*stream { return r.streams }, touch: r.touch, unassign: r.unassign, incident: r.incident,
+		streams: func() []*stream { return r.streams }, touch: r.touch, unassign: r.unassign, unalignRestored: r.unalignRestored, incident: r.incident,
 		config: c, hasAllowance: func() bool { r.account(); return r.allowance() != 0 },
 	}
 	r.retention = retentionChecker{
@@ -290,7 +290,7 @@ func (s *stream) hasWork() bool {
 	if s.flight != nil {
 		return !s.waiting()
 	}
-	return s.readable() && s.behind() || s.needsRepair()
+	return (s.readable() && (s.behind() || s.unaligned())) || s.needsRepair()
 }
 
 // wait returns when there may be work.

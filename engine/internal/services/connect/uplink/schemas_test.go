@@ -9,6 +9,7 @@ import (
 	"cairn/engine/internal/servicekit/kafkaclient"
 	"cairn/engine/internal/servicekit/lookup"
 	"cairn/engine/internal/services/connect/delivery"
+	"cairn/engine/internal/services/connect/reader"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/internal/services/connect/task/tasktest"
 	"cairn/engine/internal/services/connect/translate"
@@ -45,8 +46,8 @@ func schemaRunner(t *testing.T, d direction, name string, registry *fakeRegistry
 	}
 	env := tasktest.NewEnv(t, typ, map[string]string{"bootstrap.servers": "127.0.0.1:9092", "topics": name, "site": "s"})
 	env.Schemas, env.Stored = registry, func(string) []task.Peer { return nil }
-	r := &runner{state: &state{topics: map[string]*topic{}}, env: env, direction: d}
-	if err := r.adopt(&kafkaclient.Topic{Name: name}, new(int)); err != nil {
+	r := &runner{state: &state{topics: map[string]*topic{}}, env: env, direction: d, source: &source{Reader: reader.New[*stream](reader.Config{})}}
+	if err := r.adopt(t.Context(), &kafkaclient.Topic{Name: name}, new(int)); err != nil {
 		t.Fatal(err)
 	}
 	return r, r.topics[name]
@@ -97,7 +98,7 @@ func TestSchemasAreCheckedAgainAfterReselection(t *testing.T) {
 		edited, _ := schemaRunner(t, down, selected, registry)
 		source.targetID, edited.state = [16]byte{1}, r.state
 		edited.endMirror()
-		if err := r.adopt(source.meta, new(int)); err != nil {
+		if err := r.adopt(t.Context(), source.meta, new(int)); err != nil {
 			t.Fatal(err)
 		}
 		if err := r.admitMirror(t.Context(), r.topics[lookup.Topic]); err != want {

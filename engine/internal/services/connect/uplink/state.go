@@ -59,6 +59,8 @@ type totals struct {
 	Restamped int64 `json:"restamped,omitempty"`
 	Dead      int64 `json:"dead,omitempty"`
 	Lost      int64 `json:"lost,omitempty"`
+	// Refilled counts the records that were queued again for a restored target.
+	Refilled int64 `json:"refilled,omitempty"`
 	// Inexact means that Lost includes offsets that may not have held a record.
 	Inexact bool          `json:"inexact,omitempty"`
 	Usage   traffic.Usage `json:"usage"`
@@ -82,13 +84,15 @@ type chunk struct {
 	Rows     [][]int64 `json:"rows"`
 	// Proofs has reader.Cursor.Proof for each row. Older releases drop it.
 	Proofs [][]int64 `json:"proofs,omitempty"`
-	// They also drop stream.written, overlap.end, refill, receipt and series of each row, and merge.before.
-	Written  []int64          `json:"written,omitempty"`
-	Overlaps map[int]int64    `json:"overlaps,omitempty"`
-	Refills  map[int]*refill  `json:"refills,omitempty"`
-	Receipts map[int][]int64  `json:"receipts,omitempty"`
-	Series   map[int][]series `json:"series,omitempty"`
-	Before   int              `json:"before,omitempty"`
+	// They also drop stream.written, overlap.end, refill, receipt, series and history of each row,
+	// and merge.before.
+	Written   []int64          `json:"written,omitempty"`
+	Overlaps  map[int]int64    `json:"overlaps,omitempty"`
+	Refills   map[int]*refill  `json:"refills,omitempty"`
+	Receipts  map[int][]int64  `json:"receipts,omitempty"`
+	Series    map[int][]series `json:"series,omitempty"`
+	Histories map[int]history  `json:"histories,omitempty"`
+	Before    int              `json:"before,omitempty"`
 }
 
 // state is the durable state of a task, and what the task attaches to it.
@@ -129,6 +133,9 @@ type topic struct {
 	learned  time.Time
 	// targetMissing means that the last verification has not found the target topic.
 	targetMissing bool
+	// createdID is the ID of the target topic if this task has created it.
+	createdID   [16]byte
+	deliveredAt time.Time
 }
 
 // stream is a source partition.
@@ -142,6 +149,7 @@ type stream struct {
 	// ones, or unknownOffset.
 	written int64
 	overlap overlap
+	history history
 	// refill is nil until a downlink has delivered a batch to the target partition.
 	refill *refill
 	// receipt is zero unless an uplink's last batch went to a topic with other producers. unverified
@@ -271,7 +279,7 @@ func (st *state) loadChunk(key string, value []byte) error {
 		s := t.streams[n*chunkPartitions+i]
 		s.load(row, proof)
 		copy(s.receipt[:], c.Receipts[i])
-		s.series = c.Series[i]
+		s.series, s.history = c.Series[i], c.Histories[i]
 		if s.refill = c.Refills[i]; s.refill != nil {
 			s.refill.restartAt(s.refill.Flushed, time.Now())
 		}
@@ -346,10 +354,14 @@ func (t *topic) changes(large bool) (changed map[string][]byte, bytes int) {
 		c := chunk{
 			ID: t.id[:], Target: t.target, TargetID: t.targetID[:], Before: t.merge.before,
 			Overlaps: map[int]int64{}, Refills: map[int]*refill{}, Receipts: map[int][]int64{}, Series: map[int][]series{},
+			Histories: map[int]history{},
 		}
 		for i, s := range streams {
 			if c.Written = append(c.Written, s.written); s.overlap.end > 0 {
 				c.Overlaps[i] = s.overlap.end
+			}
+			if h := s.storedHistory(); h != (history{}) {
+				c.Histories[i] = h
 			}
 			if s.refill != nil {
 				c.Refills[i] = s.refill

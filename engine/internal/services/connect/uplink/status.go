@@ -50,6 +50,7 @@ type details struct {
 	DiskSeconds    *int64 `json:"disk_seconds"`
 
 	Sent          int64 `json:"sent_records"`
+	Refilled      int64 `json:"refilled_records"`
 	Skipped       int64 `json:"skipped_records"`
 	Restamped     int64 `json:"restamped_records"`
 	Dead          int64 `json:"dead_letter_records"`
@@ -107,7 +108,7 @@ func (r *runner) publish() {
 	v := view{
 		details: details{
 			Connected: r.link.up, RemoteCluster: r.RemoteCluster, Guarantee: "exactly-once", Compression: r.builder.codec.String(),
-			Sent: r.Sent, Skipped: r.Skipped, Restamped: r.Restamped, Dead: r.Dead, PossiblyTwice: r.sender.PossiblyTwice,
+			Sent: r.Sent, Refilled: r.Refilled, Skipped: r.Skipped, Restamped: r.Restamped, Dead: r.Dead, PossiblyTwice: r.sender.PossiblyTwice,
 			Lost: r.Lost, LostExact: !r.Inexact, MonthBytes: r.Usage.Bytes, Events: r.events,
 		},
 		findings: r.findings(), caughtUp: r.link.up && r.Started, exhausted: r.allowance() == 0,
@@ -123,7 +124,7 @@ func (r *runner) publish() {
 		if s.topic.meta != nil && s.At.Offset >= 0 {
 			v.BacklogRecords += max(s.Latest-s.At.Offset, 0)
 		}
-		v.caughtUp = v.caughtUp && s.flight == nil && (s.topic.meta == nil || s.readable())
+		v.caughtUp = v.caughtUp && s.flight == nil && !s.unaligned() && (s.topic.meta == nil || s.readable())
 	}
 	if v.caughtUp = v.caughtUp && v.BacklogRecords == 0 && !v.exhausted; v.offsets > 0 {
 		v.BacklogBytes = int64(float64(v.BacklogRecords) * float64(v.passed) / float64(v.offsets))

@@ -64,6 +64,16 @@ func (c targetCluster) endOffsets(ctx context.Context, t *topic) (map[int32]int6
 	return ends, nil
 }
 
+// checkLoaded fails while cairn is restoring a target topic, when it cannot rule out a timestamp.
+func (c targetCluster) checkLoaded(ctx context.Context, t *topic) error {
+	l := c.newLookup(t, 0, noBound)
+	c.Client.ListOffsets(ctx, []*kafkaclient.Lookup{l}, false)
+	if delivery.Withheld(l.Err) {
+		return nil
+	}
+	return l.Err
+}
+
 // targetPartition maps a source partition. If the topics have equally many partitions, it keeps its
 // number, and so each key its partition. Otherwise the sites are spread over the target.
 func targetPartition(site string, partition int32, sourceCount, targetCount int) int32 {
@@ -88,6 +98,11 @@ func (r *runner) describeTargets(ctx context.Context, streams []*stream) {
 // rename applies topic.template, once no batch is on its way to the previous target.
 func (r *runner) rename(t *topic) {
 	if name := targetName(r.env.Config, t.name); name != t.target && !t.inFlight() {
+		for _, s := range t.streams {
+			if t.target != "" {
+				s.history = history{Floor: max(s.At.Offset, 0)}
+			}
+		}
 		t.target, t.targetID = name, [16]byte{}
 		r.unassign(t)
 	}
@@ -120,6 +135,11 @@ func (r *runner) locate(ctx context.Context, t *topic) (*kafkaclient.Topic, erro
 		return nil, err
 	}
 	meta = r.target.Topic(t.target)
+	for _, other := range r.topics {
+		if other.target == t.target {
+			other.createdID = meta.ID
+		}
+	}
 	return meta, meta.Err
 }
 
@@ -146,6 +166,9 @@ func (r *runner) assign(ctx context.Context, s *stream) bool {
 	if err := r.guardRegistry(ctx, s, meta); err != nil {
 		r.target.Forget(t.target) // the next attempt notices a new topic or leader
 		r.failed(s, err, false)
+		return false
+	}
+	if r.unalignRestored(t) || r.awaitsAlignment(t) {
 		return false
 	}
 	if meta.ID != t.targetID {

@@ -91,6 +91,7 @@ func (g *gapDetector) verifyTopics(ctx context.Context, due []*stream) (rest []*
 		meta := g.target.Topic(t.target)
 		replaced := g.replaced(t, meta)
 		switch {
+		case g.unalignRestored(t):
 		case replaced && !t.inFlight():
 			if g.checkReplacement(ctx, t) != nil {
 				return rest // one timeout stands for the rest
