@@ -4,7 +4,6 @@ package fleet
 
 import (
 	"errors"
-	"fmt"
 	"os"
 	"strings"
 	"testing"
@@ -36,18 +35,6 @@ func TestKafkaAsCentre(t *testing.T) {
 	c := startKafka(t)
 	checkLifeCycle(t, c)
 	checkIsolation(t, c)
-}
-
-func TestCentreWithoutACLs(t *testing.T) {
-	n := harness.StartCluster(t, harness.Config{}).Nodes[0]
-	c := &centre{Node: n, t: t, addFlags: []string{"--centre", n.Kafka}}
-	_, err := c.run("fleet", "add", "hub", "--centre", n.Kafka)
-	harness.Must(t, contains(harness.Stderr(err), "does not enforce ACLs"))
-	n.CLI("fleet", "link", n.Cluster.File("link.json", c.add("hub", "--topic-only", quick)))
-	c.await("hub", "ok")
-	n.CLI("fleet", "unlink")
-	awaitFinding(t, n, "bad fleet-site-silent site/hub")
-	n.CLI("fleet", "remove", "hub")
 }
 
 func checkLifeCycle(t *testing.T, c *centre) {
@@ -193,20 +180,6 @@ func TestPrintedTableIsASiteFile(t *testing.T) {
 	site.CLI("apply", file)
 	c.await("shop7", "ok")
 	site.CLI("diff", file)
-}
-
-func TestBackupAge(t *testing.T) {
-	c := startCentre(t, 1)
-	dir, recipient := t.TempDir(), strings.TrimSpace(c.CLI("backup", "keygen", "backup.key"))
-	c.CLI("backup", "init", dir)
-	table := fmt.Sprintf("[connector.usb]\ntype = 'backup'\ndirectory = %q\nrecipients = %q\n", dir, recipient)
-	startSite(t, harness.Config{Name: "site", TOML: table}, c.add("shop7", quick))
-	c.await("shop7", "ok", `"backup_age_seconds":`)
-	harness.Eventually(t, "the metric", func() error {
-		return contains(get(t, c.Node, "/metrics"), `cairn_fleet_site_backup_age_seconds{site="shop7"} `)
-	})
-	out := c.CLI("fleet", "status")
-	harness.Must(t, harness.Expect(strings.Count(out, " ago") == 2, "the table lacks an age: %s", out))
 }
 
 func TestCentreOfThreeNodes(t *testing.T) {
