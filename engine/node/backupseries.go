@@ -23,6 +23,10 @@ type (
 	BackupSnapshot = series.Snapshot
 	// BackupLoss is something that a damaged object has cost.
 	BackupLoss = series.Loss
+	// BackupPeriod selects records by their timestamps.
+	BackupPeriod = series.Period
+	// BackupGap is a part of a period that no run has.
+	BackupGap = series.Gap
 	// BackupBucket describes a location in S3-compatible storage.
 	BackupBucket = objects.BucketConfig
 )

@@ -44,7 +44,12 @@ func TestDirectory(t *testing.T) {
 
 	s.CLI("topic", "delete", "orders")
 	s.awaitRun()
-	wantRefusal(t, s.restore(s.Cluster, "--topic", "orders"), "choose an earlier run")
+	wantRefusal(t, s.restore(s.Cluster, "--topic", "typo"), "has no topic")
+	wantRefusal(t, s.restore(s.Cluster, "--since", "1h"), "require --topic")
+	wantRefusal(t, s.restore(s.Cluster, "--topic", "orders", "--since", "1h", "--until", "2h"), "must be before")
+	harness.Must(t, s.restore(s.Cluster, "--topic", "orders", "--as", "newest"), s.restore(s.Cluster, "--topic", "orders", "--as", "joined", "--since", "start"))
+	wantRecords(t, read(t, s.client, "newest"), original)
+	wantRecords(t, read(t, s.client, "joined"), original)
 	harness.Must(t, s.restore(s.Cluster, "--topic", "orders", "--at", fmt.Sprint(first["last_time"]), "--signing-key-file", s.File("key", "\ufeff"+signingKey+"\r\n")))
 	wantRecords(t, read(t, s.client, "orders"), original)
 	s.client.PurgeTopicsFromClient("orders")

@@ -14,7 +14,9 @@ import (
 	"cairn/engine/internal/services/connect/task"
 )
 
-func (c *connector) holds() bool { return c.typ != nil && c.typ.Holds != nil }
+func (c *connector) holds() bool {
+	return c.typ != nil && c.typ.Holds != nil && (c.typ.HoldsOnlyWith == "" || c.values()[c.typ.HoldsOnlyWith] != "")
+}
 
 // holdOps returns the operations that create or update a connector's retention hold, if it has one.
 func holdOps(c *connector) []jute.Op {

@@ -173,6 +173,9 @@ func (r *Runtime) saveOps(name string, old *connector, d stored.Definition, secr
 	next := &connector{Definition: d, name: name, secrets: secrets, typ: r.typeOf(d.Type)}
 	holds := holdOps(next)
 	d.Held = holds != nil
+	if old != nil && next.typ != nil && !d.Held {
+		holds = releaseOps(old)
+	}
 	ops := []jute.Op{{Type: znode.OpEnsure, Path: stored.Definitions}, createOp(next.path(), stored.Marshal(d))}
 	if old != nil {
 		ops = []jute.Op{setOp(next.path(), stored.Marshal(d), old.version)}

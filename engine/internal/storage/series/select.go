@@ -13,6 +13,9 @@ import (
 type Selection struct {
 	Run
 	skipped []skippedRun
+	notes   []string
+	// empty has the matching runs of other series that were ignored because they have no records.
+	empty []Run
 }
 
 // skippedRun is a run that might have been selected if its manifest were intact.
@@ -76,10 +79,10 @@ func (r *Repository) Select(ctx context.Context, number int64, at time.Time) (Se
 			older := func(run Run) bool { return run.Series == s.series && run.Time.Before(newest.Time) }
 			return dayOf(s.series) < dayOf(newest.Series) || slices.ContainsFunc(found, older)
 		}
-		return Selection{newest, slices.DeleteFunc(skipped, replaced)}, nil
+		return Selection{Run: newest, skipped: slices.DeleteFunc(skipped, replaced), empty: empty}, nil
 	case empty != nil:
 		newest, err := newestOf(empty, number)
-		return Selection{newest, skipped}, err
+		return Selection{Run: newest, skipped: skipped}, err
 	case skipped != nil:
 		return Selection{}, fmt.Errorf("%w; no intact run precedes it, but --series and --run may select another", skipped[0].cause)
 	}

@@ -8,16 +8,8 @@ import (
 
 	"filippo.io/age"
 
-	"cairn/engine/broker/batch"
 	"cairn/engine/internal/plural"
 	"cairn/engine/internal/storage/archive"
-)
-
-const (
-	// frameBytes is the size from which a snapshot ends a frame of records.
-	frameBytes = 1 << 20
-	// indexesShare is the part of a download's progress that reading the indexes stands for.
-	indexesShare = 0.1
 )
 
 // Snapshot is what is intact of a run, verified and at hand. It is not safe for concurrent use.
@@ -25,19 +17,20 @@ type Snapshot struct {
 	// Damage names the objects that could not be used, and Lost what the snapshot therefore lacks.
 	Damage Damage
 	Lost   []Loss
+	// Gaps has the parts of a period that no run has.
+	Gaps []Gap
 
 	manifest *manifest
 	topic    string
-	cache    *cache
+	period   Period
+	join     *join    // nil without a period
+	cache    *cache   // of the manifest's series
+	caches   []*cache // of all series
+	buffer   []byte
 	metadata *metadata
 	notes    []string
 	pieces   map[Key][]piece // in descending order
 	bytes    int64           // of all pieces
-}
-
-type piece struct {
-	pack Ref
-	extent
 }
 
 // Fetch is like FetchIntact, but damage is an error, which names the objects.
@@ -53,14 +46,21 @@ func (r *Repository) Fetch(ctx context.Context, run Run, topic string, identitie
 // FetchIntact reads and verifies every object that a run needs, or that one of its topics needs. It
 // leaves out what is in missing, altered or archived objects. The caller must close the result.
 func (r *Repository) FetchIntact(ctx context.Context, run Selection, topic string, identities []age.Identity, progress Progress) (*Snapshot, error) {
+	return r.FetchPeriod(ctx, run, topic, Period{}, identities, progress)
+}
+
+// FetchPeriod is like FetchIntact. Given a topic and a period, it takes that period's records from
+// the run and all earlier ones.
+func (r *Repository) FetchPeriod(ctx context.Context, run Selection, topic string, period Period, identities []age.Identity, progress Progress) (*Snapshot, error) {
 	m, err := r.manifest(ctx, run.Series, run.Number)
 	if err != nil {
 		return nil, err
 	}
-	s := &Snapshot{manifest: m, topic: topic, pieces: map[Key][]piece{}}
+	s := &Snapshot{manifest: m, topic: topic, period: period, notes: slices.Clone(run.notes), pieces: map[Key][]piece{}}
 	if s.cache, err = r.newCache(ctx, m.Series, identities); err != nil {
 		return nil, err
 	}
+	s.caches = []*cache{s.cache}
 	if err := s.fetch(ctx, r, run.skipped, progress); err != nil {
 		s.Close()
 		return nil, err
@@ -79,21 +79,33 @@ func (s *Snapshot) fetch(ctx context.Context, r *Repository, skipped []skippedRu
 	if err := s.fetchMetadata(ctx, numbers); err != nil {
 		return err
 	}
-	r, stop, err := r.prefetchingIndexes(ctx, s.manifest.Series)
-	if err != nil {
-		return err
-	}
-	defer stop()
-	lost := gaps{}
+	lost, uncertain := gaps{}, gaps{}
 	if err := s.fetchLater(ctx, r, numbers, skipped, lost); err != nil {
 		return err
 	}
-	uncertain, err := s.fetchRecords(ctx, r, lost, progress)
-	if err != nil {
-		return err
+	all := []contribution{wholeRun(s.manifest, s.metadata.Topics)}
+	if s.topic != "" && !s.period.IsZero() {
+		if s.join, err = r.joinRuns(ctx, s.manifest.Run, s.metadata.Topics[0], s.period.Since); err != nil {
+			return err
+		}
+		all = s.join.contributions
 	}
+	for len(all) > 0 {
+		n := 1
+		for n < len(all) && all[n].Series == all[0].Series {
+			n++
+		}
+		if err := s.fetchRecords(ctx, r, all[:n], lost, uncertain, progress); err != nil {
+			return err
+		}
+		all = all[n:]
+	}
+	s.dropDamaged(lost)
 	s.Lost = slices.Concat(s.Lost, s.named(lost.losses(s.manifest.Series)), s.named(uncertain.uncertainties(s.manifest.Series)))
 	s.Damage.sort()
+	if s.join != nil {
+		return s.fitToPeriod()
+	}
 	return nil
 }
 
@@ -117,12 +129,14 @@ func (s *Snapshot) fetchMetadata(ctx context.Context, numbers []int64) (err erro
 		if i < 0 && len(lost) > 0 {
 			return fmt.Errorf("%w; the rest has no topic %q: choose another run with --at or --run", s.Damage.Err(), s.topic)
 		} else if i < 0 {
-			return fmt.Errorf("the run has no topic %q; if the topic was deleted, choose an earlier run with --at or --run", s.topic)
+			return fmt.Errorf("the run has no topic %q; if the topic was deleted, omit --run or choose an earlier run", s.topic)
 		}
 		m.Header.Znodes = 0
 		s.metadata = &metadata{Manifest: archive.Manifest{Header: m.Header, Topics: m.Topics[i : i+1]}, tree: noTree}
 	}
-	s.notes = s.raiseStarts(&s.metadata.Manifest)
+	if notes := s.raiseStarts(&s.metadata.Manifest); s.period.IsZero() {
+		s.notes = append(s.notes, notes...)
+	}
 	if s.metadata.unnamed > 0 {
 		s.notes = append(s.notes, fmt.Sprintf("no intact metadata describes %s; the names of such topics begin with %s, and they have no retention limit",
 			plural.Count(s.metadata.unnamed, "topic"), unnamedPrefix))
@@ -143,6 +157,11 @@ func (s *Snapshot) fetchLater(ctx context.Context, r *Repository, numbers []int6
 	if last == 0 {
 		return nil
 	}
+	r, stop, err := r.prefetchingIndexes(ctx, m.Series)
+	if err != nil {
+		return err
+	}
+	defer stop()
 	later, err := r.recordsAfter(ctx, m, last)
 	if damaged {
 		lost.addAll(later)
@@ -153,47 +172,6 @@ func (s *Snapshot) fetchLater(ctx context.Context, r *Repository, numbers []int6
 		s.notes = append(s.notes, "only that run has "+Summarize(losses))
 	}
 	return err
-}
-
-// fetchRecords downloads the packs of the metadata's topics, and adds what it cannot get to lost.
-func (s *Snapshot) fetchRecords(ctx context.Context, r *Repository, lost gaps, progress Progress) (uncertain gaps, _ error) {
-	m := s.manifest
-	var packs []Ref
-	var read int64
-	w := r.newWalk(m.Series, func(key Key, pack Ref, e extent) {
-		packs, s.pieces[key] = append(packs, pack), append(s.pieces[key], piece{pack, e})
-	})
-	w.reached = func(ref Ref, x *index) {
-		read += int64(len(x.encoded))
-		progress(read, indexesShare*max(1-float64(ref.run())/float64(m.Number), 0))
-	}
-	for _, t := range s.metadata.Topics {
-		for i := range t.Partitions {
-			key := KeyOf(t.ID, i)
-			w.need(key, m.Partitions[key])
-		}
-	}
-	if err := w.descend(ctx, 0); err != nil {
-		return nil, err
-	}
-	if err := w.bypass(ctx, lost); err != nil {
-		return nil, err
-	}
-	s.Damage = append(s.Damage, w.damage...)
-	err := s.cache.download(ctx, packs, &s.Damage, func(bytes int64, done float64) {
-		progress(read+bytes, indexesShare+(1-indexesShare)*done)
-	})
-	for key, pieces := range s.pieces {
-		s.pieces[key] = pieces[:0]
-		for _, p := range pieces {
-			if s.cache.intact[p.pack] {
-				s.pieces[key], s.bytes = append(s.pieces[key], p), s.bytes+int64(p.Bytes)
-			} else {
-				lost.add(key, p.Range)
-			}
-		}
-	}
-	return w.uncertain, err
 }
 
 // named adds the topics' names to losses. If a topic is selected, it omits the others.
@@ -212,14 +190,13 @@ func (s *Snapshot) WriteArchive(w io.Writer, progress Progress) error {
 	if err := out.Begin(m, tree); err != nil {
 		return err
 	}
-	var buf []byte
 	var done int64
 	for t, topic := range m.Topics {
 		for i := range topic.Partitions {
+			to, v := archive.Partition{Topic: int32(t), Index: int32(i)}, s.sieveOf(i)
 			for _, p := range slices.Backward(s.pieces[KeyOf(topic.ID, i)]) {
-				buf = slices.Grow(buf[:0], p.Bytes)[:p.Bytes]
-				if err := s.copyPiece(out, archive.Partition{Topic: int32(t), Index: int32(i)}, p, buf); err != nil {
-					return named(p.pack.in(s.manifest.Series, packsFolder), err)
+				if err := s.readPiece(p, v, func(batches []byte) error { return out.Records(to, batches) }); err != nil {
+					return err
 				}
 				done += int64(p.Bytes)
 				progress(done, float64(done)/float64(s.bytes))
@@ -242,39 +219,9 @@ func (s *Snapshot) raiseStarts(m *archive.Manifest) (notes []string) {
 	return slices.Compact(notes)
 }
 
-// copyPiece writes those batches of an extent that overlap its offsets. buf has the extent's size.
-func (s *Snapshot) copyPiece(out *archive.Writer, to archive.Partition, p piece, buf []byte) error {
-	pack, err := s.cache.open(p.pack)
-	if err != nil {
-		return err
-	}
-	if n, err := pack.ReadAt(buf, int64(p.Position)); n < len(buf) {
-		return fmt.Errorf("%w: %.200q", ErrAltered, err.Error())
-	}
-	from, end := 0, 0 // of the batches to write
-	scan := batch.Scan(buf)
-	for scan.Next() {
-		h := scan.Header()
-		if h.BaseOffset >= p.End {
-			continue
-		}
-		if end = scan.Position() + h.Size(); h.NextOffset() <= p.Start {
-			from = end
-		} else if end-from >= frameBytes {
-			if err := out.Records(to, buf[from:end]); err != nil {
-				return err
-			}
-			from = end
-		}
-	}
-	if scan.Err() != nil || scan.Tail() != 0 {
-		return fmt.Errorf("%w: it has an incomplete batch", ErrAltered)
-	}
-	if from == end {
-		return nil
-	}
-	return out.Records(to, buf[from:end])
-}
-
 // Close releases the downloaded packs.
-func (s *Snapshot) Close() { s.cache.close() }
+func (s *Snapshot) Close() {
+	for _, c := range s.caches {
+		c.close()
+	}
+}

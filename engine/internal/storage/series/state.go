@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"cairn/engine/internal/storage/hold"
 	"cairn/engine/internal/storage/objects"
 )
 
@@ -79,6 +80,17 @@ func DecodeState(data []byte) (*State, error) {
 
 // Encode returns the state in a compact form.
 func (s *State) Encode() ([]byte, error) { return encode(s) }
+
+// Held returns the positions in the form of a retention hold.
+func (s *State) Held() (all []hold.Position) {
+	for key, p := range s.Positions {
+		id, index := key.split()
+		at := hold.Position{Partition: hold.Partition{Index: int32(index)}, Offset: p.Offset}
+		copy(at.TopicID[:], id)
+		all = append(all, at)
+	}
+	return all
+}
 
 // Check fails if the store is unreachable. The error wraps ErrDiverged if the store was emptied or
 // replaced, or if it is ahead of the state, as after a cold restore. A store that denies reads passes.

@@ -15,6 +15,8 @@ type walk struct {
 	visit func(Key, Ref, extent)
 	// reached, if not nil, is told of each index that was read.
 	reached func(Ref, *index)
+	// decoded, if not nil, keeps the indexes that were read.
+	decoded map[Ref]*index
 
 	pending map[Ref]map[Key]head
 	indexes map[Ref]bool // all that were needed
@@ -66,12 +68,7 @@ func (w *walk) follow(ctx context.Context, ref Ref) error {
 	needed := w.pending[ref]
 	delete(w.pending, ref)
 	w.indexes[ref] = true
-	x, err := w.repository.index(ctx, w.series, ref)
-	if err != nil {
-		x = new(index)
-	} else if w.reached != nil {
-		w.reached(ref, x)
-	}
+	x, err := w.read(ctx, ref)
 	for key, h := range needed {
 		l, ok := x.Links[key]
 		if !ok {
@@ -90,6 +87,24 @@ func (w *walk) follow(ctx context.Context, ref Ref) error {
 		w.need(key, h)
 	}
 	return err
+}
+
+// read returns an index, which is empty after an error.
+func (w *walk) read(ctx context.Context, ref Ref) (*index, error) {
+	if x := w.decoded[ref]; x != nil {
+		return x, nil
+	}
+	x, err := w.repository.index(ctx, w.series, ref)
+	if err != nil {
+		return new(index), err
+	}
+	if w.reached != nil {
+		w.reached(ref, x)
+	}
+	if w.decoded != nil {
+		w.decoded[ref] = x
+	}
+	return x, nil
 }
 
 // throughRuns follows all links that some runs need, whose numbers are in descending order. It calls

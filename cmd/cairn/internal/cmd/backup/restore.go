@@ -38,6 +38,8 @@ func RestoreCommand() *cobra.Command {
 			"input, through a temporary file of at most 1 GiB.\n\n" +
 			"With --from, a run of a scheduled backup is restored in the same way. From a bucket, it is first\n" +
 			"downloaded to TMPDIR. With --topic, one topic is restored into a cluster that keeps serving.\n" +
+			"It comes from the newest run that has it. With --since or --until, the records of that period are\n" +
+			"joined from all runs, and the command names the offsets that no run has.\n" +
 			"If objects are missing, altered or archived, the command names what is lost and changes nothing.\n" +
 			"With --skip-damaged, it restores the rest.\n\n" +
 			locationHelp + "\n\n" +
@@ -54,6 +56,7 @@ func RestoreCommand() *cobra.Command {
 		Example: "  cairn restore /backup/site.cairn --identity backup.key\n" +
 			"  cairn restore --from https://s3.example.com/backups/shop7 --identity backup.key\n" +
 			"  cairn restore --from /mnt/usb/cairn --identity backup.key --at 2h --topic orders --as orders-old\n" +
+			"  cairn restore --from /mnt/usb/cairn --identity backup.key --since 30d --topic orders --as month\n" +
 			"  cairn restore /backup/tree.cairn\n  cairn restore --data /var/lib/cairn /backup/tree.cairn\n" +
 			"  cairn restore --from-kafka kafka-1:9092 --kafka-zookeeper zk-1:2181 --dry-run\n" +
 			"  cairn restore --from-zookeeper /var/lib/zookeeper --data /var/lib/cairn",

@@ -4,13 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"cairn/cmd/cairn/internal/backupfile"
 	"cairn/cmd/cairn/internal/cli"
-	"cairn/engine/api/quantity"
 	"cairn/engine/node"
 )
 
@@ -19,6 +17,8 @@ func addRunFlags(c *cobra.Command) {
 	f.String("from", "", "restore a run of the scheduled backups in this directory or at this URL")
 	f.Int64("run", 0, "with --from: the number of the run (default: the newest)")
 	f.String("at", "", "with --from: the last run up to this time, such as 2026-12-24T18:00 or 2h")
+	f.String("since", "", "with --from and --topic: join the runs, and restore the records from this time on, such as 2026-11-01, 30d or start")
+	f.String("until", "", "with --from and --topic: join the runs, and restore the records before this time")
 	f.Bool("skip-damaged", false, "with --from: restore everything except what is in missing, altered or archived objects")
 	addRepositoryFlags(c)
 }
@@ -27,15 +27,17 @@ func addRunFlags(c *cobra.Command) {
 // restore of one topic or run into that of another.
 func checkRunFlags(c *cobra.Command, args []string) error {
 	f := c.Flags()
-	for _, name := range []string{"from", "run", "at", "series", "topic", "as"} {
+	for _, name := range []string{"from", "run", "at", "series", "topic", "as", "since", "until"} {
 		if flag := f.Lookup(name); flag.Changed && flag.Value.String() == flag.DefValue {
 			return cli.Usage("--%s cannot be %q", name, flag.DefValue)
 		}
 	}
-	selector, other := cli.FirstSet(c, "run", "at", "series", "signing-key-file", "skip-damaged"), cli.FirstSet(c, "cancel", "data", "memory", "from-zookeeper", "zookeeper-logs", "passphrase-file")
+	selector, other := cli.FirstSet(c, "run", "at", "series", "signing-key-file", "skip-damaged", "since", "until"), cli.FirstSet(c, "cancel", "data", "memory", "from-zookeeper", "zookeeper-logs", "passphrase-file")
 	switch from := f.Changed("from"); {
 	case f.Changed("as") && !f.Changed("topic"):
 		return cli.Usage("--as requires --topic")
+	case cli.FirstSet(c, "since", "until") != "" && !f.Changed("topic"):
+		return cli.Usage("--since and --until require --topic")
 	case !from && selector != "":
 		return cli.Usage("--%s requires --from", selector)
 	case from && other != "":
@@ -58,14 +60,20 @@ func restoreRun(c *cobra.Command, location string) error {
 	if err != nil {
 		return err
 	}
-	var at time.Time
-	if text, _ := c.Flags().GetString("at"); text != "" {
-		if at, err = quantity.Time(text, time.Now()); err != nil {
-			return cli.Usage("--at: %w", err)
-		}
+	at, err := timeOf(c, "at")
+	if err != nil {
+		return err
+	}
+	period, err := periodOf(c)
+	if err != nil {
+		return err
 	}
 	number, _ := c.Flags().GetInt64("run")
+	topic, _ := c.Flags().GetString("topic")
 	run, err := r.Select(c.Context(), number, at)
+	if err == nil && topic != "" && number == 0 {
+		run, err = r.SelectTopic(c.Context(), run, topic, period, keys.Identities())
+	}
 	if err != nil {
 		return explainBucketTLS(err)
 	}
@@ -80,9 +88,8 @@ func restoreRun(c *cobra.Command, location string) error {
 		return err
 	}
 	name := fmt.Sprintf("run %d of series %s", run.Number, run.Series)
-	topic, _ := c.Flags().GetString("topic")
 	meter := cli.NewProgressMeter(c, "Reading")
-	snapshot, err := r.FetchIntact(c.Context(), run, topic, keys.Identities(), meter.Update)
+	snapshot, err := r.FetchPeriod(c.Context(), run, topic, period, keys.Identities(), meter.Update)
 	if meter.Finish(err); err != nil {
 		return fmt.Errorf("%s: %w; nothing was changed", name, err)
 	}
@@ -93,6 +100,10 @@ func restoreRun(c *cobra.Command, location string) error {
 			return fmt.Errorf("%s: %w", name, err)
 		}
 		name = "the rest of " + name
+	}
+	if !period.IsZero() {
+		reportGaps(c, snapshot.Gaps, fields)
+		name = "the period up to " + name
 	}
 	return verifyAndRestore(c, to, name, fields, contentOf(snapshot))
 }

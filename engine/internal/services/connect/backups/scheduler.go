@@ -116,6 +116,7 @@ func (s *scheduler) beginSeries(ctx context.Context, h history) (*series.State, 
 	state := series.NewState(s.now())
 	s.pruned, s.confirmed, s.own = 0, confirmation{}, loadOwnSeries(s.env.State.Get, s.env.ClusterID, true)
 	h.Scope, h.Began = s.scope(), s.now()
+	s.keep(state)
 	return state, s.save(ctx, state, h)
 }
 
@@ -182,7 +183,19 @@ func (s *scheduler) attempt(ctx context.Context) error {
 	s.env.Settle(task.Outcome{Inputs: done.Records, Delivered: done.Records})
 	s.env.Log.Info("completed a backup", "series", done.Series, "run", done.Number, "bytes", done.Bytes, "records", done.Records, "missed", done.Missed)
 	h.complete(&done)
-	return s.save(ctx, state, h)
+	if err := s.save(ctx, state, h); err != nil {
+		return err
+	}
+	s.keep(state)
+	return nil
+}
+
+// keep moves the retention hold, if there is one. A checkpoint must not: a run has only the records
+// that the log still has when its last attempt begins.
+func (s *scheduler) keep(state *series.State) {
+	if s.env.Holder != nil {
+		s.env.Holder.Keep(state.Held())
+	}
 }
 
 func (s *scheduler) miss(records int64, topics string) {

@@ -308,3 +308,15 @@ func TestAPausedBackupBecomesOverdue(t *testing.T) {
 		}
 	})
 }
+
+func TestOnlyACompletedRunMovesTheHold(t *testing.T) {
+	inSite(t, map[string]string{holdSetting: "t"}, func(s *site) {
+		s.start()
+		s.after(time.Minute, "")
+		s.change(func() { s.hang = true })
+		s.after(59*time.Minute+time.Second, "")
+		if kept := s.env.Holder.(*tasktest.Holder).Kept(); len(kept) != 1 || kept[0].Offset != 1 {
+			s.t.Errorf("the hold is at %+v", kept)
+		}
+	})
+}

@@ -2,8 +2,8 @@
 // interval. Package backup reads the cluster, and package series stores the runs.
 //
 // During an attempt, one goroutine besides the runtime's watches for a stalled request. The task
-// must hold back no records and keep no files on the node, so that an outage of the target cannot
-// affect producers.
+// must keep no files on the node, and hold back only the records of hold.topics, so that an outage
+// of the target cannot affect other producers.
 package backups
 
 import (
@@ -23,6 +23,7 @@ import (
 	"cairn/engine/internal/servicekit/traffic"
 	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/internal/storage/bucket"
+	"cairn/engine/internal/storage/hold"
 	"cairn/engine/internal/storage/series"
 )
 
@@ -36,6 +37,7 @@ const (
 	recipientsSetting = "recipients"
 	signingSetting    = "signing.key"
 	intervalSetting   = "interval"
+	holdSetting       = "hold.topics"
 	pauseSetting      = "compaction.pause.max"
 	timeoutSetting    = "request.timeout.ms"
 )
@@ -53,7 +55,10 @@ func Type(cluster Cluster) *task.Type {
 	return &task.Type{
 		Name: "backup", Doc: "Writes incremental, encrypted backups of the whole cluster to S3-compatible storage or a directory.",
 		Direction: task.Sink, Placement: task.Once, Settings: slices.Concat(ownSettings(), connectionSettings()), Validate: validate, Admit: admit, Test: test, Paused: paused,
-		Run: func(ctx context.Context, env *task.Env) error { return run(ctx, env, cluster) },
+		HoldsOnlyWith: holdSetting,
+		Holds:         func(c settings.Config) hold.Selector { return task.SelectTopics(c.List(holdSetting)) },
+		Linger:        func(c settings.Config) time.Duration { return 2 * c.Duration(intervalSetting) },
+		Run:           func(ctx context.Context, env *task.Env) error { return run(ctx, env, cluster) },
 	}
 }
 
@@ -65,6 +70,7 @@ func ownSettings() []settings.Setting {
 		{Name: urlSetting, Destination: true, Check: checkURL, Doc: "The bucket and this site's prefix, as `https://HOST/BUCKET/PREFIX` or `https://BUCKET.HOST/PREFIX`."},
 		{Name: directorySetting, FileOnly: true, Check: checkDirectory, Doc: "A directory instead of a bucket, prepared with `cairn backup init`."},
 		{Name: keepSetting, Kind: settings.Int, Default: "168", Max: 1_000_000, Doc: "The least number of runs that a directory keeps, or 0 for all. The node never prunes a bucket."},
+		{Name: holdSetting, Kind: settings.List, Doc: "The topics whose retention waits until a run has copied their records: names, or patterns with * and ?. A wildcard does not match a leading underscore."},
 		{Name: signingSetting, Secret: true, Check: checkSigningKey, Doc: "A random text that signs each run, so that a restore can detect a forged backup."},
 		{Name: pauseSetting, Kind: settings.Duration, Default: "1h", Min: second, Max: year, Doc: "How long a run may pause compaction to copy the compacted topics. After that, the run fails."},
 		{Name: timeoutSetting, Kind: settings.Duration, Default: "10m", Min: second, Max: year, Doc: "How long the target may take to store one object of about 4 MiB, besides the time that max.bytes.per.second requires."},
@@ -113,6 +119,9 @@ func validate(c settings.Config) error {
 	errs := settings.Faults{outbound.ValidateTLS(c), outbound.ValidateProxy(c)}
 	if _, err := series.ParseRecipients(c.List(recipientsSetting)); err != nil {
 		errs.Refuse(true, recipientsSetting, err.Error())
+	}
+	for _, name := range c.List(holdSetting) {
+		errs.Refuse(!task.IsTopicPattern(name), holdSetting, fmt.Sprintf("%q is not the name or pattern of a user's topic", name))
 	}
 	switch {
 	case c.Has(urlSetting) == c.Has(directorySetting):

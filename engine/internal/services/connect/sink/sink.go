@@ -75,7 +75,7 @@ func validateTopics(c settings.Config) error {
 		return settings.Invalid(topicsSetting, "a connector cannot read its own dead letter topic; choose another with %s", task.DeadLettersSetting)
 	}
 	for _, name := range names {
-		if err := settings.CheckTopic(strings.NewReplacer("*", "x", "?", "x").Replace(name)); err != nil {
+		if !task.IsTopicPattern(name) {
 			return settings.Invalid(topicsSetting, "%q is not the name or pattern of a user's topic; for a regular expression, use %s", name, patternSetting)
 		}
 	}
@@ -83,29 +83,12 @@ func validateTopics(c settings.Config) error {
 }
 
 func selector(c settings.Config) hold.Selector {
-	s := hold.Selector{Exclude: []string{brokercatalog.ReservedPrefix + ".*", regexp.QuoteMeta(c.String(task.DeadLettersSetting))}}
-	for _, name := range c.List(topicsSetting) {
-		if strings.ContainsAny(name, "*?") {
-			s.Patterns = append(s.Patterns, globPattern(name))
-		} else {
-			s.Topics = append(s.Topics, name)
-		}
-	}
+	s := task.SelectTopics(c.List(topicsSetting))
+	s.Exclude = []string{brokercatalog.ReservedPrefix + ".*", regexp.QuoteMeta(c.String(task.DeadLettersSetting))}
 	if c.Has(patternSetting) {
 		s.Patterns = append(s.Patterns, c.String(patternSetting))
 	}
 	return s
-}
-
-func globPattern(glob string) string {
-	first := ""
-	switch glob[0] {
-	case '*':
-		first, glob = "(?:[^_].*)?", strings.TrimLeft(glob, "*")
-	case '?':
-		first, glob = "[^_]", glob[1:]
-	}
-	return first + strings.NewReplacer(".", `\.`, "*", ".*", "?", ".").Replace(glob)
 }
 
 // CheckTopics is the step of a connector's test that looks for the selected topics.

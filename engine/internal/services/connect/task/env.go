@@ -63,7 +63,7 @@ type Env struct {
 	// Memory tells how much of that is free at the moment, and measures child processes. It may be nil.
 	Memory *governor.Lease
 	State  State
-	// Holder is nil unless the type has Holds and the call is Run.
+	// Holder is nil unless the connector has a hold and the call is Run.
 	Holder Holder
 	// Meters outlive a restart of the task on this node.
 	Meters *Meters

@@ -55,6 +55,8 @@ type Type struct {
 	// Holds, if not nil, returns the local topics that the connector delivers. Retention keeps their
 	// unsent records from the connector's creation to its deletion. Only for Placement Once.
 	Holds func(settings.Config) hold.Selector
+	// HoldsOnlyWith, if not empty, names a setting without which the connector has no hold at all.
+	HoldsOnlyWith string
 	// Linger, if not nil, returns how long records may wait on purpose. It extends StallSetting.
 	Linger func(settings.Config) time.Duration
 	// Paused, if not nil, returns the problems of a connector that has been paused or stopped for
