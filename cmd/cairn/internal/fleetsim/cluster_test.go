@@ -108,6 +108,12 @@ func (c *cluster) restore(file string) {
 	c.target.asRoot("restore", file)
 }
 
+func (c *cluster) id() string {
+	var described struct{ ID string }
+	c.w.must(json.Unmarshal([]byte(c.get("/api/v1/cluster")), &described))
+	return described.ID
+}
+
 func (c *cluster) kafka() string { return c.target.config.Kafka.Listen }
 
 // findings returns a line "GRADE CODE SUBJECT" for each finding of `cairn doctor`.

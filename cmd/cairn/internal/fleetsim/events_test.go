@@ -6,22 +6,32 @@ import (
 	"strings"
 	"time"
 
-	"cairn/engine/api"
 	"cairn/engine/api/fleet/order"
 )
 
 // newOrder returns the command line for a new site file, or for a change of the link alone.
 func (s *scenario) newOrder(l *laptop, shop *trackedShop) []string {
-	var text string
-	if shop.isOnline() && s.random.IntN(3) == 0 {
-		s.latest.interval++
-		shop.wanted.interval, text = s.latest.interval, fmt.Sprintf("[fleet]\ninterval = '%ds'", s.latest.interval)
-	} else {
-		s.latest.version++
-		shop.wanted.version, text = s.latest.version, shop.file(s.latest.version)
+	if !shop.isOnline() || s.random.IntN(3) > 0 {
+		return s.newFile(l, shop)
 	}
+	s.latest.interval++
+	shop.wanted.interval = s.latest.interval
+	return s.push(l, shop, fmt.Sprintf("[fleet]\ninterval = '%ds'", s.latest.interval))
+}
+
+func (s *scenario) newFile(l *laptop, shop *trackedShop) []string {
+	s.latest.version++
+	shop.wanted.version, shop.wanted.centreID = s.latest.version, s.latest.centreID
+	return s.push(l, shop, shop.wantedFile())
+}
+
+func (s *scenario) push(l *laptop, shop *trackedShop, text string) []string {
 	s.note("the owner wants %+v at %s", shop.wanted, shop.name)
-	return l.push(text, shop.name, "--trial", "10s")
+	args := l.push(text, shop.name, "--trial", "10s")
+	if s.mayReportGap(shop) {
+		args = append(args, "--ignore", codeGap)
+	}
+	return args
 }
 
 func (s *scenario) order(shop *trackedShop) {
@@ -81,31 +91,21 @@ func (s *scenario) disconnect(shop *trackedShop) {
 	s.laptops[0].await(shop.name, "silent")
 }
 
+// reconnect ends a shop's outage. A restored centre may know the shop only as it was before its own
+// restore. The waiting orders then name the old cluster, and the shop must report their rejection.
 func (s *scenario) reconnect(shop *trackedShop) {
-	if !shop.isOnline() {
-		s.note("%s is online", shop.name)
-		shop.setOnline(true)
-		s.settle(shop)
+	if shop.isOnline() {
+		return
 	}
-}
-
-// settle waits until an online shop has finished its orders, and has the wanted settings.
-func (s *scenario) settle(shop *trackedShop) {
-	s.eventually(shop.name+" has the wanted settings", func() error { return shop.hasSettings(shop.wanted) })
-	s.awaitIdle(shop)
-	s.must(shop.hasSettings(shop.wanted))
-	shop.applied = shop.wanted
-}
-
-// awaitIdle waits until a shop has fetched its orders, and reports that it is well and has none left.
-func (s *scenario) awaitIdle(shop *trackedShop) {
-	interval := time.Duration(s.latest.interval) * time.Second
-	time.Sleep(2 * interval)
-	s.eventually(shop.name+" is idle", func() error {
-		site := s.laptops[0].await(shop.name, "ok")
-		busy := slices.ContainsFunc(site.Report.Orders, func(o api.FleetOrder) bool { return order.Active(o.State) })
-		return expect(!busy, "the orders are %v", site.Report.Orders)
-	})
+	l := s.laptops[0]
+	misaddressed := shop.wanted != shop.applied && l.status(shop.name).Report.ClusterID != shop.id()
+	s.note("%s is online", shop.name)
+	shop.setOnline(true)
+	if misaddressed {
+		l.awaitOrder(shop.name, "rejected: "+order.ErrOtherCluster.Error())
+		shop.wanted = shop.applied
+	}
+	s.settle(shop)
 }
 
 // fault cuts the power or the link of a shop or the centre, or both, for a while.
@@ -156,6 +156,7 @@ func (s *scenario) backUpCentre(*trackedShop) {
 func (s *scenario) restoreCentre(*trackedShop) {
 	s.note("the centre is restored")
 	s.centre.restore(s.centreBackup)
+	s.latest.centreID = s.centre.id()
 	for _, shop := range s.shops {
 		if shop.isOnline() {
 			s.settle(shop)

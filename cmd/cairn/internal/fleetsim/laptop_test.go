@@ -1,6 +1,7 @@
 package fleetsim
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -57,7 +58,7 @@ func (l *laptop) await(name, state string, texts ...string) (site api.FleetSite)
 		out, err := l.try("fleet", "status", name, "--json")
 		site = api.FleetSite{}
 		invalid := json.Unmarshal([]byte(out), &site)
-		return errors.Join(invalid, contains(out, texts...), expect(site.State == state && (err == nil) == (state == "ok"), "%s: %v", out, err))
+		return errors.Join(invalid, contains(out, texts...), expect(site.State == state && (err == nil) == (state == "ok"), "%v", cmp.Or(err, errors.New(out))))
 	})
 	return site
 }

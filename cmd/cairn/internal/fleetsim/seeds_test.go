@@ -41,11 +41,15 @@ type scenario struct {
 	centreBackup string
 	laptops      []*laptop
 	shops        []*trackedShop
-	latest       settings // the highest values in any order
+	latest       settings // the highest numbers in any order, and the centre's current ID
 }
 
-// settings are what orders change: the version of the site file, and the link's interval.
-type settings struct{ version, interval int }
+// settings are what orders change.
+type settings struct {
+	version  int    // of the site file
+	centreID string // the file's remote.cluster.id; empty until the centre is restored
+	interval int    // of the link, in seconds
+}
 
 // trackedShop is a shop with the state that the test expects of it.
 type trackedShop struct {
@@ -63,7 +67,7 @@ type shopBackup struct {
 
 func newScenario(w *world) *scenario {
 	l := w.startFleet()
-	s := &scenario{world: w, centre: l.centre, latest: settings{firstVersion, firstInterval}}
+	s := &scenario{world: w, centre: l.centre, latest: settings{version: firstVersion, interval: firstInterval}}
 	for _, name := range []string{"north", "south"} {
 		shop := &trackedShop{shop: l.addShop(name, 1, fmt.Sprintf("--config=interval=%ds", firstInterval)), applied: s.latest, wanted: s.latest}
 		shop.sell(2)
@@ -77,7 +81,7 @@ func newScenario(w *world) *scenario {
 func (s *scenario) step() {
 	events := []func(*trackedShop){
 		s.order, s.order, s.orderDuringFault, s.orderOffline, s.orderOffline, s.cancel, s.toggleLink, s.fault, s.fault,
-		s.backUpShop, s.restoreShop, s.backUpCentre,
+		s.backUpShop, s.restoreShop, s.backUpCentre, s.restoreCentre,
 	}
 	for _, shop := range s.shops {
 		shop.sell(1 + s.random.IntN(3))
@@ -93,19 +97,28 @@ func (s *scenario) anyLaptop() *laptop {
 	return s.laptops[i]
 }
 
-// finish requires that the fleet converges without a visit or an acknowledgement.
+// finish requires that the fleet converges once all links work.
 func (s *scenario) finish() {
 	for _, shop := range s.shops {
 		s.reconnect(shop)
 	}
 	time.Sleep(time.Minute) // for orders that must not run
 	for _, shop := range s.shops {
+		shop.checkRecords() // a refill must not need a new record
 		shop.sell(1)
 		shop.checkRecords()
 		s.must(shop.hasSettings(shop.wanted))
-		shop.run("diff", s.file("site.toml", shop.file(shop.wanted.version)), "--var", "site="+shop.name)
-		s.laptops[0].await(shop.name, "ok")
+		shop.run("diff", s.file("site.toml", shop.wantedFile()), "--var", "site="+shop.name)
+		s.awaitIdle(shop)
 	}
+}
+
+func (s *trackedShop) wantedFile() string {
+	text := s.file(s.wanted.version)
+	if s.wanted.centreID != "" {
+		text += fmt.Sprintf("remote.cluster.id = %q\n", s.wanted.centreID)
+	}
+	return text
 }
 
 // hasSettings compares `cairn export` at the shop with the expected settings.
