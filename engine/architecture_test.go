@@ -145,6 +145,7 @@ var one = map[string][]string{
 	"github.com/twmb/avro":              {"cairn/engine/api/schemafmt"},
 	"github.com/bufbuild/protocompile":  {"cairn/engine/api/schemafmt"},
 	"github.com/go-jose/go-jose":        {"cairn/engine/access/bearer", "cairn/platform/appliance/internal/tang"},
+	"filippo.io/edwards25519":           {"cairn/engine/api/fleet/order"},
 	"filippo.io/nistec":                 {"cairn/platform/appliance/internal/tang"},
 	"github.com/google/go-tpm":          {"cairn/platform/appliance/internal/tpm"},
 	"github.com/go-asn1-ber":            {"cairn/platform/keystore"},

@@ -105,7 +105,7 @@ func (l *DigestLogin) Step(message []byte) (answer []byte, who *Client, err erro
 	_, configured := l.passwords[name]
 	_, stored := l.users.Find(name)
 	answer, who, err = l.verify(name, fields)
-	if err = l.users.limiter.settle(loginAttempt{name: name, exists: configured || stored, from: l.from, now: l.now}, err); err != nil {
+	if err = l.users.settle(loginAttempt{name: name, exists: configured || stored, from: l.from, now: l.now}, err); err != nil {
 		return nil, nil, err
 	}
 	return answer, who, nil

@@ -115,7 +115,7 @@ func (l *Login) Step(message []byte) (answer []byte, who *Client, err error) {
 		return []byte(l.scram.challenge(nonce, l.credential(l.Mechanism, name))), nil, nil
 	}
 	signature, err := l.prove(string(message))
-	if err = l.users.limiter.settle(l.asked, err); err != nil {
+	if err = l.users.settle(l.asked, err); err != nil {
 		l.Ends = time.Time{}
 		return nil, nil, err
 	}
@@ -191,7 +191,7 @@ func (l *Login) plain(message string) ([]byte, *Client, error) {
 			result = refuse("user %q was imported from Mosquitto, and can use only MQTT until an admin sets a new password", name)
 		}
 	}
-	if err := l.users.limiter.settle(a, result); err != nil {
+	if err := l.users.settle(a, result); err != nil {
 		return nil, nil, err
 	}
 	return []byte{}, &l.who, nil

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"sync"
+
+	"cairn/engine/internal/auth/activity"
 )
 
 // Entry is the value that a Tree stores under a key.
@@ -120,7 +122,8 @@ type Users struct {
 	tree  Tree
 	decoy [32]byte // key for fake salts of unknown users, used until the tree stores such a key
 
-	limiter loginLimiter
+	limiter  loginLimiter
+	activity activity.Log
 	// hashing is held while a password is hashed or a token is checked, so that a flood of logins
 	// uses at most one CPU.
 	hashing sync.Mutex

@@ -20,11 +20,13 @@ type FleetReport struct {
 	Trust            []FleetTrust   `json:"trust,omitempty" doc:"For the site's reports, and for its links that differ. Earlier releases omit it."`
 	OrderSerial      *Int64         `json:"order_serial,omitempty" doc:"The highest serial of the orders that the site has received. Absent if it accepts no orders."`
 	Orders           []FleetOrder   `json:"orders,omitempty" doc:"The last order of each kind that changes the site, and the orders that it has rejected."`
+	OrderVersion     int32          `json:"order_v,omitempty" doc:"2 if all nodes accept the kinds link and acknowledge."`
+	SilenceSeconds   int32          `json:"silence_s,omitempty" doc:"How long the site may be silent without a finding."`
 }
 
 // FleetOrder is the state of an order at a site.
 type FleetOrder struct {
-	Kind   string `json:"kind" doc:"apply, update, rotate, diff, diagnose or unknown."`
+	Kind   string `json:"kind" doc:"apply, link, update, rotate, diff, diagnose, acknowledge or unknown."`
 	Serial Int64  `json:"serial"`
 	ID     string `json:"id,omitempty" doc:"Identifies the order's content."`
 	State  string `json:"state" doc:"received, waiting, trial, kept, refused, reverted, cancelled or rejected."`
@@ -54,6 +56,14 @@ type FleetSite struct {
 	ReceivedMs *Int64       `json:"received_ms,omitempty" doc:"When the last report arrived, by the centre's clock."`
 	AgeSeconds *Int64       `json:"age_seconds,omitempty" doc:"The time since then."`
 	Report     *FleetReport `json:"report,omitempty"`
+	Tolerated  bool         `json:"tolerated,omitempty" doc:"The state is silent, for no longer than the site's tolerated.silence."`
+}
+
+// FleetEnrolment is the output of `cairn fleet add --json`.
+type FleetEnrolment struct {
+	FleetLinkSettings
+	// Uplink has the topics that the site forwards to the centre, as in an uplink's setting.
+	Uplink string `json:"uplink,omitempty"`
 }
 
 // FleetLinkSettings tell a site how to reach its centre.

@@ -42,7 +42,7 @@ var places = []struct{ prefixes, page, command string }{
 	{"notification-", "/notifications", "notify list"},
 	{"site-file-", "/site-file", ""},
 	{"connectors-", "/connectors", "connect status"},
-	{"admin- certificates- logins-", "/users", "user list"},
+	{"admin- certificates- logins- user-", "/users", "user list"},
 	{"security- policy- listeners- ca- node-port-", "/security", "security status"},
 	{"clock- time-", "/nodes", "cluster time"},
 	{"encryption- recovery-keys- machine-locked eviction-", "/nodes", "cluster encryption"},

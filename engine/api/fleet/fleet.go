@@ -32,12 +32,21 @@ const (
 const (
 	// ReportBytesMax limits an encoded report.
 	ReportBytesMax = 4 << 10
+	// SilenceMax limits the tolerated silence of a site.
+	SilenceMax = 366 * 24 * time.Hour
 	// MissedMax is the number of intervals without a report after which a site is silent.
 	MissedMax = 3
 
 	batchBytesMax = ReportBytesMax + 1<<10
 	nameBytesMax  = 64
 )
+
+// SilenceSetting in the table [fleet] is how long the site may be silent without a finding.
+const SilenceSetting = "tolerated.silence"
+
+// Servers is the value of bootstrap.servers with which an uplink or a downlink uses the address and
+// the login of [fleet].
+const Servers = "fleet"
 
 // CheckName returns an error unless a site may have this name.
 func CheckName(site string) error {

@@ -97,14 +97,15 @@ func lastEntry(b *kmsg.RecordBatch) Entry {
 	return Entry{received, report, err}
 }
 
-// add appends an entry, and drops the findings of the reports that it supersedes. It modifies no
-// slice or report that a copy of the History may share.
+// add appends an entry, and reduces the findings of the reports that it supersedes to codes. It
+// modifies no slice or report that a copy of the History may share.
 func (h *History) add(e Entry) {
 	h.Entries = slices.Concat(h.Entries[max(len(h.Entries)+1-entriesMax, 0):], []Entry{e})
 	for i, old := range h.Entries[:len(h.Entries)-1] {
 		if r := old.Report; r != nil && len(r.Problems)+len(r.Notes)+len(r.Trust)+len(r.Orders) > 0 && (!r.Quorum || e.Report != nil && e.Report.Quorum) {
 			brief := *r
-			brief.Problems, brief.Notes, brief.Trust, brief.Orders = nil, nil, nil, nil
+			brief.Problems = mapFirst(r.Problems, findingsMax, func(p api.FleetProblem) api.FleetProblem { return api.FleetProblem{Code: p.Code} })
+			brief.Notes, brief.Trust, brief.Orders = nil, nil, nil
 			h.Entries[i].Report = &brief
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 	"unicode"
@@ -14,30 +15,52 @@ import (
 // With these limits, a report without problems, notes and orders always fits into ReportBytesMax.
 const (
 	textBytesMax    = 400
+	textBytesMin    = 25
 	subjectBytesMax = 120
 	versionsMax     = 4
 	findingsMax     = 20
 	trustsMax       = 3
 	casMax          = 4
-	ordersMax       = 10
+	ordersMax       = 12
 	// causeBytesMax leaves room for problems in a report with three failed orders.
 	causeBytesMax = 600
 )
 
-// Encode returns a report as at most ReportBytesMax of JSON. It shortens texts, and then omits notes,
-// the last problems and the last orders.
+// DriftCode is that of the finding with which a site says that it no longer matches its file.
+const DriftCode = "site-file-drift"
+
+// Encode returns a report as at most ReportBytesMax of JSON. No problem may hide one with another
+// code, so it omits notes, then problems with a repeated code, and then the ends of texts.
 func Encode(r api.FleetReport) []byte {
-	for r = bounded(r); ; {
+	var distinct, repeated []api.FleetProblem
+	for _, p := range r.Problems {
+		if slices.ContainsFunc(distinct, func(other api.FleetProblem) bool { return other.Code == p.Code }) {
+			repeated = append(repeated, p)
+		} else {
+			distinct = append(distinct, p)
+		}
+	}
+	r.Problems = slices.Concat(distinct, repeated)
+	r = bounded(r)
+	isOther := func(code string) bool { return code != DriftCode }
+	for textBytes := textBytesMax; ; {
 		data, _ := json.Marshal(r) // the type has no value that JSON lacks
 		switch {
 		case len(data) <= ReportBytesMax:
 			return data
-		case r.Notes != nil:
-			r.Notes = nil
+		case slices.ContainsFunc(r.Notes, isOther):
+			r.Notes = slices.DeleteFunc(r.Notes, isOther)
+		case len(r.Problems) <= len(distinct) && textBytes > textBytesMin:
+			textBytes /= 2
+			for i, p := range r.Problems {
+				r.Problems[i].Text = line(p.Text, textBytes)
+			}
 		case len(r.Problems) > 0:
 			r.Problems = r.Problems[:len(r.Problems)-1]
-		default:
+		case len(r.Orders) > 0:
 			r.Orders = r.Orders[:len(r.Orders)-1]
+		default:
+			r.Notes = nil
 		}
 	}
 }
@@ -75,6 +98,7 @@ func bounded(r api.FleetReport) api.FleetReport {
 	if r.BackupAgeSeconds != nil {
 		r.BackupAgeSeconds = new(min(max(*r.BackupAgeSeconds, 0), 1<<32)) // it must fit a time.Duration
 	}
+	r.SilenceSeconds = min(max(r.SilenceSeconds, 0), int32(SilenceMax/time.Second))
 	r.ProblemCount = max(r.ProblemCount, int32(len(r.Problems)))
 	r.Problems = mapFirst(r.Problems, findingsMax, func(p api.FleetProblem) api.FleetProblem {
 		return api.FleetProblem{Code: code(p.Code), Subject: line(p.Subject, subjectBytesMax), Text: line(p.Text, textBytesMax)}

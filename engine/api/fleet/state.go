@@ -83,6 +83,9 @@ func (h *History) evaluate(now time.Time, outage Outage) api.FleetSite {
 		site.State, site.Reason = Unknown, "its last report is dated in the future; check the clocks of the centre and of this machine"
 	case age > timeout && now.Sub(outage.Ended) <= timeout && outage.Began.Sub(last.Received) <= timeout:
 		site.State, site.Reason = Unknown, "the centre was unavailable, and waits for the site to reconnect"
+	case age > timeout && age <= time.Duration(site.Report.SilenceSeconds)*time.Second:
+		site.State, site.Tolerated = Silent, true
+		site.Reason = "its silence is tolerated until " + last.Received.Add(time.Duration(site.Report.SilenceSeconds)*time.Second).UTC().Format(time.RFC3339)
 	case age > timeout:
 		site.State, site.Reason = Silent, "it has not reported since "+last.Received.UTC().Format(time.RFC3339)
 	case h.alternates(now.Add(-timeout)):
@@ -106,16 +109,57 @@ func (h *History) shown(now time.Time) int {
 	return len(h.Entries) - 1
 }
 
-// wasBad reports whether the site also had problems an interval before an entry. It skips the reports
-// in between, which elections cause.
+// The results of CodesOf that stand for no finding of the site.
+const (
+	NoQuorum = "no-quorum"
+	Unlisted = "unlisted-problems"
+)
+
+// CodesOf returns the distinct codes of a report's problems. A node without a quorum knows only a part
+// of them, and the nodes' reports then alternate, so the result is NoQuorum alone.
+func CodesOf(r *api.FleetReport) (codes []string) {
+	switch {
+	case !r.Quorum:
+		return []string{NoQuorum}
+	case r.ProblemCount > 0 && len(r.Problems) == 0:
+		return []string{Unlisted}
+	}
+	for _, p := range r.Problems {
+		if !slices.Contains(codes, p.Code) {
+			codes = append(codes, p.Code)
+		}
+	}
+	return codes
+}
+
+// Lasting returns those codes of one of the history's reports that it also had an interval earlier.
+func (h *History) Lasting(r *api.FleetReport) []string {
+	index := slices.IndexFunc(h.Entries, func(e Entry) bool { return e.Report == r })
+	if index < 0 || !h.wasBad(index) {
+		return nil
+	}
+	earlier, _ := h.before(index)
+	return slices.DeleteFunc(CodesOf(r), func(code string) bool { return earlier != nil && !slices.Contains(CodesOf(earlier), code) })
+}
+
+// wasBad reports whether the site also had problems an interval before an entry.
 func (h *History) wasBad(index int) bool {
+	if r, found := h.before(index); found {
+		return r == nil || r.ProblemCount > 0 || !r.Quorum
+	}
+	return len(h.Entries) == entriesMax // a site that restarts constantly
+}
+
+// before returns the report an interval before an entry. It skips the reports in between, which
+// elections cause.
+func (h *History) before(index int) (_ *api.FleetReport, found bool) {
 	last := h.Entries[index]
 	for _, e := range slices.Backward(h.Entries[:index]) {
 		if last.Received.Sub(e.Received) >= IntervalOf(last.Report)*3/4 {
-			return e.Report == nil || e.Report.ProblemCount > 0 || !e.Report.Quorum
+			return e.Report, true
 		}
 	}
-	return len(h.Entries) == entriesMax // a site that restarts constantly
+	return nil, false
 }
 
 // alternates reports whether two senders that exclude each other have reported in the order A, B, A,
@@ -154,16 +198,11 @@ func (h *History) turns(a, b *api.FleetReport) int {
 // describeProblems names only codes, so that a site cannot put sentences into the centre's findings.
 func describeProblems(r *api.FleetReport) string {
 	const codesMax = 3
-	var codes []string
-	for _, p := range r.Problems {
-		if !slices.Contains(codes, p.Code) {
-			codes = append(codes, p.Code)
-		}
-	}
+	codes := CodesOf(r)
 	switch {
 	case !r.Quorum:
 		return fmt.Sprintf("its node %d has no quorum", r.Node)
-	case len(codes) == 0:
+	case len(r.Problems) == 0:
 		return "it reports problems"
 	case len(codes) > codesMax:
 		return "it reports " + strings.Join(codes[:codesMax], ", ") + " and more"

@@ -103,6 +103,7 @@ func (r *request) may(o acl.Operation, t acl.ResourceType, name string) bool {
 	}
 	v := who.judge(r.acls(), o, t, name)
 	r.audit(who, v, o, t, name)
+	r.recordActivity(who, v, o, t, name)
 	return v.Allowed()
 }
 

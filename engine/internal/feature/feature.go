@@ -54,6 +54,8 @@ var (
 	Suspension = define("suspension")
 	// StepKeys means that a jq step can have the setting key_filter.
 	StepKeys = define("step-keys")
+	// Orders2 means that a node runs the orders of order.Version 2, and knows tolerated.silence.
+	Orders2 = define("orders-2")
 )
 
 // Feature is a format or a protocol that older releases do not support.

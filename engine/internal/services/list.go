@@ -12,6 +12,7 @@ import (
 	"cairn/engine/internal/services/fleet"
 	"cairn/engine/internal/services/floatingip"
 	"cairn/engine/internal/services/kafkaapi"
+	"cairn/engine/internal/services/lockouts"
 	"cairn/engine/internal/services/mqtt"
 	"cairn/engine/internal/services/mqttconnect/recording"
 	"cairn/engine/internal/services/nodeapi"
@@ -35,6 +36,7 @@ func List() []service.Entry {
 		named("API", serveAPI),
 		named("node API", nodeapi.Open),
 		named("admin API", adminapi.Open),
+		named("lockouts", lockouts.Open),
 		named("adoption", adoption.Open),
 		named("encryption", encryption.Open),
 		named("site name", site.Open),
@@ -48,7 +50,7 @@ func List() []service.Entry {
 		[]service.Entry{recording.Entry()}, // needs MQTT and connectors
 		named("support bundle", support.Open),
 		named("image updates", updates.Open),
-		named("fleet", fleet.Open), // needs the site file and the two above
+		named("fleet", fleet.Open), // needs the lockouts, the site file and the two above
 		named("audit", auditapi.Open),
 		named("notifications", notify.Open),
 		named("floating address", floatingip.Open),

@@ -54,6 +54,7 @@ var nodeRows = []row{
 	{ID: "setApplianceTime", Path: "/appliance/time", Body: fields{"time_ms": 1}, Want: forAdmins(404)},
 	{ID: "forgetUnlockKeys", Path: "/cluster/encryption/9", Want: forAdmins(204)},
 	{ID: "getRebalance", Path: "/rebalance", Want: forViewers},
+	{ID: "acknowledgeLockout", Path: "/lockouts/till/acknowledge", Want: forAdmins(204)},
 	{ID: "acknowledgeTrims", Path: "/trims/acknowledge", Want: forAdmins(204)},
 	{ID: "setRebalance", Path: "/rebalance", Body: fields{"paused": false}, Want: forAdmins(204)},
 	{ID: "inviteNodes", Path: "/cluster/invitation", Body: fields{"address": 1}, Want: forAdmins(400)},

@@ -49,7 +49,8 @@ func TestIdleSite(t *testing.T) {
 	o := newOwner(startCentre(t, 1))
 	site := o.site("shop7", harness.Config{DefaultClock: true}).Nodes[0]
 	o.order("rotate", "shop7")
-	o.order(o.push("[fleet]\ninterval = '2m'", "shop7")...)
+	o.order(o.push("[site]\nname = 'shop7'", "shop7")...)
+	o.order(o.push("[fleet]\ninterval = '2m'\ntolerated.silence = '16h'", "shop7")...)
 	site.Cluster.Restart() // the site reads its orders again
 	site.CLI("fleet", "link")
 	time.Sleep(interval / 12) // the traffic of the start ends

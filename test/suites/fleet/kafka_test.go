@@ -5,6 +5,8 @@ package fleet
 import (
 	"fmt"
 	"net"
+	"os"
+	"strings"
 	"testing"
 
 	"cairn/test/harness"
@@ -25,13 +27,13 @@ log.dirs=%[4]s
 log.cleaner.enable=false
 `
 
-// startKafka starts one node of Apache Kafka with ACLs.
-func startKafka(t *testing.T) *centre {
+// startKafka starts one node of Apache Kafka with ACLs. Further properties replace earlier ones.
+func startKafka(t *testing.T, more ...string) *centre {
 	owner, sites := harness.Address(t), harness.Address(t)
-	file := harness.File(t, "server.properties", fmt.Sprintf(properties, harness.Address(t), owner, sites, t.TempDir()))
+	file := harness.File(t, "server.properties", fmt.Sprintf(properties, harness.Address(t), owner, sites, t.TempDir())+strings.Join(more, "\n"))
 	java := func(args ...string) []string {
 		return append([]string{
-			"java", "-Xmx400m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dlog4j2.level=ERROR", "-Dlog4j2.StatusLogger.level=OFF", "-cp", kafkaJars + "/libs/*",
+			"java", "-Xmx400m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dlog4j2.level=ERROR", "-Dlog4j2.StatusLogger.level=OFF", "-cp", kafkaJars + "/libs/*:" + os.Getenv("CLASSPATH"),
 		}, args...)
 	}
 	harness.Output(t, "", java("kafka.tools.StorageTool", "format", "-t", "Y2Fpcm4tZmxlZXQtdGVzdA", "-c", file)...)

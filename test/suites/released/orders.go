@@ -3,8 +3,8 @@ package main
 import "context"
 
 // checkOrders has the release create an owner's fleet directory, link a site, and send it two orders.
-// The second waits at the centre while the site is offline. The new build must run that order, and
-// continue with the directory's serial numbers and with each of its keys.
+// The second waits at the centre while the site is offline. The new build must command the site
+// before and after its upgrade, with the directory's serial numbers and with each of its keys.
 func (s *suite) checkOrders(ctx context.Context) error {
 	centre, err := s.newStandalone("centre")
 	if err != nil {
@@ -32,7 +32,11 @@ func (s *suite) checkOrders(ctx context.Context) error {
 		push("first"), hasTopic("north-first"),
 		shop.stop(), reports(`"state":"silent"`), push("second"),
 
-		centre.start(ctx, s.new), shop.start(ctx, s.new), hasTopic("north-second"), reports(`"state":"ok"`),
+		centre.start(ctx, s.new), reports(`"config":"waiting"`),
+		shop.start(ctx, s.old), hasTopic("north-second"), reports(`"config":"current"`),
+		centre.write("link.toml", "[fleet]\ninterval = '2s'\n"), centre.run(ctx, "fleet push link.toml shop7 --trial 1s"),
+		shop.stop(), reports(`"state":"silent"`), push("upgraded"),
+		shop.start(ctx, s.new), hasTopic("north-upgraded"), reports(`"state":"ok"`),
 		centre.run(ctx, "fleet diagnose shop7"),
 		centre.run(ctx, "fleet init --renew"),
 		centre.run(ctx, "fleet rotate --all --soak 0"),

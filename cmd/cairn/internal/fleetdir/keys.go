@@ -12,9 +12,13 @@ import (
 )
 
 const (
-	keyFile    = "order.key"
-	spareFile  = "spare.key"
-	publicFile = "keys.pub"
+	keyFile         = "order.key"
+	spareFile       = "spare.key"
+	publicFile      = "keys.pub"
+	endorsementFile = "order.sig"
+	renewedFile     = "_renewed"
+	// onlySpare is the content of renewedFile in a directory that has begun with nothing but the spare.
+	onlySpare = "only the spare"
 )
 
 // HasKeys reports whether Init has completed.
@@ -38,8 +42,11 @@ func (d Dir) Init() error {
 }
 
 // Renew makes the spare the order key, and creates another spare. Sites accept the new order key at
-// once, because they already trust it. force skips the check of that.
+// once, because they already trust it. force skips the check of that. The directory needs no other file.
 func (d Dir) Renew(force bool) error {
+	if err := d.beginWithSpare(); err != nil {
+		return err
+	}
 	keys, err := d.Keys()
 	if err != nil {
 		return err
@@ -54,6 +61,7 @@ func (d Dir) Renew(force bool) error {
 	if err != nil || !spare.In(keys[len(keys)-1:]) {
 		return fmt.Errorf("%s is not the last key in %s", d.path(spareFile), d.path(publicFile))
 	}
+	renewed, _ := d.text(renewedFile) // usually there is none
 	sites, err := d.Sites()
 	sites = slices.DeleteFunc(sites, func(name string) bool {
 		s, _ := d.Site(name) // an unreadable one counts as not confirmed
@@ -62,10 +70,39 @@ func (d Dir) Renew(force bool) error {
 	switch {
 	case err != nil:
 		return err
+	case renewed == onlySpare && len(keys) > 1 && !force:
+		return errors.New("the keys are already renewed, and no site trusts the new spare yet: run `cairn fleet rotate --all`")
 	case len(sites) > 0 && !force:
 		return fmt.Errorf("site %s has not confirmed the spare key, and might accept no further order: run `cairn fleet rotate --all` first, or add --force", sites[0])
 	}
+	if err := d.write(renewedFile, renewed); err != nil {
+		return err
+	}
 	return d.writeKeys(secret, keys[len(keys)-1])
+}
+
+// beginWithSpare completes a directory that has only the spare.
+func (d Dir) beginWithSpare() error {
+	if d.HasKeys() {
+		return nil
+	}
+	spare, _, err := d.signer(spareFile)
+	if err != nil {
+		return fmt.Errorf("put the spare key into the directory first: %w", err)
+	}
+	if err := d.write(renewedFile, onlySpare); err != nil {
+		return err
+	}
+	return d.write(publicFile, spare.Public())
+}
+
+// endorsement returns the spare's for the order key, or "". It stores that while the spare is there.
+func (d Dir) endorsement(public string) (string, error) {
+	stored, _ := d.text(endorsementFile) // earlier releases have not written it
+	if spare, _, err := d.signer(spareFile); err == nil && spare.Public() != public && spare.Endorse(public) != stored {
+		return spare.Endorse(public), d.write(endorsementFile, spare.Endorse(public))
+	}
+	return stored, nil
 }
 
 func (d Dir) writeKeys(secret, public string) error {
@@ -74,6 +111,9 @@ func (d Dir) writeKeys(secret, public string) error {
 		if err == nil {
 			err = d.write(f[0], f[1])
 		}
+	}
+	if err == nil {
+		_, err = d.endorsement(public)
 	}
 	return err
 }
@@ -84,6 +124,9 @@ func (d Dir) Keys() ([]string, error) {
 	keys := strings.Fields(text)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
+		if _, err := os.Stat(d.path(spareFile)); err == nil {
+			return nil, fmt.Errorf("the directory %s has only the spare key: run `cairn fleet init --renew`", string(d))
+		}
 		return nil, fmt.Errorf("the directory %s has no order keys: run `cairn fleet init`, or name its directory with --dir", string(d))
 	case err == nil && (len(keys) == 0 || slices.ContainsFunc(keys, func(key string) bool { return order.CheckKey(key) != nil })):
 		return nil, fmt.Errorf("%s does not have the public keys of `cairn fleet init`", d.path(publicFile))

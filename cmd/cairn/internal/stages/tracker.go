@@ -17,6 +17,9 @@ type Sent struct {
 	Serial  int64  `json:"serial"`
 	ID      string `json:"id"`
 	Offline bool   `json:"offline,omitempty"`
+	// Label names the order's file or version, and Parts has the result of PartsOf.
+	Label string   `json:"label,omitempty"`
+	Parts []string `json:"parts,omitempty"`
 	// Problems has the results of ProblemsOf.
 	Problems []string `json:"problems,omitempty"`
 	// Omitted counts the problems that did not fit into the report.

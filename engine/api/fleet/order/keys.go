@@ -99,20 +99,40 @@ func parseIdentity(text string) (age.Identity, error) {
 	return identity, nil
 }
 
-// Encrypt returns an age file for a recipient.
+// RecipientOf returns the recipient of an identity, or "".
+func RecipientOf(identity string) string {
+	i, err := age.ParseX25519Identity(strings.TrimSpace(identity))
+	if err != nil {
+		return ""
+	}
+	return i.Recipient().String()
+}
+
+// Encrypt returns an age file for a recipient, or for several that commas separate.
 func Encrypt(plain []byte, recipient string) ([]byte, error) {
-	to, err := age.ParseX25519Recipient(recipient)
+	to, err := parseRecipients(recipient)
 	if err != nil {
 		return nil, err
 	}
 	var out bytes.Buffer
-	w, err := age.Encrypt(&out, to)
+	w, err := age.Encrypt(&out, to...)
 	if err != nil {
 		return nil, err
 	}
 	_, err = w.Write(plain)
 	err = errors.Join(err, w.Close())
 	return out.Bytes(), err
+}
+
+func parseRecipients(list string) (all []age.Recipient, _ error) {
+	for text := range strings.SplitSeq(list, ",") {
+		r, err := age.ParseX25519Recipient(text)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, r)
+	}
+	return all, nil
 }
 
 // Decrypt returns the content of an age file.

@@ -35,15 +35,25 @@ const (
 	Rotate   = "rotate"
 	Diff     = "diff"
 	Diagnose = "diagnose"
+	// Link is like Apply, for a file that has only the table [fleet].
+	Link        = "link"
+	Acknowledge = "acknowledge"
 	// Unknown stands for a record of none of these kinds.
 	Unknown = "unknown"
 )
 
-// Kinds returns the kinds of orders.
-func Kinds() []string { return []string{Apply, Update, Rotate, Diff, Diagnose} }
+// Version is the value of api.FleetReport.OrderVersion with which a site accepts Link, Acknowledge and
+// Body.RestoreAccess.
+const Version = 2
 
-// IsQuery reports whether orders of a kind only ask for a reply.
-func IsQuery(kind string) bool { return kind == Diff || kind == Diagnose }
+// Kinds returns the kinds of orders.
+func Kinds() []string { return []string{Apply, Update, Rotate, Diff, Diagnose, Link, Acknowledge} }
+
+// IsQuery reports whether orders of a kind run at once, and end with a reply.
+func IsQuery(kind string) bool { return kind == Diff || kind == Diagnose || kind == Acknowledge }
+
+// HasTrial reports whether orders of a kind apply a file.
+func HasTrial(kind string) bool { return kind == Apply || kind == Link }
 
 // The values of api.FleetOrder.State.
 const (
@@ -61,6 +71,8 @@ const (
 const (
 	// Unchanged is the cause of a site file that was kept without a trial.
 	Unchanged = "the site already matched the file"
+	// Overwritten is the cause of a site file that was kept, and is no longer the last one applied.
+	Overwritten = "another site file has since been applied at the site"
 	// Unreadable begins the cause of an entry that stands for the site's whole topic.
 	Unreadable = "the site cannot read its orders"
 )
@@ -115,16 +127,20 @@ type Header struct {
 
 // Body is the secret part of an order. The zero value cancels the last order of its kind.
 type Body struct {
-	// Site is the file of Apply and Diff, and Blobs has its models.
+	// Site is the file of Apply, Link and Diff, and Blobs has its models.
 	Site *api.SiteRequest `json:"site,omitempty"`
 	// TrialSeconds is how long the site must be healthy before it keeps the file.
 	TrialSeconds int32 `json:"trial_seconds,omitempty"`
+	// RestoreAccess lets a trial give locked-out users their old passwords and rights back.
+	RestoreAccess bool `json:"restore_access,omitempty"`
+	// Findings has the codes and the subjects that Acknowledge selects.
+	Findings []string `json:"findings,omitempty"`
 	// Update has a blob for each of its files.
 	Update *api.ClusterUpdateRequest `json:"update,omitempty"`
 	Blobs  []Blob                    `json:"blobs,omitempty"`
 	// Link has the settings of [fleet] that Rotate replaces.
 	Link map[string]string `json:"link,omitempty"`
-	// ReplyTo is the age recipient for the reply to Diff or Diagnose. The centre never learns it, and
+	// ReplyTo is the age recipient for the reply to a query. The centre never learns it, and
 	// so cannot forge a reply.
 	ReplyTo string `json:"reply_to,omitempty"`
 }
@@ -132,7 +148,7 @@ type Body struct {
 // Cancels reports whether the body gives an order of this kind nothing to do.
 func (b *Body) Cancels(kind string) bool {
 	switch kind {
-	case Apply:
+	case Apply, Link:
 		return b.Site == nil
 	case Update:
 		return b.Update == nil

@@ -161,12 +161,12 @@ func TestOnlyARejectedOrderOfThePastIsOutdated(t *testing.T) {
 
 func TestBodyCancelsTheKindsForWhichItHasNothing(t *testing.T) {
 	for want, body := range map[string]Body{
-		"":                    {},
-		"apply":               {Site: sampleBody.Site},
-		"update":              {Update: &api.ClusterUpdateRequest{}},
-		"rotate":              {Link: map[string]string{"a": "b"}},
-		"diagnose":            {ReplyTo: "owner"},
-		"apply diff diagnose": {Site: sampleBody.Site, ReplyTo: "owner"},
+		"":                                     {},
+		"apply link":                           {Site: sampleBody.Site},
+		"update":                               {Update: &api.ClusterUpdateRequest{}},
+		"rotate":                               {Link: map[string]string{"a": "b"}},
+		"diagnose acknowledge":                 {ReplyTo: "owner"},
+		"apply diff diagnose link acknowledge": {Site: sampleBody.Site, ReplyTo: "owner"},
 	} {
 		if got := strings.Join(slices.DeleteFunc(Kinds(), body.Cancels), " "); got != want {
 			t.Errorf("%+v has work for %q, want %q", body, got, want)

@@ -17,7 +17,7 @@ const (
 	repliesMax = 32
 )
 
-// Reply is a node's response to Diff or Diagnose. It is sent as a line of JSON and the archive,
+// Reply is a node's response to a query. It is sent as a line of JSON and the archive,
 // encrypted and then cut into records.
 type Reply struct {
 	Node int32 `json:"node"`
@@ -25,6 +25,8 @@ type Reply struct {
 	Quorum bool          `json:"quorum"`
 	Error  string        `json:"error,omitempty"`
 	Plan   *api.SitePlan `json:"plan,omitempty"`
+	// Findings are those that were acknowledged or, if the order selects none, that can be.
+	Findings []api.Finding `json:"findings,omitempty"`
 	// Archive is a support bundle.
 	Archive []byte `json:"-"`
 }

@@ -11,6 +11,9 @@ const (
 	TopicPrefix = "_fleet.orders."
 	ReplyPrefix = "_fleet.replies."
 	BlobTopic   = "_fleet.blobs"
+	// SitesTopic has the owner's own records, which no site reads. No site's name begins with '_', and
+	// an owner's ACL for TopicPrefix covers it.
+	SitesTopic = TopicPrefix + "_sites"
 )
 
 // ChunkBytes is the size of a blob's records, and so the most that an interruption wastes.

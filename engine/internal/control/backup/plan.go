@@ -58,7 +58,7 @@ func makePlan(m *archive.Manifest, s *catalog.Snapshot, bounds *limits.Limits, o
 		for _, change := range t.changes {
 			changed[change] = append(changed[change], t.name)
 		}
-		if strings.HasPrefix(t.name, order.TopicPrefix) {
+		if strings.HasPrefix(t.name, order.TopicPrefix) && t.name != order.SitesTopic {
 			changed[ordersNote] = append(changed[ordersNote], t.name)
 		}
 		p.topics = append(p.topics, t)

@@ -113,6 +113,9 @@ func Client(remote outbound.Remote, meter *traffic.Meter, cfg kafkaclient.Config
 // Configure sets the fields of cfg that say how to connect and to log in.
 func Configure(remote outbound.Remote, meter *traffic.Meter, cfg *kafkaclient.Config) error {
 	c := remote.Config
+	if UsesFleet(c) {
+		return errNoFleet
+	}
 	proxied := outbound.ProxyDialer(c, meter.Dialer(remote.Dial))
 	dial := func(ctx context.Context, address string) (net.Conn, error) { return proxied(ctx, "tcp", address) }
 	cfg.Seeds, cfg.Dial = c.List("bootstrap.servers"), dial

@@ -105,6 +105,8 @@ type Kind struct {
 	Delete func(context.Context, *Run, *Change) error
 	// Download writes the file that belongs to a resource.
 	Download func(ctx context.Context, name string, w io.Writer) error
+	// Grantee is set for ACLs. It returns the user to whom one applies, or "*".
+	Grantee func(Values) string
 	// Trial is nil unless putting the old values undoes a change without a loss.
 	Trial *Trial
 }

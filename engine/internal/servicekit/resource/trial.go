@@ -2,6 +2,7 @@ package resource
 
 import (
 	"context"
+	"maps"
 	"slices"
 )
 
@@ -24,8 +25,8 @@ type Problem struct {
 }
 
 // ComesLast reports whether a change must wait for the end of a trial, because a revert would leave
-// its harm.
-func (c *Change) ComesLast() bool { return c.Loss != "" || c.Want == nil }
+// its harm. An ACL is removed during the trial, which would otherwise miss the clients that need it.
+func (c *Change) ComesLast() bool { return c.Loss != "" || (c.Want == nil && c.Kind.Grantee == nil) }
 
 // HoldLosses takes the changes that come last out of the plan. Their resources keep their entries in
 // the Record.
@@ -54,6 +55,17 @@ func (p *Plan) HoldUnlisted(owned Record) {
 	}
 	for id := range p.Listed {
 		p.Listed[id] = owned[id] != ""
+	}
+}
+
+// Undo is like HoldUnlisted for tables that undo the last file's changes. Their losses need no
+// permission, and the file owns the restored resources again, so that a later file can remove them.
+func (p *Plan) Undo(owned Record) {
+	listed := maps.Clone(p.Listed)
+	p.HoldUnlisted(owned)
+	p.Listed = listed
+	for _, c := range p.Changes {
+		c.Loss = ""
 	}
 }
 

@@ -59,3 +59,14 @@ type Centre interface {
 	// Write once for each chunk, and does not verify the SHA-256.
 	Download(ctx context.Context, b order.Blob, position int64, w io.Writer) error
 }
+
+// SiteDigest identifies the resources that the last site file has left, except the given one.
+type SiteDigest func(except string) (string, error)
+
+// Lockouts knows the users whom the cluster now refuses something that has worked.
+type Lockouts interface {
+	// Describe returns a sentence for each such user.
+	Describe(context.Context) map[string]string
+	// Forget accepts a user's lockout, also one that no refusal has shown yet.
+	Forget(ctx context.Context, user string) error
+}

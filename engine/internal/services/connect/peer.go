@@ -218,7 +218,7 @@ func (r *Runtime) testStored(ctx context.Context, name string) ([]peerCheck, err
 func (r *Runtime) test(ctx context.Context, typ *task.Type, name string, values map[string]string, fromFile bool) []peerCheck {
 	ctx, cancel := context.WithTimeout(ctx, testTimeout)
 	defer cancel()
-	config, err := typ.Parse(values, fromFile)
+	config, err := typ.Parse(r.withFleet(values), fromFile)
 	checks := []task.Check{{Name: "validate the settings", Err: err}}
 	if err == nil && typ.Test != nil {
 		if err := r.call(ctx, cmp.Or(name, "test"), config, &state{}, &task.Meters{}, func(ctx context.Context, env *task.Env) error {

@@ -15,6 +15,7 @@ import (
 	"cairn/engine/internal/control/metastore"
 	"cairn/engine/internal/servicekit/holder"
 	"cairn/engine/internal/servicekit/outbound"
+	"cairn/engine/internal/servicekit/remotekafka"
 	"cairn/engine/internal/services/connect/governor"
 	"cairn/engine/internal/services/connect/ledger"
 	"cairn/engine/internal/services/connect/stored"
@@ -80,7 +81,8 @@ type Runtime struct {
 	ctx         context.Context // canceled by Close
 	cancel      context.CancelFunc
 	unsubscribe func()
-	changed     chan struct{} // holds a value if the worker has something new to look at
+	fleet       atomic.Pointer[map[string]string] // the settings of [fleet]
+	changed     chan struct{}                     // holds a value if the worker has something new to look at
 	running     sync.WaitGroup
 	ages        ledger.Ages[entryVersion] // of the open incidents; used only by the worker
 	moving      sync.Mutex                // held during a move, so that the next one sees its result
@@ -99,6 +101,7 @@ func Open(cfg Config, deps Deps) *Runtime {
 	if deps.Kafka == nil {
 		return r
 	}
+	_, _ = deps.Ensemble.Subscribe(remotekafka.FleetPath, r.followFleet)                // as below
 	r.unsubscribe, _ = deps.Ensemble.Subscribe(stored.Cluster, func(b ensemble.Batch) { // fails only if the ensemble has stopped
 		hasChildren := func(p string) bool {
 			_, stat, _ := b.Tree.Peek(p)

@@ -192,10 +192,10 @@ func (r *Runtime) adjustTasks(s *snapshot, placed placement, now conditions) {
 // settingsOf returns the settings with which this node would run a connector, if it has them.
 func (r *Runtime) settingsOf(c *connector) (map[string]string, bool) {
 	if c.Digest == "" {
-		return c.values(), c.typ != nil
+		return r.withFleet(c.values()), c.typ != nil
 	}
 	values, ok := r.fileSettings(c.name)
-	return values, ok && c.typ != nil && c.Files[r.cfg.NodeID] == digest(values)
+	return r.withFleet(values), ok && c.typ != nil && c.Files[r.cfg.NodeID] == digest(values)
 }
 
 // start starts a runner, which first waits for the connector's previous one on this node.

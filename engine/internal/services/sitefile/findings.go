@@ -3,15 +3,18 @@ package sitefile
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
 
 	"cairn/engine/doctor"
+	"cairn/engine/internal/servicekit/resource"
 )
 
 const (
-	// Resources of the site file have been changed or deleted since it was applied. Grade: note.
+	// Resources of the site file have been changed or deleted since it was applied. This is bad if a
+	// connector, a transform or a backup is missing. Grade: note or bad.
 	codeDrift doctor.Code = "site-file-drift"
 	// A site file was applied only in part. Grade: bad.
 	codeIncomplete doctor.Code = "site-file-incomplete"
@@ -105,7 +108,15 @@ func (s *site) survey(into *survey) bool {
 		}
 		report(doctor.Bad, codeIncomplete, "the site file was not applied completely, which may affect %s; run `cairn apply` again", ids)
 	}
-	if ids := record.Drifted(s.kinds(), have); len(ids) > 0 {
+	ids := record.Drifted(s.kinds(), have)
+	missing := slices.DeleteFunc(slices.Clone(ids), func(id string) bool {
+		kind, name, _ := strings.Cut(id, "/")
+		k, err := resource.Find(s.kinds(), kind)
+		return err != nil || k.Stage != resource.Tasks || have[kind][name] != nil
+	})
+	if len(missing) > 0 {
+		report(doctor.Bad, codeDrift, "deleted since the site file was applied: %s; apply or push the file again, or update it and run `cairn apply --adopt`", missing)
+	} else if len(ids) > 0 {
 		report(doctor.Note, codeDrift, "changed since the site file was applied: %s; apply the file again, or update it and run `cairn apply --adopt`", ids)
 	}
 	return true

@@ -2,6 +2,8 @@ package sitefile
 
 import (
 	"context"
+	"crypto/sha256"
+	"fmt"
 
 	v1 "cairn/engine/api"
 	"cairn/engine/api/sitefile"
@@ -11,7 +13,7 @@ import (
 )
 
 func (s *site) offers() offer.Set {
-	return offer.Set{service.ApplySite(s.applyOrder), service.SupportFile{Name: "site.toml", Read: s.describe, Authorize: s.access.Authorize}}
+	return offer.Set{service.ApplySite(s.applyOrder), service.SiteDigest(s.digest), service.SupportFile{Name: "site.toml", Read: s.describe, Authorize: s.access.Authorize}}
 }
 
 func (s *site) applyOrder(ctx context.Context, job service.SiteJob) (v1.SitePlan, []*resource.Change, error) {
@@ -32,4 +34,10 @@ func (s *site) applyOrder(ctx context.Context, job service.SiteJob) (v1.SitePlan
 func (s *site) describe(ctx context.Context) ([]byte, error) {
 	have, err := s.read(ctx)
 	return []byte(sitefile.Format(resource.Export(s.kinds(), have))), err
+}
+
+func (s *site) digest(except string) (string, error) {
+	record, err := readRecord(s.store)
+	delete(record, except)
+	return fmt.Sprintf("%.8x", sha256.Sum256(fmt.Appendf(nil, "%+q", record))), err // fmt sorts the keys
 }

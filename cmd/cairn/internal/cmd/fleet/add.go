@@ -9,26 +9,22 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cairn/cmd/cairn/internal/cli"
 	"cairn/cmd/cairn/internal/fleetdir"
-	"cairn/cmd/cairn/internal/kafkaops"
 	"cairn/engine/api"
 	"cairn/engine/api/fleet"
 	"cairn/engine/api/fleet/order"
 )
 
 type addFlags struct {
-	centre           cli.Servers
-	ca               string
-	config           []string
-	renew, topicOnly bool
-	dir              *fleetdir.Dir
-	keys             []string // nil unless the sites accept orders
+	centre              cli.Servers
+	ca, uplink, silence string
+	config              []string
+	renew, topicOnly    bool
+	dir                 *fleetdir.Dir
+	keys                []string // nil unless the sites accept orders
 }
 
 func addCommand() *cobra.Command {
@@ -38,7 +34,7 @@ func addCommand() *cobra.Command {
 			"to that topic. Print the [fleet] table for the site file or, with --json, a line for\n" +
 			"`cairn fleet link`. Both contain the password, which is not shown again. Several sites need --json.\n\n" +
 			"If DIR has the keys of `cairn fleet init`, the site also accepts orders.",
-		Example: "  cairn fleet add shop7 --centre hub.example.com:9092 --centre-ca ca.pem\n" +
+		Example: "  cairn fleet add shop7 --centre hub.example.com:9092 --centre-ca ca.pem --uplink sales\n" +
 			"  cairn fleet add shop7 --centre hub.example.com:9092 --renew --json > shop7.json",
 	}
 	cli.AddBootstrap(c)
@@ -48,6 +44,9 @@ func addCommand() *cobra.Command {
 	c.Flags().StringArrayVar(&f.config, "config", nil, "further setting of the site as name=value, such as interval=1m (repeatable)")
 	c.Flags().BoolVar(&f.renew, "renew", false, "give an existing site a new password")
 	c.Flags().BoolVar(&f.topicOnly, "topic-only", false, "create no user, ACL or quota, for a centre that manages them in another way")
+	c.Flags().StringVar(&f.uplink, "uplink", "", "topics that the site forwards to SITE.TOPIC at the centre, as a comma-separated list of names or patterns")
+	c.Flags().StringVar(&f.silence, "tolerated-silence", "", "how long the site may be silent without a finding, such as 16h")
+	addYes(c)
 	var common map[string]string
 	c.PreRunE = func(c *cobra.Command, sites []string) (err error) {
 		if len(sites) > 1 && !cli.NewPrinter(c).JSON {
@@ -67,46 +66,67 @@ func addCommand() *cobra.Command {
 		}
 		return checkNames(c, sites)
 	}
-	c.RunE = kafkaops.Run(func(c *cobra.Command, client *kgo.Client, sites []string) (err error) {
-		warnIfOpen(c, client)
-		for _, site := range sites {
-			settings := maps.Clone(common)
-			if settings["site"] = site; !f.topicOnly {
-				settings["sasl.username"], settings[passwordSetting] = fleet.UserPrefix+site, rand.Text()
-			}
-			if err := f.add(c, centre{kadm.NewClient(client), client}, site, settings); err != nil {
-				return fmt.Errorf("site %s: %w", site, err)
-			}
-			if out := cli.NewPrinter(c); out.JSON {
-				err = out.Object(api.FleetLinkSettings{Settings: settings})
-			} else {
-				err = printTable(c, settings)
-			}
-			if err != nil {
-				return err
-			}
-		}
-		return nil
-	})
+	c.RunE = func(c *cobra.Command, sites []string) error {
+		return withOptionalKeys(c, *f.dir, func(o *owner) error { return f.addAll(c.Context(), o, sites, common) })
+	}
 	return c
 }
 
-// warnIfOpen names the setting under which a site has more rights than its ACL. It says nothing if the
-// caller may not read the broker's settings.
-func warnIfOpen(c *cobra.Command, client *kgo.Client) {
-	const name = "allow.everyone.if.no.acl.found"
-	broker, _ := kafkaops.OnlineBroker(c.Context(), client, nil)
-	settings, _ := kafkaops.DescribeSettings(c.Context(), client, kmsg.ConfigResourceTypeBroker, broker)
-	for _, s := range settings {
-		if s.Name == name && s.Value != nil && strings.EqualFold(*s.Value, "true") {
-			cli.Note(c, "the centre has %s=true, so a site can use every resource without an ACL, and may be able to change ACLs", name)
+func (f *addFlags) addAll(ctx context.Context, o *owner, sites []string, common map[string]string) error {
+	warnIfOpen(o.c, o.at.kafka)
+	found, err := o.at.contents(ctx, nil)
+	if err != nil {
+		return err
+	}
+	if f.keys == nil && len(found.records) > 0 {
+		o.note("warning: unlike other sites of this centre, this one will accept no orders, because %s has no keys; --dir names another directory", *f.dir)
+		if err := confirm(o.c); err != nil {
+			return err
 		}
 	}
+	if f.renew && !f.topicOnly {
+		if err := o.confirmLockout(ctx, sites); err != nil {
+			return err
+		}
+	}
+	for _, site := range sites {
+		e := api.FleetEnrolment{FleetLinkSettings: api.FleetLinkSettings{Settings: maps.Clone(common)}, Uplink: f.uplink}
+		e.Settings["site"] = site
+		err := f.checkPrefix(ctx, o.at, site, found.sites)
+		if err == nil {
+			err = f.add(ctx, o, site, e.Settings)
+		}
+		if err != nil {
+			return fmt.Errorf("site %s: %w", site, err)
+		}
+		found.sites[site] = true
+		if err := printEnrolment(o.c, e); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkPrefix refuses a name such as a.b beside a site a, if that may use all topics that begin with "a.".
+func (f *addFlags) checkPrefix(ctx context.Context, at centre, site string, others map[string]bool) (err error) {
+	for other := range others {
+		overlaps := f.uplink != "" && strings.HasPrefix(other, site+".")
+		if strings.HasPrefix(site, other+".") && !f.topicOnly {
+			if overlaps, err = at.hasUplink(ctx, other); err != nil {
+				return err
+			}
+		}
+		if overlaps {
+			return fmt.Errorf("its uplinked topics and those of site %s would have the same prefix: choose another name", other)
+		}
+	}
+	return nil
 }
 
 // add completes the settings.
-func (f *addFlags) add(c *cobra.Command, at centre, site string, settings map[string]string) error {
-	ctx := c.Context()
+func (f *addFlags) add(ctx context.Context, o *owner, site string, settings map[string]string) error {
+	c, at := o.c, o.at
+	wasVisible := !errors.Is(at.describe(ctx, fleet.TopicPrefix+site), kerr.TopicAuthorizationFailed)
 	err := at.createTopic(ctx, site, true)
 	switch exists := errors.Is(err, kerr.TopicAlreadyExists); {
 	case exists && !f.renew:
@@ -117,12 +137,13 @@ func (f *addFlags) add(c *cobra.Command, at centre, site string, settings map[st
 		return errUnknownSite
 	}
 	if !f.topicOnly {
-		if err := at.grant(ctx, accountsOf(site)[0], settings[passwordSetting], f.keys != nil); err != nil {
+		settings["sasl.username"], settings[passwordSetting] = fleet.UserPrefix+site, rand.Text()
+		if err := o.grant(ctx, accountsOf(site)[0], settings[passwordSetting], rights{f.keys != nil, f.uplink != ""}); err != nil {
 			return err
 		}
 	}
 	if f.keys != nil {
-		if err := f.enableOrders(ctx, at, site, settings); err != nil {
+		if err := f.enableOrders(ctx, o, site, settings); err != nil {
 			return err
 		}
 	} else if had, _ := at.exists(ctx, order.TopicPrefix+site); had && f.renew { // only for the note
@@ -130,7 +151,10 @@ func (f *addFlags) add(c *cobra.Command, at centre, site string, settings map[st
 	}
 	switch {
 	case !f.renew:
-		return at.createTopic(ctx, site, false)
+		if err := at.createTopic(ctx, site, false); err != nil || f.topicOnly || !wasVisible {
+			return err
+		}
+		return o.keepVisible(ctx, site, f.uplink != "")
 	case f.topicOnly:
 		return nil
 	}
@@ -138,16 +162,20 @@ func (f *addFlags) add(c *cobra.Command, at centre, site string, settings map[st
 }
 
 // enableOrders keeps the site's serial, which the site remembers too.
-func (f *addFlags) enableOrders(ctx context.Context, at centre, site string, settings map[string]string) error {
+func (f *addFlags) enableOrders(ctx context.Context, o *owner, site string, settings map[string]string) error {
+	known := o.at.describe(ctx, order.TopicPrefix+site) == nil
 	identity, recipient, err := order.NewIdentity()
 	if err == nil {
-		err = at.ensureTopic(ctx, order.TopicPrefix+site, order.TopicSettings())
+		err = o.at.ensureTopic(ctx, order.TopicPrefix+site, order.TopicSettings())
 	}
 	if err != nil {
 		return err
 	}
 	settings[order.KeysSetting], settings[order.IdentitySetting] = strings.Join(f.keys, ","), identity
-	return f.dir.Change(ctx, site, func(s *fleetdir.Site) {
-		*s = fleetdir.Site{Name: site, Recipient: recipient, Keys: f.keys, Serial: s.Serial}
+	return o.change(ctx, site, func(s *fleetdir.Site) {
+		if s.Enrolled() && !known && !f.renew {
+			s.OtherCentres++
+		}
+		s.Enrol(recipient, f.keys)
 	})
 }

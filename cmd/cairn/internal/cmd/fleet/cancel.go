@@ -14,6 +14,9 @@ import (
 	"cairn/engine/api/fleet/order"
 )
 
+// cancellation is the label of an empty order.
+const cancellation = "cancellation"
+
 func cancelCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "cancel [SITE...]", Short: "Withdraw the sites' unfinished orders, and dismiss their failed ones",
@@ -23,16 +26,24 @@ func cancelCommand() *cobra.Command {
 	}
 	var sites selection
 	sites.add(c)
-	only := c.Flags().String("kind", "", "cancel only orders of this kind: apply, update, rotate, diff or diagnose")
+	only := c.Flags().String("kind", "", "cancel only orders of this kind: apply, link, update, rotate, diff, diagnose or acknowledge")
 	return asOwner(c, func(ctx context.Context, o *owner, args []string) error {
 		if *only != "" && !slices.Contains(order.Kinds(), *only) {
-			return cli.Usage("--kind is %q; want apply, update, rotate, diff or diagnose", *only)
+			return cli.Usage("--kind is %q; want apply, link, update, rotate, diff, diagnose or acknowledge", *only)
 		}
-		kinds := slices.DeleteFunc(order.Kinds(), func(kind string) bool { return *only != "" && kind != *only })
+		kinds := order.Kinds()
+		if *only == order.Apply {
+			kinds = []string{order.Apply, order.Link} // all that push sends
+		} else if *only != "" {
+			kinds = []string{*only}
+		}
 		targets, err := o.targets(ctx, &sites, args)
 		out, cancelled := cli.NewPrinter(c), 0
 		for _, t := range targets {
-			err = errors.Join(err, o.dir.Change(ctx, t.Name, func(s *fleetdir.Site) { // stops a rollout that has yet to reach the site
+			if t.held == nil && o.unshared {
+				err = errors.Join(err, fmt.Errorf("site %s may have further orders from another directory: let this user read the topic %s%[1]s", t.Name, order.TopicPrefix))
+			}
+			err = errors.Join(err, o.change(ctx, t.Name, func(s *fleetdir.Site) { // stops a rollout that has yet to reach the site
 				for _, kind := range kinds {
 					s.Changes[kind]++
 				}
@@ -41,7 +52,7 @@ func cancelCommand() *cobra.Command {
 				if !t.hasOpen(kind) {
 					continue
 				}
-				sent, failure := o.send(ctx, t, kind, &order.Body{})
+				sent, failure := o.send(ctx, t, kind, cancellation, &order.Body{})
 				if failure == nil {
 					failure = out.Result(fmt.Sprintf("%s: sent the cancellation of its %s order", t.Name, kind), map[string]any{"site": t.Name, "kind": kind, "serial": sent.Serial})
 				}
@@ -58,12 +69,9 @@ func cancelCommand() *cobra.Command {
 // hasOpen reports whether the site has an order of a kind that is unseen, unfinished or failed. Any
 // order dismisses a record of an unknown kind, and an empty diagnose order has no other effect.
 func (t *target) hasOpen(kind string) bool {
-	r, sent := t.health.Report, t.Sent[kind]
-	if r == nil || r.OrderSerial == nil {
-		return sent != nil
-	}
-	if sent != nil && sent.StateIn(r, kind).State == "" && (!order.IsQuery(kind) || sent.Serial > int64(*r.OrderSerial)) {
-		return true
+	r := t.health.Report
+	if unfinished := t.orders().Unfinished(kind) != nil; unfinished || r == nil {
+		return unfinished
 	}
 	return slices.ContainsFunc(r.Orders, func(o api.FleetOrder) bool {
 		concerned := o.Kind == kind || (o.Kind == order.Unknown && kind == order.Diagnose)

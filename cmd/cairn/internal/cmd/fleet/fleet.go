@@ -20,6 +20,7 @@ func Command() *cobra.Command {
 	cli.Group(c)
 	c.AddCommand(addCommand(), removeCommand(), cli.Repeatable(statusCommand()), linkCommand(), unlinkCommand())
 	c.AddCommand(initCommand(), diagnoseCommand(), diffCommand(), pushCommand(), updateCommand(), rotateCommand(), cancelCommand())
+	c.AddCommand(acknowledgeCommand(), syncCommand())
 	return c
 }
 

@@ -19,7 +19,8 @@ func initCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "init", Short: "Create the keys that sign orders", Args: cobra.NoArgs,
 		Long: "Create an order key and a spare. Sites that `cairn fleet add` then adds accept orders from both.\n" +
-			"Keep the directory away from the centre, and spare.key on another medium.",
+			"Keep the directory away from the centre, and spare.key on another medium. After the loss of the\n" +
+			"directory, put spare.key into an empty one, and add --renew.",
 		Example: "  cairn fleet init\n  cairn fleet init --renew",
 	}
 	dir := addDir(c)
@@ -29,7 +30,7 @@ func initCommand() *cobra.Command {
 		cli.CreatePrivately()
 		create, text := dir.Init, "Created the order keys."
 		if *renew {
-			create, text = func() error { return dir.Renew(*force) }, "Replaced the order key. Sites trust the old one until you run `cairn fleet rotate --all`."
+			create, text = func() error { return dir.Renew(*force) }, "Replaced the order key. Sites trust the old one, and not the new spare, until you run `cairn fleet rotate --all`. Keep your copy of the old spare until then."
 		}
 		if err := create(); err != nil {
 			return err
@@ -77,7 +78,7 @@ func rotateCommand() *cobra.Command {
 			if settled(t) {
 				return nil
 			}
-			return o.at.grant(ctx, account{t.Name, t.NewUser}, t.NewPassword, true)
+			return o.grant(ctx, account{t.Name, t.NewUser}, t.NewPassword, rights{orders: true})
 		}
 		r.afterKept = func(t *target) error { return o.finishRotation(ctx, t, keys) }
 		return r.run(ctx)
@@ -103,7 +104,7 @@ func (o *owner) chooseLogin(ctx context.Context, t *target) error {
 		return fmt.Errorf("the centre has no user %s: create a new login there, and push it in the table [fleet]", both[0].user)
 	}
 	t.NewUser, t.NewPassword = unused[0], rand.Text()
-	return o.dir.Change(ctx, t.Name, func(s *fleetdir.Site) { s.NewUser, s.NewPassword = t.NewUser, t.NewPassword })
+	return o.change(ctx, t.Name, func(s *fleetdir.Site) { s.NewUser, s.NewPassword = t.NewUser, t.NewPassword })
 }
 
 func (o *owner) finishRotation(ctx context.Context, t *target, keys []string) error {
@@ -116,5 +117,5 @@ func (o *owner) finishRotation(ctx context.Context, t *target, keys []string) er
 		}
 	}
 	t.NewUser = ""
-	return o.dir.Change(ctx, t.Name, func(s *fleetdir.Site) { s.Keys, s.NewUser, s.NewPassword = keys, "", "" })
+	return o.change(ctx, t.Name, func(s *fleetdir.Site) { s.Keys, s.NewUser, s.NewPassword = keys, "", "" })
 }

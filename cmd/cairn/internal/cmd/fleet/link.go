@@ -13,6 +13,7 @@ import (
 	"cairn/cmd/cairn/internal/cli"
 	"cairn/cmd/cairn/internal/kafkaops"
 	"cairn/engine/api"
+	"cairn/engine/api/fleet"
 	"cairn/platform/plaintext"
 )
 
@@ -38,7 +39,10 @@ func linkCommand() *cobra.Command {
 		if len(args) > 0 {
 			settings, err := readSettings(c, args[0])
 			if err == nil {
-				err = linkArea.CallWithSecrets(c, http.MethodPut, linkPath, settings, nil)
+				err = linkArea.CallWithSecrets(c, http.MethodPut, linkPath, settings.FleetLinkSettings, nil)
+			}
+			if err == nil && settings.Uplink != "" {
+				err = failed("the site is linked, but its uplink was not created", createUplink(c, settings.Uplink))
 			}
 			if err != nil {
 				return err
@@ -57,7 +61,20 @@ func linkCommand() *cobra.Command {
 	return c
 }
 
-func readSettings(c *cobra.Command, file string) (settings api.FleetLinkSettings, _ error) {
+// createUplink leaves an existing connector alone, which may have unsent records.
+func createUplink(c *cobra.Command, topics string) error {
+	config := map[string]string{"bootstrap.servers": fleet.Servers, "topics": topics}
+	err := linkArea.Send(c, http.MethodPost, "/connectors", api.ConnectorCreation{Name: uplinkName, ConnectorSettings: api.ConnectorSettings{Type: "uplink", Config: config}}, nil)
+	if err == nil {
+		cli.NewPrinter(c).Line(fmt.Sprintf("Connector %s forwards %s to the centre.", uplinkName, topics))
+	} else if linkArea.Send(c, http.MethodGet, "/connectors/"+uplinkName, nil, new(json.RawMessage)) == nil {
+		cli.Note(c, "connector %s already exists, and keeps its settings; check that it has bootstrap.servers=fleet and topics=%s", uplinkName, topics)
+		return nil
+	}
+	return err
+}
+
+func readSettings(c *cobra.Command, file string) (settings api.FleetEnrolment, _ error) {
 	data, err := cli.ReadInput(c, file, fileBytesMax)
 	if err != nil {
 		return settings, err

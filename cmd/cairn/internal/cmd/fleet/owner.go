@@ -1,30 +1,26 @@
 package fleet
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cairn/cmd/cairn/internal/cli"
 	"cairn/cmd/cairn/internal/fleetdir"
 	"cairn/cmd/cairn/internal/kafkaops"
 	"cairn/cmd/cairn/internal/stages"
-	"cairn/engine/api"
 	"cairn/engine/api/fleet"
 	"cairn/engine/api/fleet/order"
 )
 
 const (
 	requestTimeout = time.Minute
-	// serialJumpMax is how far a report can advance a site's serial. That lets an old copy of the
+	// serialJumpMax is how far the centre can advance a site's serial. That lets an old copy of the
 	// directory catch up, but does not let the centre use up the serials.
 	serialJumpMax = 10_000
 )
@@ -34,9 +30,12 @@ type owner struct {
 	c      *cobra.Command
 	at     centre
 	dir    fleetdir.Dir
-	signer *order.Signer
+	signer *order.Signer // add and remove may have none
 	reader fleet.Reader
 	outage fleet.Outage
+	noted  map[string]bool
+	// unshared means that the centre does not store the sites' files.
+	unshared bool
 }
 
 func addDir(c *cobra.Command) *fleetdir.Dir {
@@ -53,144 +52,52 @@ func asOwner(c *cobra.Command, run func(ctx context.Context, o *owner, args []st
 		if err != nil {
 			return cli.Usage("%w", err)
 		}
-		// Sites decompress nothing, and ignore a record that arrives twice.
-		client, err := cli.Kafka(c, kgo.MetadataMinAge(kafkaops.RetryPause), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerLinger(0),
-			kgo.DisableIdempotentWrite(), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.RecordDeliveryTimeout(requestTimeout),
-			kgo.UnknownTopicRetries(-1), kgo.FetchMaxPartitionBytes(order.ChunkBytes))
-		if err != nil {
-			return err
-		}
-		defer client.Close()
-		return run(c.Context(), &owner{c: c, at: centre{kadm.NewClient(client), client}, dir: *dir, signer: signer}, args)
+		return connect(c, *dir, signer, func(o *owner) error { return run(c.Context(), o, args) })
 	}
 	return c
 }
 
-// selection has the flags that choose sites.
-type selection struct {
-	all    bool
-	except []string
-}
-
-func (s *selection) add(c *cobra.Command) {
-	c.Flags().BoolVar(&s.all, "all", false, "add all other sites of the directory, after the named ones")
-	c.Flags().StringSliceVar(&s.except, "except", nil, "leave out these sites")
-}
-
-func (s *selection) names(dir fleetdir.Dir, named []string) (names []string, _ error) {
-	known, err := dir.Sites()
-	if err = cmp.Or(err, checkNames(nil, slices.Concat(named, s.except))); err != nil {
-		return nil, err
-	}
-	for _, name := range slices.Concat(named, s.except) {
-		if _, err := dir.Site(name); err != nil {
-			return nil, cli.Usage("%w", err)
-		}
-	}
-	if s.all {
-		named = slices.Concat(named, known)
-	}
-	for _, name := range named {
-		if !slices.Contains(names, name) && !slices.Contains(s.except, name) {
-			names = append(names, name)
-		}
-	}
-	if names == nil {
-		return nil, cli.Usage("no site is selected: name the sites, or use --all")
-	}
-	return names, nil
-}
-
-// target is a site, as the directory and the centre know it.
-type target struct {
-	fleetdir.Site
-	health api.FleetSite
-}
-
-// targets reads the sites' files and reports.
-func (o *owner) targets(ctx context.Context, s *selection, named []string) (all []*target, _ error) {
-	names, err := s.names(o.dir, named)
+func connect(c *cobra.Command, dir fleetdir.Dir, signer *order.Signer, run func(*owner) error) error {
+	// Sites decompress nothing, and ignore a record that arrives twice.
+	client, err := cli.Kafka(c, kgo.MetadataMinAge(kafkaops.RetryPause), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerLinger(0),
+		kgo.DisableIdempotentWrite(), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.RecordDeliveryTimeout(requestTimeout),
+		kgo.UnknownTopicRetries(-1), kgo.ProducerBatchMaxBytes(order.BytesMax+1<<10), kgo.FetchMaxPartitionBytes(order.ChunkBytes))
 	if err != nil {
-		return nil, err
-	}
-	for _, name := range names {
-		site, err := o.dir.Site(name)
-		if err != nil {
-			return nil, err
-		}
-		all = append(all, &target{Site: site})
-	}
-	if err := o.refresh(ctx, all); err != nil {
-		return nil, err
-	}
-	for _, t := range all {
-		if r := t.health.Report; r != nil && r.ClusterID != "" && t.health.State != fleet.Duplicate {
-			if t.ClusterID != "" && t.ClusterID != r.ClusterID {
-				cli.Note(o.c, "site %s has another cluster ID than at its last order; after a restore, it trusts the keys of its backup until `cairn fleet rotate %[1]s`", t.Name)
-				t.Keys = nil
-			}
-			t.ClusterID = r.ClusterID
-		}
-	}
-	return all, nil
-}
-
-// refresh reads the latest reports. After a failure, sites have time to reconnect before they count
-// as silent.
-func (o *owner) refresh(ctx context.Context, targets []*target) error {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
-	var names []string
-	for _, t := range targets {
-		names = append(names, t.Name)
-	}
-	now := time.Now()
-	histories, err := o.reader.Read(ctx, clientOf(o.at.kafka), names)
-	if err != nil {
-		o.outage = fleet.Outage{Ended: time.Now()}
 		return err
 	}
-	sites := map[string]api.FleetSite{}
-	for _, site := range fleet.Evaluate(histories, now, o.outage) {
-		sites[site.Name] = site
-	}
-	for _, t := range targets {
-		t.health = cmp.Or(sites[t.Name], api.FleetSite{State: fleet.NeverSeen, Reason: errUnknownSite.Error()})
-	}
-	return nil
+	defer client.Close()
+	return run(&owner{c: c, at: centre{kadm.NewClient(client), client}, dir: dir, signer: signer, noted: map[string]bool{}})
 }
 
-func clientOf(client *kgo.Client) fleet.Client {
-	return fleet.Client{Any: client, Broker: func(id int32) kmsg.Requestor { return client.Broker(int(id)) }}
-}
-
-// check returns why the site must not get an order.
-func (t *target) check() (err error) {
-	switch h := &t.health; {
-	case h.State == fleet.Duplicate, h.State == fleet.NeverSeen, t.ClusterID == "":
-		err = errors.New(cmp.Or(h.Reason, "it does not serve Kafka"))
-	case h.Report != nil && h.Report.OrderSerial == nil:
-		err = errors.New("it accepts no orders; upgrade it, and link it with the output of `cairn fleet add --renew`")
+// withOptionalKeys connects a command that also serves sites without orders.
+func withOptionalKeys(c *cobra.Command, dir fleetdir.Dir, run func(*owner) error) error {
+	signer, _ := dir.Signer() // without it, the next command that signs stores the change at the centre
+	if dir.HasKeys() {
+		cli.CreatePrivately()
 	}
-	return failed("site "+t.Name, err)
+	return connect(c, dir, signer, func(o *owner) error {
+		if signer != nil {
+			if _, err := o.sync(c.Context(), nil); err != nil {
+				return err
+			}
+		}
+		return run(o)
+	})
 }
 
 // send gives an order the site's next serial. It records that first, so no serial is used twice.
-func (o *owner) send(ctx context.Context, t *target, kind string, body *order.Body) (*stages.Sent, error) {
+func (o *owner) send(ctx context.Context, t *target, kind, label string, body *order.Body) (*stages.Sent, error) {
 	sent := stages.Baseline(&t.health, t.Sent[kind])
-	sent.ID = o.signer.ID(t.ClusterID, *body)
-	err := o.dir.Change(ctx, t.Name, func(s *fleetdir.Site) {
-		if s.Changes[kind] != t.Changes[kind] && !body.Cancels(kind) {
+	sent.ID, sent.Label, sent.Parts = o.signer.ID(t.ClusterID, *body), label, stages.PartsOf(kind, body)
+	err := o.change(ctx, t.Name, func(s *fleetdir.Site) {
+		if !s.Enrolled() || (s.Changes[kind] != t.Changes[kind] && !body.Cancels(kind)) {
 			return
 		}
 		if s.ClusterID != "" && s.ClusterID != t.ClusterID {
 			s.Keys = nil
 		}
 		s.Changes[kind]++
-		if r := t.health.Report; r != nil && r.OrderSerial != nil {
-			s.Serial = max(s.Serial, min(int64(*r.OrderSerial), s.Serial+serialJumpMax))
-		}
-		s.Serial++
+		s.Serial = max(s.Serial, min(t.claimedSerial(), s.Serial+serialJumpMax)) + 1
 		sent.Serial, s.Sent[kind], s.ClusterID = s.Serial, sent, t.ClusterID
 	})
 	if err != nil {
@@ -203,7 +110,7 @@ func (o *owner) send(ctx context.Context, t *target, kind string, body *order.Bo
 }
 
 func (o *owner) seal(t *target, kind string, body *order.Body, sent *stages.Sent) ([]byte, error) {
-	return o.signer.Seal(order.Header{Site: t.Name, ClusterID: t.ClusterID, Kind: kind, Serial: sent.Serial, ID: sent.ID}, body, t.Recipient)
+	return o.signer.Seal(order.Header{Site: t.Name, ClusterID: t.ClusterID, Kind: kind, Serial: sent.Serial, ID: sent.ID}, body, strings.Join(t.Recipients(), ","))
 }
 
 func (o *owner) deliver(ctx context.Context, t *target, kind string, body *order.Body, sent *stages.Sent) error {

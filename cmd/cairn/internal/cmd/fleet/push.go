@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"maps"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -29,7 +30,8 @@ func pushCommand() *cobra.Command {
 	r, source := &rollout{kind: order.Apply}, &siteSource{}
 	r.addFlags(c)
 	source.AddVariables(c)
-	losses := c.Flags().StringArray("allow-loss", nil, "allow irreversible changes of a resource, such as topic/orders (repeatable)")
+	losses := c.Flags().StringArray("allow-loss", nil, "allow irreversible changes of a resource, such as topic/orders, or the lockout of user/NAME (repeatable)")
+	restore := c.Flags().Bool("restore-access", false, "if the file locks a user out, give it its old password and rights back; do not use this after a leak")
 	trial := c.Flags().Duration("trial", 5*time.Minute, "how long a site must be healthy before it keeps the file; it reverts after three times as long")
 	return asOwner(c, func(ctx context.Context, o *owner, args []string) error {
 		if *trial < time.Second || *trial > 24*time.Hour {
@@ -38,11 +40,15 @@ func pushCommand() *cobra.Command {
 		if err := r.start(ctx, o, args[1:]); err != nil {
 			return err
 		}
-		source.again = r.again
+		source.again, r.file = r.again, filepath.Base(args[0])
 		r.body = func(t *target) (*order.Body, error) {
+			if *restore && !t.knowsAllOrders() {
+				return nil, failed("--restore-access", errOlderSite)
+			}
 			_, body, err := source.bodyFor(ctx, o, args[0], t.Name)
 			if err == nil {
 				body.Site.AllowLoss, body.TrialSeconds = slices.Sorted(slices.Values(*losses)), int32(*trial/time.Second)
+				body.RestoreAccess = *restore
 			}
 			return body, err
 		}
@@ -68,6 +74,12 @@ func (s *siteSource) bodyFor(ctx context.Context, o *owner, file, site string) (
 		s.models, s.secrets = map[string]order.Blob{}, map[string][]string{}
 	}
 	s.warnOfSharedSecrets(o.c, f.Tables, site)
+	enrolment, _ := o.dir.Site(site) // an unknown site gets no order
+	for _, t := range f.Tables {     // the table of a later `cairn fleet add` leaves the site its identity
+		if t.Kind == "fleet" && len(enrolment.Earlier) > 0 && slices.Contains(enrolment.Recipients(), order.RecipientOf(t.Values[order.IdentitySetting])) {
+			delete(t.Values, order.IdentitySetting)
+		}
+	}
 	body, models := &order.Body{Site: &api.SiteRequest{Tables: f.Tables}}, f.Models()
 	for _, sum := range slices.Sorted(maps.Keys(models)) {
 		if _, uploaded := s.models[sum]; !uploaded {

@@ -75,6 +75,24 @@ func diffCommand() *cobra.Command {
 	})
 }
 
+func acknowledgeCommand() *cobra.Command {
+	c := &cobra.Command{
+		Use: "acknowledge SITE [CODE] [SUBJECT]", Aliases: []string{"ack"}, Short: "Clear a site's findings through the centre", Args: cobra.RangeArgs(1, 3),
+		Long: "Run `cairn acknowledge` at a site, which replies after its next report. Without a code or a\n" +
+			"subject, the command lists the findings that can be acknowledged.",
+		Example: "  cairn fleet acknowledge shop7\n  cairn fleet acknowledge shop7 connector/cloud",
+	}
+	q := newQuery(c, order.Acknowledge)
+	return asOwner(c, func(ctx context.Context, o *owner, args []string) error {
+		return q.ask(ctx, o, args[0], &order.Body{Findings: args[1:]}, func(r *order.Reply) (last bool, _ error) {
+			if len(args) > 1 {
+				cli.Note(c, "site %s has acknowledged %s", args[0], cli.Count(len(r.Findings), "finding"))
+			}
+			return true, siteops.PrintAcknowledgeable(c, r.Findings)
+		})
+	})
+}
+
 // query is an order that asks for a reply.
 type query struct {
 	kind    string
@@ -95,6 +113,13 @@ func (q query) ask(ctx context.Context, o *owner, site string, body *order.Body,
 	if err := t.check(); err != nil {
 		return err
 	}
+	switch {
+	case q.kind != order.Acknowledge:
+	case stages.IsOffline(&t.health): // the order would clear findings that the owner has not seen
+		return fmt.Errorf("site %s is offline: %s", site, t.health.Reason)
+	case !t.knowsAllOrders():
+		return failed("site "+site, errOlderSite)
+	}
 	var replies order.Assembler
 	replies.Identity, body.ReplyTo, err = order.NewIdentity()
 	if err = cmp.Or(err, o.at.ensureTopic(ctx, topic, order.ReplySettings())); err != nil {
@@ -102,13 +127,18 @@ func (q query) ask(ctx context.Context, o *owner, site string, body *order.Body,
 	}
 	_, end, _ := o.at.bounds(ctx, topic) // a new topic may have no leader yet
 	defer o.at.consume(topic, max(end, 0))()
-	sent, err := o.send(ctx, t, q.kind, body)
+	sent, err := o.send(ctx, t, q.kind, "", body)
 	if err != nil {
 		return err
 	}
 	replies.Serial = sent.Serial
 	cli.Note(o.c, "waiting for site %s, which is %s and checks for orders every %v", site, t.health.State, fleet.IntervalOf(t.health.Report))
-	return q.await(ctx, o, t, sent, &replies, use)
+	err = q.await(ctx, o, t, sent, &replies, use)
+	if _, timedOut := errors.AsType[*cli.ExitError](err); q.kind == order.Acknowledge && (timedOut || ctx.Err() != nil) {
+		_, failure := o.send(context.WithoutCancel(ctx), t, q.kind, cancellation, &order.Body{})
+		err = errors.Join(err, failure)
+	}
+	return err
 }
 
 func (q query) await(ctx context.Context, o *owner, t *target, sent *stages.Sent, replies *order.Assembler, use func(*order.Reply) (bool, error)) error {

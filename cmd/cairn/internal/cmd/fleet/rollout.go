@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -34,6 +35,7 @@ type rollout struct {
 	ignored []string
 
 	kind, version string // see stages.Tracker
+	file          string // the name of a pushed file
 	// body returns a site's order. The other functions are optional. beforeSend runs just before the site
 	// gets its order, and afterKept when it has kept it. Both may run more than once.
 	body                  func(*target) (*order.Body, error)
@@ -55,6 +57,7 @@ type participant struct {
 
 func (r *rollout) addFlags(c *cobra.Command) {
 	r.add(c)
+	addYes(c)
 	c.Flags().StringVar(&r.stages, "stages", "1,10%,100%", "how many of the sites have the order after each stage")
 	c.Flags().DurationVar(&r.soak, "soak", 10*time.Minute, "how long a stage's sites must stay well before the next stage")
 	c.Flags().StringSliceVar(&r.ignored, "ignore", nil, "codes of new problems that do not stop the rollout, such as dead-letters")
@@ -86,6 +89,9 @@ func (r *rollout) run(ctx context.Context) (skipped error) {
 	if skipped != nil {
 		cli.Note(r.c, "%v", skipped)
 	}
+	if err := r.confirmReplacements(); err != nil {
+		return err
+	}
 	if err := r.resume(ctx); err != nil {
 		return err
 	}
@@ -97,12 +103,16 @@ func (r *rollout) enrol(t *target) error {
 	if err != nil {
 		return err
 	}
-	p := &participant{target: t, tracker: stages.Tracker{Kind: r.kind, Version: r.version, Ignored: r.ignored}, body: body}
+	kind := r.kind
+	if parts := stages.PartsOf(kind, body); parts != nil && !slices.Contains(parts, stages.WholeFile) && t.knowsAllOrders() {
+		kind = order.Link
+	}
+	p := &participant{target: t, tracker: stages.Tracker{Kind: kind, Version: r.version, Ignored: r.ignored}, body: body}
 	id := r.signer.ID(t.ClusterID, *body)
-	if _, err := r.seal(t, r.kind, body, &stages.Sent{Serial: t.Serial + serialJumpMax, ID: id}); err != nil {
+	if _, err := r.seal(t, kind, body, &stages.Sent{Serial: t.Serial + serialJumpMax, ID: id}); err != nil {
 		return cli.Usage("%w", err)
 	}
-	if sent := t.Sent[r.kind]; sent != nil && sent.ID == id {
+	if sent := t.Sent[kind]; sent != nil && sent.ID == id && sent == t.orders().Last(kind) && !t.orders().Undone(kind) {
 		p.tracker.Sent = sent
 	}
 	r.sites = append(r.sites, p)
@@ -128,7 +138,7 @@ func (r *rollout) resume(ctx context.Context) error {
 		case state == order.Cancelled, r.again && (order.Failed(state) || !anyFailed):
 			p.tracker.Sent = nil
 		case p.tracker.Sent != nil && state == "" && !anyFailed:
-			if err := r.deliver(ctx, p.target, r.kind, p.body, p.tracker.Sent); err != nil {
+			if err := r.deliver(ctx, p.target, p.tracker.Kind, p.body, p.tracker.Sent); err != nil {
 				return err
 			}
 		}
@@ -147,7 +157,7 @@ func (r *rollout) follow(ctx context.Context) error {
 		soaking := action == stages.Soak && time.Since(wellSince) < r.soak
 		switch {
 		case action == stages.Done:
-			return r.conclude(progress)
+			return errors.Join(r.checkStillWaiting(ctx, progress), r.conclude(progress))
 		case action == stages.Stop:
 			return errors.Join(r.stopped(r.sites[indexes[0]], progress), r.recordProblems(ctx))
 		case soaking:
@@ -202,6 +212,9 @@ func (r *rollout) observe() (all []stages.Progress, err error) {
 }
 
 func (r *rollout) sendTo(ctx context.Context, indexes []int) (err error) {
+	if _, err := r.sync(ctx, nil); err != nil { // another laptop may have cancelled the rollout
+		return err
+	}
 	for _, i := range indexes {
 		p := r.sites[i]
 		err = p.check()
@@ -209,7 +222,7 @@ func (r *rollout) sendTo(ctx context.Context, indexes []int) (err error) {
 			err = failed("site "+p.Name, r.beforeSend(p.target))
 		}
 		if err == nil {
-			p.tracker.Sent, err = r.send(ctx, p.target, r.kind, p.body)
+			p.tracker.Sent, err = r.send(ctx, p.target, p.tracker.Kind, cmp.Or(r.version, r.file), p.body)
 		}
 		if err != nil {
 			return err
@@ -262,11 +275,11 @@ func (r *rollout) stopped(p *participant, progress []stages.Progress) error {
 // recordProblems keeps a stopped rollout's new problems out of the next order's baseline.
 func (r *rollout) recordProblems(ctx context.Context) (err error) {
 	for _, p := range r.sites {
-		if p.state() != order.Kept {
+		if p.state() != order.Kept && p.state() != order.Reverted {
 			continue
 		}
-		err = errors.Join(err, r.dir.Change(ctx, p.Name, func(s *fleetdir.Site) {
-			if sent := s.Sent[r.kind]; sent != nil {
+		err = errors.Join(err, r.change(ctx, p.Name, func(s *fleetdir.Site) {
+			if sent := s.Sent[p.tracker.Kind]; sent != nil {
 				sent.Caused = p.tracker.Sent.NewProblems(p.health.Report)
 			}
 		}))

@@ -13,11 +13,15 @@ import (
 
 	"cairn/cmd/cairn/internal/cli"
 	"cairn/cmd/cairn/internal/kafkaops"
+	"cairn/engine/api"
+	"cairn/engine/api/fleet"
+	"cairn/engine/api/quantity"
 	"cairn/platform/keystore"
 )
 
 const (
 	passwordSetting = "sasl.password"
+	uplinkName      = "centre"
 	trustSetting    = "ssl.truststore.certificates"
 )
 
@@ -40,6 +44,12 @@ func (f *addFlags) settings() (map[string]string, error) {
 	if !f.topicOnly {
 		settings["security.protocol"], settings["sasl.mechanism"] = "SASL_SSL", "SCRAM-SHA-512"
 	}
+	if f.silence != "" {
+		if d, err := quantity.Duration(f.silence); err != nil || d < 0 || d > fleet.SilenceMax {
+			return nil, cli.Usage("--tolerated-silence is %q; want a duration such as 16h or 3d, of at most a year", f.silence)
+		}
+		settings[fleet.SilenceSetting] = f.silence
+	}
 	given, err := kafkaops.Assignments(f.config)
 	for name, value := range given {
 		switch {
@@ -53,8 +63,12 @@ func (f *addFlags) settings() (map[string]string, error) {
 	return settings, err
 }
 
-// printTable prints the settings as the table of a site file.
-func printTable(c *cobra.Command, settings map[string]string) error {
+// printEnrolment prints the tables of a site file, or the input of `cairn fleet link`.
+func printEnrolment(c *cobra.Command, e api.FleetEnrolment) error {
+	if out := cli.NewPrinter(c); out.JSON {
+		return out.Object(e)
+	}
+	settings := e.Settings
 	quote := func(text string) []byte {
 		quoted, _ := json.Marshal(text) // TOML has JSON's escapes
 		return quoted
@@ -63,6 +77,9 @@ func printTable(c *cobra.Command, settings map[string]string) error {
 	b.WriteString("[fleet]\n")
 	for _, name := range slices.Sorted(maps.Keys(settings)) {
 		fmt.Fprintf(&b, "%s = %s\n", quote(name), quote(strings.ReplaceAll(settings[name], "${", "$${")))
+	}
+	if e.Uplink != "" {
+		fmt.Fprintf(&b, "\n[connector.%s]\ntype = \"uplink\"\nbootstrap.servers = %q\ntopics = %s\n", uplinkName, fleet.Servers, quote(e.Uplink))
 	}
 	_, err := io.WriteString(c.OutOrStdout(), b.String())
 	return err

@@ -24,10 +24,13 @@ func statusCommand() *cobra.Command {
 		Use: "status [SITE]", Short: "Show the state of all sites, or the findings of one", Args: cobra.MaximumNArgs(1), PreRunE: checkNames,
 		Aliases: []string{"list", "ls"},
 		Long: "Read the last reports at the centre, and list the most urgent sites first. The exit status is 1\n" +
-			"unless every site is ok or has never reported. This machine's clock must agree with the centre's.",
+			"unless every site is ok, has never reported, or is within its tolerated silence. This machine's\n" +
+			"clock must agree with the centre's. CONFIG compares a site with its orders: current, waiting or\n" +
+			"drifted.",
 		Example: "  cairn fleet status\n  cairn fleet status shop7 --json",
 	}
 	cli.AddBootstrap(c)
+	dir := addDir(c)
 	c.RunE = kafkaops.Run(func(c *cobra.Command, client *kgo.Client, args []string) error {
 		now := time.Now() // before the reading, which may be slow
 		histories, err := new(fleet.Reader).Read(c.Context(), clientOf(client), args)
@@ -42,13 +45,15 @@ func statusCommand() *cobra.Command {
 		sites, order := fleet.Evaluate(histories, now, fleet.Outage{}), fleet.States()
 		sort.SliceStable(sites, func(i, j int) bool { return slices.Index(order, sites[i].State) < slices.Index(order, sites[j].State) })
 		out := cli.NewPrinter(c)
-		if err := printSites(out, sites); err != nil {
+		compared := compare(c, centre{kafka: client}, *dir, sites)
+		if err := printSites(out, compared); err != nil {
 			return err
 		}
 		if len(args) > 0 && sites[0].Report != nil {
-			printFindings(out, sites[0].Report)
+			printFindings(out, args[0], sites[0].Report)
+			compared[0].print(out)
 		}
-		if urgent := slices.DeleteFunc(sites, func(s api.FleetSite) bool { return s.State == fleet.OK || s.State == fleet.NeverSeen }); len(urgent) > 0 {
+		if urgent := slices.DeleteFunc(sites, func(s api.FleetSite) bool { return s.State == fleet.OK || s.State == fleet.NeverSeen || s.Tolerated }); len(urgent) > 0 {
 			return errors.New("problems found at " + cli.Count(len(urgent), "site"))
 		}
 		return nil
@@ -56,7 +61,7 @@ func statusCommand() *cobra.Command {
 	return c
 }
 
-func printSites(out cli.Printer, sites []api.FleetSite) error {
+func printSites(out cli.Printer, sites []siteStatus) error {
 	if out.JSON {
 		for _, site := range sites {
 			if err := out.Response(site); err != nil {
@@ -66,7 +71,7 @@ func printSites(out cli.Printer, sites []api.FleetSite) error {
 		return nil
 	}
 	var rows [][]any
-	withOrders := slices.ContainsFunc(sites, func(s api.FleetSite) bool { return s.Report != nil && s.Report.OrderSerial != nil })
+	withOrders := slices.ContainsFunc(sites, func(s siteStatus) bool { return s.Report != nil && s.Report.OrderSerial != nil })
 	for _, site := range sites {
 		version, nodes, disk, backlog, backup := "", "-", "-", "-", "-"
 		if r := site.Report; r != nil {
@@ -81,13 +86,13 @@ func printSites(out cli.Printer, sites []api.FleetSite) error {
 		row := []any{site.Name, site.State, ago(site.AgeSeconds), cmp.Or(version, "-"), nodes, disk, backlog, backup}
 		state, cause := mainOrder(site.Report)
 		if withOrders {
-			row = append(row, state)
+			row = append(row, cmp.Or(site.Config, "-"), state)
 		}
-		rows = append(rows, append(row, cmp.Or(site.Reason, cause, "-")))
+		rows = append(rows, append(row, cmp.Or(site.Reason, site.drift(), cause, site.ConfigReason, "-")))
 	}
 	headings := []string{"SITE", "STATE", "REPORTED", "VERSION", "NODES", "DISK", "BACKLOG", "BACKUP"}
 	if withOrders {
-		headings = append(headings, "ORDER")
+		headings = append(headings, "CONFIG", "ORDER")
 	}
 	return out.Table(append(headings, "REASON"), rows)
 }
@@ -104,7 +109,7 @@ func mainOrder(r *api.FleetReport) (state, cause string) {
 	return o.Kind + " " + o.State, o.Cause
 }
 
-func printFindings(out cli.Printer, r *api.FleetReport) {
+func printFindings(out cli.Printer, site string, r *api.FleetReport) {
 	if r.ProblemCount > 0 || r.Notes != nil || r.Orders != nil {
 		out.Line("")
 	}
@@ -112,7 +117,7 @@ func printFindings(out cli.Printer, r *api.FleetReport) {
 		out.Line(strings.TrimSuffix(fmt.Sprintf("order %d, %s: %s: %s", o.Serial, o.Kind, o.State, o.Cause), ": "))
 	}
 	for _, p := range r.Problems {
-		out.Line(fmt.Sprintf("bad   %s: %s", p.Subject, p.Text))
+		out.Line(fmt.Sprintf("bad   %s: %s", p.Subject, strings.Replace(p.Text, "`cairn acknowledge ", "`cairn fleet acknowledge "+site+" ", 1)))
 	}
 	if omitted := int(r.ProblemCount) - len(r.Problems); omitted > 0 {
 		out.Line("bad   " + cli.Count(omitted, "more problem") + " did not fit into the report")

@@ -1,6 +1,7 @@
 package uplink
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -55,7 +56,7 @@ func newType(d direction, template string) *task.Type {
 
 func copySettings(template string) []settings.Setting {
 	return []settings.Setting{
-		{Name: "bootstrap.servers", Kind: settings.List, Required: true, Destination: true, Doc: "Brokers of the remote cluster, as HOST:PORT."},
+		{Name: "bootstrap.servers", Kind: settings.List, Required: true, Destination: true, Doc: "Brokers of the remote cluster, as HOST:PORT. With `fleet`, the address, the login and the site are those of the table [fleet]."},
 		{Name: "topics", Kind: settings.List, Required: true, Doc: "The topics to copy: names, or patterns with * and ?. A wildcard does not match a leading underscore."},
 		{Name: "topics.exclude", Kind: settings.List, Doc: "Names or patterns of topics that are not copied."},
 		{Name: "topics.priority", Kind: settings.List, Doc: "Names or patterns, most urgent first. A topic waits while a more urgent one has a backlog."},
@@ -84,7 +85,11 @@ func checkClientID(id string) error {
 }
 
 func validate(c settings.Config) error {
-	errs := []error{validateTemplate(c), remotekafka.Validate(c, strings.HasPrefix(c.String(translate.URLSetting), "https:")), validateSchemas(c)}
+	connection := remotekafka.Validate(c, strings.HasPrefix(c.String(translate.URLSetting), "https:"))
+	if remotekafka.UsesFleet(c) {
+		connection = remotekafka.ValidateFleet(c)
+	}
+	errs := []error{validateTemplate(c), connection, validateSchemas(c)}
 	for _, setting := range []string{"topics", "topics.exclude", "topics.priority"} {
 		for _, pattern := range c.List(setting) {
 			if err := checkPattern(pattern); err != nil {
@@ -96,7 +101,7 @@ func validate(c settings.Config) error {
 }
 
 func validateTemplate(c settings.Config) error {
-	if strings.Contains(c.String("topic.template"), "{site}") && !c.Has("site") {
+	if strings.Contains(c.String("topic.template"), "{site}") && !c.Has("site") && !remotekafka.UsesFleet(c) {
 		return settings.Invalid("site", "this setting is required, because topic.template is %s", c.String("topic.template"))
 	}
 	names := append([]string{"topic"}, slices.DeleteFunc(c.List("topics"), func(name string) bool { return settings.CheckTopic(name) != nil })...)
@@ -109,7 +114,7 @@ func validateTemplate(c settings.Config) error {
 }
 
 func targetName(c settings.Config, topic string) string {
-	return strings.NewReplacer("{site}", c.String("site"), "{topic}", topic).Replace(strings.TrimSpace(c.String("topic.template")))
+	return strings.NewReplacer("{site}", cmp.Or(c.String("site"), "SITE"), "{topic}", topic).Replace(strings.TrimSpace(c.String("topic.template")))
 }
 
 func exclusive(c settings.Config) bool {

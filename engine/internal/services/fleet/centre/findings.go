@@ -2,6 +2,7 @@ package centre
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"cairn/engine/api"
@@ -11,16 +12,13 @@ import (
 )
 
 const (
-	// A site has missed three reports. Sites that fall silent together share one finding. Grade:
-	// bad.
+	// A site has missed three reports, and has exceeded its `tolerated.silence`. Sites that fall silent
+	// together share one finding. Grade: bad.
 	codeSilent doctor.Code = "fleet-site-silent"
 	// Two clusters report as the same site, as after a disk was cloned. Grade: bad.
 	codeDuplicate doctor.Code = "fleet-site-duplicate"
 	// The last record in a site's topic is not a valid report. Grade: bad.
 	codeInvalid doctor.Code = "fleet-site-invalid"
-	// A site reports problems. This is a note until a second report has problems too. They stay
-	// open while the site is silent. Grade: note or bad.
-	codeBad doctor.Code = "fleet-site-bad"
 	// The centre cannot read a site's topic, or waits for reports after its own outage. It is bad
 	// after a day. Grade: note or bad.
 	codeUnknown doctor.Code = "fleet-site-unknown"
@@ -35,36 +33,29 @@ const (
 	namesMax = 5
 	// singleFindingsMax limits the findings of one kind. Further sites share one.
 	singleFindingsMax = 50
-	// A site has a finding for each of its first problemKindsMax kinds of problems, which its reason
-	// names. furtherFindingsMax limits those after the first, for all sites together.
-	problemKindsMax    = 3
-	furtherFindingsMax = 20
 )
 
 // kind describes the findings of the sites in one state.
 type kind struct {
-	state    string
-	repeated bool
-	grade    doctor.Grade
-	code     doctor.Code
+	state string
+	grade doctor.Grade
+	code  doctor.Code
 	// several completes "7 sites …", and advice follows the reason of a single site.
 	several, advice string
 }
 
 var kinds = []kind{
-	{fleet.Silent, false, doctor.Bad, codeSilent, "are silent", "; check its power and its network, or retire it with `cairn fleet remove SITE`"},
-	{fleet.Duplicate, false, doctor.Bad, codeDuplicate, "have two clusters each", "; give the copy a name of its own with `cairn fleet add`"},
-	{fleet.Invalid, false, doctor.Bad, codeInvalid, "send invalid reports", ""},
-	{fleet.Bad, true, doctor.Bad, codeBad, "report problems", "; see `cairn fleet status SITE`"},
-	{fleet.Bad, false, doctor.Note, codeBad, "report new problems", "; see `cairn fleet status SITE`"},
-	{fleet.Unknown, false, doctor.Note, codeUnknown, "are in an unknown state", ""},
-	{fleet.NeverSeen, false, doctor.Note, codeNeverSeen, "have not reported yet", "; `cairn doctor` at the site shows whether it tries"},
+	{fleet.Silent, doctor.Bad, codeSilent, "are silent", "; check its power and its network, or retire it with `cairn fleet remove SITE`"},
+	{fleet.Duplicate, doctor.Bad, codeDuplicate, "have two clusters each", "; give the copy a name of its own with `cairn fleet add`"},
+	{fleet.Invalid, doctor.Bad, codeInvalid, "send invalid reports", ""},
+	{fleet.Unknown, doctor.Note, codeUnknown, "are in an unknown state", ""},
+	{fleet.NeverSeen, doctor.Note, codeNeverSeen, "have not reported yet", "; `cairn doctor` at the site shows whether it tries"},
 }
 
 // Findings implements service.Service.Findings. It does not wait for Kafka.
 func (m *Monitor) Findings() []doctor.Finding {
 	r := m.latest.Load()
-	found := append(diagnose(r.diagnosed, r.groups), diagnoseOrders(r.sites)...)
+	found := slices.Concat(diagnose(r.sites, r.groups), r.problems.diagnose(), diagnoseOrders(r.sites))
 	if m.deps.CA != nil {
 		found = append(found, diagnoseTrust(r.sites, m.deps.CA())...)
 	}
@@ -86,7 +77,7 @@ func diagnose(sites []api.FleetSite, groups silenceGroups) (found []doctor.Findi
 		shared := map[string][]api.FleetSite{}
 		for _, site := range sites {
 			switch subject := groups[site.Name]; {
-			case site.State != k.state || site.Repeated != k.repeated:
+			case site.State != k.state || site.Tolerated:
 			case subject == "" || k.state != fleet.Silent:
 				single = append(single, site)
 			default:
@@ -104,27 +95,6 @@ func diagnose(sites []api.FleetSite, groups silenceGroups) (found []doctor.Findi
 				break
 			}
 			found = append(found, k.finding("site/"+site.Name, single[i:i+1]))
-		}
-	}
-	return append(found, furtherProblems(sites)...)
-}
-
-// furtherProblems makes another problem at a bad site cause a notification. The subjects have numbers
-// instead of codes, so that a site cannot cause ever new findings.
-func furtherProblems(sites []api.FleetSite) (found []doctor.Finding) {
-	for _, site := range sites {
-		if !site.Repeated {
-			continue
-		}
-		codes := map[string]bool{}
-		for _, p := range site.Report.Problems {
-			codes[p.Code] = true
-		}
-		for n := 2; n <= min(len(codes), problemKindsMax) && len(found) < furtherFindingsMax; n++ {
-			found = append(found, doctor.Finding{
-				Grade: doctor.Bad, Code: codeBad, Subject: fmt.Sprintf("site/%s/%d", site.Name, n),
-				Text: fmt.Sprintf("site %s has at least %d kinds of problems: %s; see `cairn fleet status %[1]s`", site.Name, n, site.Reason),
-			})
 		}
 	}
 	return found

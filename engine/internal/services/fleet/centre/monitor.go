@@ -57,12 +57,11 @@ type Monitor struct {
 type reading struct {
 	at clock.Now
 	// sites stays as it was if err is set, so that a failure resolves no finding.
-	sites []api.FleetSite
-	// diagnosed is sites, with a second entry for each site whose state hides its last problems.
-	diagnosed []api.FleetSite
-	groups    silenceGroups
-	err       error
-	outage    fleet.Outage
+	sites    []api.FleetSite
+	problems problems
+	groups   silenceGroups
+	err      error
+	outage   fleet.Outage
 }
 
 // New returns a monitor that is idle until Wake.
@@ -154,7 +153,7 @@ func (m *Monitor) refresh(ctx context.Context) *reading {
 
 // next returns the reading that follows r.
 func (r *reading) next(histories []fleet.History, err error, now clock.Now) *reading {
-	next := &reading{at: now, sites: r.sites, diagnosed: r.diagnosed, groups: r.groups, err: err, outage: r.outage}
+	next := &reading{at: now, sites: r.sites, problems: r.problems, groups: r.groups, err: err, outage: r.outage}
 	if gap := now.Wall.Sub(r.at.Wall); r.err != nil {
 		next.outage.Ended = now.Wall
 	} else if err != nil || gap.Abs() > gapMax {
@@ -163,32 +162,7 @@ func (r *reading) next(histories []fleet.History, err error, now clock.Now) *rea
 	if err == nil {
 		next.sites = fleet.Evaluate(histories, now.Wall, next.outage)
 		next.groups = r.groups.regroup(next.sites)
-		next.diagnosed = withUnresolved(next.sites, histories, r.diagnosed, now.Wall)
+		next.problems = r.problems.next(histories, now.Wall)
 	}
 	return next
-}
-
-// withUnresolved returns reading.diagnosed. If a site's topic has no valid report left, the
-// problems of the earlier reading stay.
-func withUnresolved(sites []api.FleetSite, histories []fleet.History, earlier []api.FleetSite, now time.Time) (all []api.FleetSite) {
-	wasBad := map[string]api.FleetSite{}
-	for _, site := range earlier {
-		if site.State == fleet.Bad {
-			wasBad[site.Name] = site
-		}
-	}
-	for i, site := range sites {
-		all = append(all, site)
-		if site.State == fleet.OK || site.State == fleet.Bad || site.State == fleet.NeverSeen {
-			continue
-		}
-		last, bad := histories[i].Unresolved(now)
-		if last.Report == nil {
-			last, bad = wasBad[site.Name]
-		}
-		if bad {
-			all = append(all, last)
-		}
-	}
-	return all
 }

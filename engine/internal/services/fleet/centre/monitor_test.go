@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -127,17 +128,18 @@ func TestPollingEndsWithTheLastSite(t *testing.T) {
 	})
 }
 
-func TestFurtherProblemsAreNewFindings(t *testing.T) {
-	report, subjects := &api.FleetReport{}, map[string]bool{}
-	for i, code := range []string{"a", "a", "b", "c", "d"} {
-		report.Problems = append(report.Problems, api.FleetProblem{Code: code, Subject: "untrusted", Text: "untrusted"})
-		found := diagnose([]api.FleetSite{{Name: "s", State: fleet.Bad, Repeated: true, Report: report}}, nil)
-		for _, f := range found {
-			subjects[f.Subject] = true
-		}
-		if want := []int{1, 1, 2, 3, 3}[i]; len(found) != want || len(subjects) != want || strings.Contains(fmt.Sprint(found), "untrusted") {
-			t.Errorf("with %d problems, the findings are %v", i+1, found)
-		}
+func TestAProblemOfAllSitesHidesNoOther(t *testing.T) {
+	all := problems{}
+	for i := range 1000 {
+		all[fmt.Sprint(i)] = map[string]bool{"a": true, "b": true, "c": true, "d": true, "e": true}
+	}
+	all["999"]["rare"] = true
+	var subjects []string
+	for _, f := range all.diagnose() {
+		subjects = append(subjects, f.Subject)
+	}
+	if len(subjects) > problemFindingsMax+5 || !slices.Contains(subjects, "site/999/rare") || !slices.Contains(subjects, "fleet/e") {
+		t.Errorf("the subjects are %v", subjects)
 	}
 }
 
@@ -151,22 +153,36 @@ func TestProblemsStayOpenUntilAReportEndsThem(t *testing.T) {
 		return fleet.Entry{Received: start.Add(time.Duration(second) * time.Second), Report: r}
 	}
 	bad := []fleet.Entry{report(0, "a", "b"), report(10, "a", "b")}
-	const open = "fleet-site-bad site/s, fleet-site-bad site/s/2"
+	leaderless := func(second int) fleet.Entry {
+		e := report(second)
+		e.Report.Quorum = false
+		return e
+	}
+	closing := func(tolerated int32) fleet.Entry {
+		e := report(20)
+		e.Report.SilenceSeconds = tolerated
+		return e
+	}
+	const open = "fleet-site-bad site/s/a, fleet-site-bad site/s/b"
 	for name, c := range map[string]struct {
 		history fleet.History
 		want    string
 	}{
-		"silent":     {fleet.History{Entries: bad}, "fleet-site-silent site/s, " + open},
-		"invalid":    {fleet.History{Entries: append(bad[:2:2], fleet.Entry{Received: start, Err: errors.New("no")})}, "fleet-site-invalid site/s, " + open},
-		"unreadable": {fleet.History{Entries: bad, Err: errors.New("no leader")}, open},
-		"deleted":    {fleet.History{Next: 2}, "fleet-site-silent site/s, " + open},
-		"repaired":   {fleet.History{Entries: append(bad[:2:2], report(20))}, "fleet-site-silent site/s"},
+		"silent":          {fleet.History{Entries: bad}, "fleet-site-silent site/s, " + open},
+		"invalid":         {fleet.History{Entries: append(bad[:2:2], fleet.Entry{Received: start, Err: errors.New("no")})}, "fleet-site-invalid site/s, " + open},
+		"unreadable":      {fleet.History{Entries: bad, Err: errors.New("no leader")}, open},
+		"deleted":         {fleet.History{Next: 2}, "fleet-site-silent site/s, " + open},
+		"new code":        {fleet.History{Entries: []fleet.Entry{report(45, "a", "b", "c"), report(55, "a", "b", "c", "once")}}, open + ", fleet-site-bad site/s/c"},
+		"no quorum":       {fleet.History{Entries: []fleet.Entry{leaderless(45), leaderless(55)}}, open + ", fleet-site-bad site/s/no-quorum"},
+		"closed":          {fleet.History{Entries: []fleet.Entry{closing(41)}}, ""},
+		"closed too long": {fleet.History{Entries: []fleet.Entry{closing(39)}}, "fleet-site-silent site/s"},
+		"repaired":        {fleet.History{Entries: append(bad[:2:2], report(20))}, "fleet-site-silent site/s"},
 	} {
 		c.history.Site = "s"
 		before := new(reading).next([]fleet.History{{Site: "s", Entries: bad}}, nil, clock.Now{Wall: start.Add(15 * time.Second)})
 		after := before.next([]fleet.History{c.history}, nil, clock.Now{Wall: start.Add(time.Minute)})
 		var got []string
-		for _, f := range diagnose(after.diagnosed, nil) {
+		for _, f := range append(diagnose(after.sites, nil), after.problems.diagnose()...) {
 			if f.Grade == doctor.Bad {
 				got = append(got, string(f.Code)+" "+f.Subject)
 			}

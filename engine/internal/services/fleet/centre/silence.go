@@ -25,6 +25,7 @@ func (old silenceGroups) regroup(sites []api.FleetSite) silenceGroups {
 	for _, site := range sites {
 		switch {
 		case site.AgeSeconds == nil || time.Duration(*site.AgeSeconds)*time.Second < fleet.IntervalOf(site.Report)*3/2:
+		case *site.AgeSeconds+api.Int64(fleet.IntervalOf(site.Report)*3/2/time.Second) < silenceOf(site.Report):
 		case old[site.Name] != "":
 			groups[site.Name] = old[site.Name]
 		default:
@@ -38,7 +39,7 @@ func (old silenceGroups) regroup(sites []api.FleetSite) silenceGroups {
 		for size < len(overdue) && *overdue[size].ReceivedMs-*first.ReceivedMs <= spread {
 			size++
 		}
-		if size < groupSizeMin || first.State != fleet.Silent {
+		if size < groupSizeMin || first.State != fleet.Silent || first.Tolerated {
 			overdue = overdue[1:]
 			continue
 		}
@@ -49,4 +50,11 @@ func (old silenceGroups) regroup(sites []api.FleetSite) silenceGroups {
 		overdue = overdue[size:]
 	}
 	return groups
+}
+
+func silenceOf(r *api.FleetReport) api.Int64 {
+	if r == nil {
+		return 0
+	}
+	return api.Int64(r.SilenceSeconds)
 }

@@ -22,6 +22,7 @@ func Type() settings.Schema {
 			Name: "interval", Kind: settings.Duration, Default: fleet.IntervalDefault.String(), Min: int64(fleet.IntervalMin), Max: int64(fleet.IntervalMax),
 			Doc: "The time between two reports.",
 		},
+		{Name: fleet.SilenceSetting, Kind: settings.Duration, Max: int64(fleet.SilenceMax), Doc: "How long the site may be silent without a finding, as when it closes overnight."},
 		{Name: order.KeysSetting, Kind: settings.List, Doc: "The owner's public keys. Without them, the site accepts no orders."},
 		{Name: order.IdentitySetting, Secret: true, Check: order.CheckIdentity, Doc: "The age identity that decrypts the site's orders."},
 	}, remotekafka.Settings()...)}

@@ -6,17 +6,19 @@ import (
 	"fmt"
 	"time"
 
+	"cairn/engine/api/fleet"
 	"cairn/engine/api/fleet/order"
 	"cairn/engine/internal/feature"
 	"cairn/engine/internal/servicekit/host"
 	"cairn/engine/internal/servicekit/outbound"
+	"cairn/engine/internal/servicekit/remotekafka"
 	"cairn/engine/internal/servicekit/service"
 	"cairn/engine/internal/servicekit/table"
 )
 
 const (
 	// Path is the znode with the settings.
-	Path = "/cairn/secret/fleet/link"
+	Path = remotekafka.FleetPath
 	// StatusQuery asks a node for the result of its reports. Each release that can report responds
 	// within StatusTimeout.
 	StatusQuery   = "fleet-status"
@@ -41,6 +43,9 @@ func NewStore(env *service.Env) *table.Settings {
 	}
 	s.Admit = func(_ string, values map[string]string) error {
 		stored, _ := s.All() // the write fails too
+		if err := env.Require(feature.Orders2, feature.KnownNodes); err != nil && values[fleet.SilenceSetting] != "" && stored[""][fleet.SilenceSetting] == "" {
+			return fmt.Errorf("%w: %w", ErrOlderRelease, err)
+		}
 		if values[order.KeysSetting] == "" || stored[""][order.KeysSetting] != "" {
 			return nil
 		}

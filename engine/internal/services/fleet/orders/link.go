@@ -73,5 +73,11 @@ func (r *Runner) rotate(ctx context.Context, changes map[string]string) error {
 	if err != nil {
 		return err
 	}
-	return r.settings.Put(ctx, "", values)
+	if err := r.settings.Put(ctx, "", values); err != nil {
+		return err
+	}
+	// A site file that owns [fleet] adopts the new values. If that fails, they only count as drift.
+	adoption := site{Runner: r, body: &order.Body{Site: &api.SiteRequest{Tables: []api.SiteTable{{Kind: linkID}}}}}
+	_ = adoption.Apply(ctx, false)
+	return nil
 }

@@ -1,7 +1,7 @@
 // Package orders runs the orders of a fleet's owner at a site.
 //
 //  1. After each report, the reporter calls Poll, which verifies new records and keeps them in memory.
-//  2. For diff and diagnose, that node replies (replies.go). That needs neither a quorum nor a disk.
+//  2. For a query, that node replies (replies.go). A diagnosis needs neither a quorum nor a disk.
 //  3. For the other kinds, the ensemble's leader stores the order (store.go), and then works on it in
 //     steps that any later leader can continue (work.go). A stored serial is never run again.
 //  4. Each report has the orders' states (status.go).
@@ -55,6 +55,7 @@ type Runner struct {
 	rejected     map[string]api.FleetOrder
 	waits        map[string]string // why the order makes no progress
 	working      map[string]bool   // a goroutine serves this kind
+	stalled      map[string]bool   // the last attempt has failed
 	pollFailures int
 	pollError    string
 }
@@ -69,7 +70,7 @@ type arrival struct {
 func Open(cfg service.Config, env *service.Env, settings *table.Settings, link Link) (_ *Runner, err error) {
 	r := &Runner{
 		node: cfg.NodeID, modelBytesMax: max(limits.ModelBytesMax, int64(cfg.Limits.Memory/8)), env: env, link: link, settings: settings, store: newStore(env),
-		arrived: map[string]*arrival{}, rejected: map[string]api.FleetOrder{}, waits: map[string]string{}, working: map[string]bool{},
+		arrived: map[string]*arrival{}, rejected: map[string]api.FleetOrder{}, waits: map[string]string{}, working: map[string]bool{}, stalled: map[string]bool{},
 	}
 	if _, err := env.Ensemble.Subscribe(catalog.ClusterIDPath, r.followClusterID); err != nil {
 		return nil, err

@@ -115,7 +115,7 @@ func TestForgettingDropsUnstoredOrdersThatChangeTheSite(t *testing.T) {
 		r.arrived[kind] = &arrival{}
 	}
 	r.Forget()
-	if got := slices.Sorted(maps.Keys(r.arrived)); !slices.Equal(got, []string{order.Diagnose, order.Diff}) {
+	if got := slices.Sorted(maps.Keys(r.arrived)); !slices.Equal(got, []string{order.Acknowledge, order.Diagnose, order.Diff}) {
 		t.Errorf("%v remain", got)
 	}
 }

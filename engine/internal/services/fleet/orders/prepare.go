@@ -44,7 +44,14 @@ func (s *site) Prepare(ctx context.Context) (b trial.Baseline, _ error) {
 	if p := problems[linkID]; p != nil && !slices.ContainsFunc(changes, func(c *resource.Change) bool { return c.Resource == linkID }) {
 		return b, errors.New(p[0].Text)
 	}
-	return baselineOf(changes, problems)
+	if b, err = baselineOf(changes, problems); err != nil {
+		return b, err
+	}
+	b.Access = s.savedAccess(changes)
+	if len(table.EncodeJSON(b)) > order.BytesMax {
+		return b, trial.Refuse("the settings to save for a revert exceed %d KiB: change fewer connectors at once", order.BytesMax>>10)
+	}
+	return b, nil
 }
 
 // test refuses a connector's new settings only if they fail twice while the old ones work.
@@ -91,14 +98,11 @@ func baselineOf(changes []*resource.Change, problems map[string][]resource.Probl
 	if len(remains) > remainsMax {
 		b.Remains += fmt.Sprintf(" and %d more", len(remains)-remainsMax)
 	}
-	if len(table.EncodeJSON(b)) > order.BytesMax {
-		return b, trial.Refuse("the settings to save for a revert exceed %d KiB: change fewer connectors at once", order.BytesMax>>10)
-	}
 	return b, nil
 }
 
-// watched returns the link and the connectors that work. If the file removes one of those, its new
-// connectors may be the replacement, and must work too.
+// watched returns the link, the clients and the connectors that work. If the file removes such a
+// connector, its new connectors may be the replacement, and must work too.
 func watched(changes []*resource.Change, problems map[string][]resource.Problem) map[string][]string {
 	all := map[string][]string{linkID: {}}
 	for id, list := range problems {
@@ -109,6 +113,9 @@ func watched(changes []*resource.Change, problems map[string][]resource.Problem)
 		for _, p := range list {
 			all[id] = append(all[id], p.Code)
 		}
+	}
+	if !slices.ContainsFunc(changes, func(c *resource.Change) bool { return c.Kind.Grantee != nil || c.Kind.Name == userKind }) {
+		delete(all, trial.Clients) // the file cannot be the cause
 	}
 	replaces := slices.ContainsFunc(changes, func(c *resource.Change) bool {
 		return all[c.Resource] != nil && (c.Want == nil || c.Changed("state"))

@@ -3,10 +3,13 @@ package orders
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
+	"cairn/engine/api"
 	"cairn/engine/api/backoff"
 	"cairn/engine/api/fleet/order"
+	"cairn/engine/doctor"
 	"cairn/engine/internal/servicekit/offer"
 	"cairn/engine/internal/servicekit/service"
 )
@@ -44,9 +47,12 @@ func (r *Runner) sendReply(ctx context.Context, kind string, a *arrival) (err er
 	ctx, cancel := context.WithTimeout(ctx, replyTimeout)
 	defer cancel()
 	reply := order.Reply{Node: r.node, Quorum: r.env.Ensemble.Status().Serving}
-	if kind == order.Diagnose {
+	switch kind {
+	case order.Acknowledge:
+		reply.Findings, err = r.acknowledge(ctx, a.body.Findings)
+	case order.Diagnose:
 		reply.Archive, err = offer.Find[service.SupportBundle](r.env.Offers)(ctx, archiveBytesMax)
-	} else {
+	default:
 		plan, _, failure := (&site{Runner: r, body: a.body}).submit(ctx, true, true)
 		reply.Plan, err = &plan, failure
 	}
@@ -63,4 +69,18 @@ func (r *Runner) sendReply(ctx context.Context, kind string, a *arrival) (err er
 			return err
 		}
 	}
+}
+
+// acknowledge does what `cairn acknowledge` does at the site.
+func (r *Runner) acknowledge(ctx context.Context, words []string) ([]api.Finding, error) {
+	var all []api.Finding
+	for _, node := range r.env.Diagnoses.All(ctx, r.env.Diagnoses.Diagnose()) {
+		for _, f := range node.Value.Findings {
+			if !slices.ContainsFunc(all, func(other api.Finding) bool { return other.Code == string(f.Code) && other.Subject == f.Subject }) {
+				all = append(all, api.Finding{Grade: string(f.Grade), Code: string(f.Code), Subject: f.Subject, Text: f.Text, Remedy: f.Remedy})
+			}
+		}
+	}
+	defer r.changed.Store(true)
+	return doctor.Acknowledge(all, words, func(path string) error { return r.env.API.Post(ctx, path) })
 }

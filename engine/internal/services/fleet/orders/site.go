@@ -89,15 +89,19 @@ func accepted(plan v1.SitePlan, changes []*resource.Change, err error) ([]*resou
 // Apply implements trial.Site.
 func (s *site) Apply(ctx context.Context, withLosses bool) error {
 	_, err := accepted(s.submit(ctx, false, withLosses))
-	if err == nil {
-		s.models = nil
+	if err != nil {
+		return err
+	}
+	s.models = nil
+	for _, user := range s.revoked() {
+		err = errors.Join(err, s.lockouts().Forget(ctx, user))
 	}
 	return err
 }
 
 // Problems implements trial.Site.
 func (s *site) Problems(ctx context.Context) (map[string][]resource.Problem, error) {
-	all := map[string][]resource.Problem{linkID: nil}
+	all := map[string][]resource.Problem{linkID: nil, trial.Clients: s.lockedOut(ctx)}
 	if err := s.link.Probe(ctx); err != nil {
 		all[linkID] = []resource.Problem{{Text: "no new connection reaches the centre: " + err.Error()}}
 	}

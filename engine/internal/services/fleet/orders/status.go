@@ -8,6 +8,8 @@ import (
 	"cairn/engine/api/fleet"
 	"cairn/engine/api/fleet/order"
 	"cairn/engine/doctor"
+	"cairn/engine/internal/servicekit/offer"
+	"cairn/engine/internal/servicekit/service"
 )
 
 const (
@@ -28,7 +30,27 @@ func (r *Runner) Changed() bool { return r.changed.Load() }
 // Describe returns the orders and their highest serial for a report.
 func (r *Runner) Describe() ([]api.FleetOrder, int64) {
 	r.changed.Store(false)
-	return r.list()
+	list, highest := r.list()
+	last, _ := r.latest(order.Apply)
+	for i, o := range list {
+		if o.Kind != order.Apply || int64(o.Serial) != last.Serial || o.State != order.Kept || last.Applied == "" {
+			continue
+		}
+		if now := r.appliedDigest(); now != "" && now != last.Applied {
+			list[i].Cause = order.Overwritten
+		}
+	}
+	return list, highest
+}
+
+// appliedDigest identifies the site's file without its link, which other orders change. It returns ""
+// without a quorum.
+func (r *Runner) appliedDigest() string {
+	digest, err := offer.Find[service.SiteDigest](r.env.Offers)(linkID)
+	if err != nil {
+		return ""
+	}
+	return digest
 }
 
 // list omits the queries that have succeeded, which would add to an idle site's traffic.

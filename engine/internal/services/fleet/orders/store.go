@@ -32,6 +32,8 @@ type record struct {
 	ID     string `json:"id"`
 	// Digest is the SHA-256 of the sealed order.
 	Digest string `json:"digest"`
+	// Applied is the result of appliedDigest after a site file was kept.
+	Applied string `json:"applied,omitempty"`
 	trial.State
 }
 

@@ -32,6 +32,9 @@ func (r *Runner) work(ctx context.Context, kind string) {
 		} else {
 			r.env.WhileLeader(ctx, func(ctx context.Context) { err = r.advance(ctx, kind) })
 		}
+		r.mu.Lock()
+		r.stalled[kind] = err != nil
+		r.mu.Unlock()
 		delay = min(2*delay, retryMax)
 		if err == nil {
 			delay = pollInterval
@@ -125,8 +128,8 @@ func (r *Runner) run(ctx context.Context, kind string, rec record) (record, erro
 		err = r.updates().CancelOrder(ctx)
 	case blocker != "":
 		r.setWait(kind, blocker)
-	case kind == order.Apply:
-		err = r.runTrial(ctx, rec, &body)
+	case order.HasTrial(kind):
+		err = r.runTrial(ctx, kind, rec, &body)
 	case kind == order.Update:
 		return r.runUpdate(ctx, rec, &body)
 	default:
@@ -153,13 +156,14 @@ func (r *Runner) blocker(kind string) string {
 	switch {
 	case own.state() == order.Trial, kind == order.Update && updating:
 		return ""
-	case kind == order.Apply && updating:
+	case order.HasTrial(kind) && updating:
 		return "an update is in progress"
 	}
 	for _, other := range order.Kinds() {
 		rec, a := r.stored[other], r.arrived[other]
-		excludes := (kind == order.Apply) != (other == order.Apply) && !order.IsQuery(other)
+		excludes := other != kind && (order.HasTrial(kind) || order.HasTrial(other)) && !order.IsQuery(other)
 		switch {
+		case kind == order.Link && rec.state() != order.Trial && r.stalled[other]: // it may need the new link
 		case a != nil && !order.IsQuery(other) && a.Serial < own.Serial: // a rotation may retire its key
 			return fmt.Sprintf("order %d (%s) comes first", a.Serial, other)
 		case excludes && rec.active() && (rec.Serial < own.Serial || rec.state() == order.Trial):
@@ -187,8 +191,7 @@ func (r *Runner) runUpdate(ctx context.Context, rec record, body *order.Body) (r
 }
 
 // runTrial takes steps until the trial ends, or until it cannot begin.
-func (r *Runner) runTrial(ctx context.Context, last record, body *order.Body) error {
-	const kind = order.Apply
+func (r *Runner) runTrial(ctx context.Context, kind string, last record, body *order.Body) error {
 	t := trial.Trial{Site: &site{Runner: r, body: body}, Period: time.Duration(body.TrialSeconds) * time.Second, State: last.State}
 	if err := r.store.load(kind+baselineSuffix, &t.Baseline); err != nil {
 		return err
@@ -211,6 +214,9 @@ func (r *Runner) runTrial(ctx context.Context, last record, body *order.Body) er
 		next.State, began = t.State, now
 		if last.Phase == trial.Checking {
 			attached[baselineSuffix] = t.Baseline
+		}
+		if next.Phase == trial.Kept && kind == order.Apply {
+			next.Applied = r.appliedDigest()
 		}
 		if err := r.save(ctx, kind, last, next, attached); err != nil {
 			return err

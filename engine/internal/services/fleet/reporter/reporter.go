@@ -21,6 +21,7 @@ import (
 	"cairn/engine/api/fleet"
 	"cairn/engine/api/fleet/order"
 	"cairn/engine/ensemble"
+	"cairn/engine/internal/feature"
 	"cairn/engine/internal/servicekit/host"
 	"cairn/engine/internal/servicekit/remotekafka"
 	"cairn/engine/internal/servicekit/service"
@@ -184,9 +185,13 @@ func (r *Reporter) report(ctx context.Context, s *session, config settings.Confi
 	report := collect(ctx, r.env, remotekafka.TrustOf(s.values))
 	demoteRestarts(&report, append(restarting, r.env.Shutdowns.Within(restartGrace)...))
 	report.Node, report.Quorum, report.IntervalSeconds = r.node, quorum, int32(config.Duration("interval")/time.Second)
+	report.SilenceSeconds = int32(config.Duration(fleet.SilenceSetting) / time.Second)
 	report.Sender = strconv.FormatUint(r.nonce+term, 36)
 	if config.Has(order.KeysSetting) {
 		report.ClusterID, report.Orders, report.OrderSerial = r.orders.ClusterID(), states, new(api.Int64(serial))
+		if r.env.Require(feature.Orders2, feature.KnownNodes) == nil {
+			report.OrderVersion = order.Version
+		}
 	}
 	return fleet.Encode(report)
 }

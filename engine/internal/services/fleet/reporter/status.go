@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	// This site's reports do not reach the centre. This is a note until three reports are missing.
-	// Grade: note or bad.
+	// This site's reports do not reach the centre. This is a note until three reports are missing,
+	// and within `tolerated.silence`. Grade: note or bad.
 	codeReportsFailing doctor.Code = "fleet-reports-failing"
 	// Passed: the centre has accepted this site's last report. Grade: ok.
 	codeReportsSent doctor.Code = "fleet-reports-sent"
@@ -85,7 +85,7 @@ func (r *Reporter) linkFindings(s *session) []doctor.Finding {
 		return []doctor.Finding{{Grade: doctor.Fine, Code: codeReportsSent, Subject: "cluster", Text: "this site's reports reach the centre"}}
 	}
 	grade, failing := doctor.Note, time.Duration(status.FailingSeconds)*time.Second
-	if config, err := s.config(); err != nil || failing >= (fleet.MissedMax-1)*config.Duration("interval") {
+	if config, err := s.config(); err != nil || failing >= max((fleet.MissedMax-1)*config.Duration("interval"), config.Duration(fleet.SilenceSetting)) {
 		grade = doctor.Bad
 	}
 	return []doctor.Finding{{

@@ -2,11 +2,15 @@
 // file cannot be undone as a whole, so a trial tests first, and reverts only settings:
 //
 //  1. Checking: it plans, tests changed links on new connections, and saves the old settings.
-//  2. Applying: it makes every change that is neither a loss nor a deletion.
+//  2. Applying: it makes every change that is neither a loss nor a deletion, and removes ACLs.
 //  3. Watching: it waits until the site has been healthy for the trial's period.
 //  4. Committing: it makes the deletions, and the changes whose losses the owner has named.
 //
 // If something that worked still fails after three periods, it restores the saved settings instead.
+// Old passwords and rights are no such settings. A thief's client is refused just like a forgotten one,
+// and the centre can make the link fail. So they return only for a user who is locked out, and only if
+// the order allows that.
+//
 // The caller stores the State after each step. A step whose result is lost can be repeated.
 //
 // The package reads no clock and starts no goroutine. It changes the cluster only through Site.
@@ -69,10 +73,27 @@ type Site interface {
 	Prepare(context.Context) (Baseline, error)
 	// Apply makes the cluster match the file. It can be repeated.
 	Apply(ctx context.Context, withLosses bool) error
-	// Problems has an entry for the link, and for each connector that is meant to run.
+	// Problems has an entry for the link, for Clients, and for each connector that is meant to run.
 	Problems(context.Context) (map[string][]resource.Problem, error)
 	// Restore puts one table of Baseline.Saved, if its resource exists.
 	Restore(context.Context, api.SiteTable) error
+	// RestoreAccess undoes one user's changes. It can be repeated.
+	RestoreAccess(ctx context.Context, user string, a Access) error
+}
+
+// Clients is the key in Site.Problems for the users who are locked out. Their names are the codes.
+const Clients = "a client"
+
+// Everyone is the key in Baseline.Access for the ACLs that apply to all users.
+const Everyone = "*"
+
+// Access is what a file changes for one user.
+type Access struct {
+	// ACLs has the tables that undo the changes.
+	ACLs []api.SiteTable `json:"acls,omitempty"`
+	// Hashes has the old password's, and Role the old role, if the file changes them.
+	Hashes map[string]string `json:"hashes,omitempty"`
+	Role   string            `json:"role,omitempty"`
 }
 
 // Baseline describes the site before the first change.
@@ -81,6 +102,8 @@ type Baseline struct {
 	Saved []api.SiteTable `json:"saved,omitempty"`
 	// Watched has the resources that must work, each with the codes of its past problems.
 	Watched map[string][]string `json:"watched,omitempty"`
+	// Access is by user. It is empty unless the order allows its return.
+	Access map[string]Access `json:"access,omitempty"`
 	// Remains names the changes that a revert leaves.
 	Remains string `json:"remains,omitempty"`
 	// Unchanged means that the cluster already matches the file.
@@ -94,6 +117,8 @@ type State struct {
 	// a night without power must not use up a trial.
 	Elapsed time.Duration `json:"elapsed,omitempty"`
 	Cause   string        `json:"cause,omitempty"`
+	// LockedOut has the users whose lockout has caused the revert, one on each line.
+	LockedOut string `json:"locked_out,omitempty"`
 }
 
 // Trial is one leader's work on an order. Set the exported fields from what is stored.
@@ -170,7 +195,8 @@ func (t *Trial) conclude(err error, passed time.Duration, next Phase, failed Sta
 }
 
 func (t *Trial) watch(ctx context.Context, passed time.Duration) {
-	t.Cause = t.regression(ctx)
+	all, err := t.Site.Problems(ctx)
+	t.Cause = t.regression(all, err)
 	t.Elapsed, t.watched, t.healthy = t.Elapsed+passed, t.watched+passed, t.healthy+passed
 	if t.Cause != "" || !t.wasHealthy {
 		t.healthy = 0
@@ -180,13 +206,12 @@ func (t *Trial) watch(ctx context.Context, passed time.Duration) {
 	case t.wasHealthy && t.healthy >= t.Period:
 		t.State = State{Phase: Committing}
 	case !t.wasHealthy && t.Elapsed >= periodsMax*t.Period && t.watched >= max(warmUpMin, t.Interval()):
-		t.State = State{Phase: Reverting, Cause: t.Cause}
+		t.State = State{Phase: Reverting, Cause: t.Cause, LockedOut: t.lockedOut(all[Clients])}
 	}
 }
 
 // regression describes the first problem that the site did not have before, or returns "".
-func (t *Trial) regression(ctx context.Context) string {
-	all, err := t.Site.Problems(ctx)
+func (t *Trial) regression(all map[string][]resource.Problem, err error) string {
 	if err != nil {
 		return err.Error()
 	}
@@ -200,6 +225,19 @@ func (t *Trial) regression(ctx context.Context) string {
 	return ""
 }
 
+// lockedOut returns State.LockedOut.
+func (t *Trial) lockedOut(problems []resource.Problem) string {
+	users := map[string]bool{}
+	for _, p := range problems {
+		for _, user := range []string{p.Code, Everyone} {
+			if _, saved := t.Baseline.Access[user]; saved && !slices.Contains(t.Baseline.Watched[Clients], p.Code) {
+				users[user] = true
+			}
+		}
+	}
+	return strings.Join(slices.Sorted(maps.Keys(users)), "\n")
+}
+
 // revert restores each resource by itself, so that one failure does not keep the others broken.
 func (t *Trial) revert(ctx context.Context, passed time.Duration) {
 	t.Elapsed += passed
@@ -211,6 +249,13 @@ func (t *Trial) revert(ctx context.Context, passed time.Duration) {
 	}
 	if t.Baseline.Remains != "" {
 		parts = append(parts, "changes remain in "+t.Baseline.Remains)
+	}
+	for user := range strings.FieldsFuncSeq(t.LockedOut, func(r rune) bool { return r == '\n' }) {
+		if err := t.Site.RestoreAccess(ctx, user, t.Baseline.Access[user]); err != nil {
+			parts, retry = append(parts, fmt.Sprintf("cannot restore the access of user %s: %v", user, err)), retry || !IsRefusal(err)
+		} else {
+			parts = append(parts, "but the old access of user "+user+" is restored")
+		}
 	}
 	if !retry || t.Elapsed >= retryTime {
 		t.State = State{Phase: Reverted, Cause: strings.Join(parts, "; ")}

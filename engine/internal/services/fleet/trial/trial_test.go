@@ -3,6 +3,7 @@ package trial
 import (
 	"context"
 	"errors"
+	"maps"
 	"math/rand/v2"
 	"testing"
 	"time"
@@ -13,11 +14,13 @@ import (
 
 // model is a site with one connector, which needs a few seconds after each boot.
 type model struct {
-	random  *rand.Rand
-	fails   func() bool // with the new setting
-	setting string
-	lost    bool
-	up      time.Duration
+	random   *rand.Rand
+	fails    func() bool // with the new setting
+	setting  string
+	lost     bool
+	locked   []resource.Problem // with the new setting
+	restored map[string]bool
+	up       time.Duration
 }
 
 // unreliably makes a change, or fails before or after it.
@@ -33,7 +36,7 @@ func (m *model) unreliably(change func()) error {
 }
 
 func (m *model) Prepare(context.Context) (Baseline, error) {
-	return Baseline{Saved: []api.SiteTable{{Name: m.setting}}, Watched: map[string][]string{"cloud": {"dead-letters"}}}, m.unreliably(func() {})
+	return Baseline{Saved: []api.SiteTable{{Name: m.setting}}, Watched: map[string][]string{"cloud": {"dead-letters"}, Clients: {"earlier"}}, Access: map[string]Access{"till": {}, "earlier": {}, "other": {}}}, m.unreliably(func() {})
 }
 
 func (m *model) Apply(_ context.Context, withLosses bool) error {
@@ -49,6 +52,7 @@ func (m *model) Problems(context.Context) (map[string][]resource.Problem, error)
 	if m.up < 5*time.Second || (m.setting == "new" && m.fails()) {
 		all["cloud"] = append(all["cloud"], resource.Problem{Code: "link-down"})
 	}
+	all[Clients] = m.locked
 	return all, nil
 }
 
@@ -82,6 +86,34 @@ func TestTrialsConverge(t *testing.T) {
 		reverted := stored.Phase == Reverted && m.setting == "old" && !m.lost && total <= 20*time.Minute
 		if kept != (scenario == "good") || kept == reverted {
 			t.Fatalf("seed %d, %s: %+v after %v, with %+v", seed, scenario, stored.State, total, m)
+		}
+	}
+}
+
+func (m *model) RestoreAccess(_ context.Context, user string, _ Access) error {
+	return m.unreliably(func() { m.restored[user] = true })
+}
+
+func TestAccessReturnsOnlyForALockout(t *testing.T) {
+	for seed := range uint64(400) {
+		broken, locked, cancelled := seed&1 != 0, seed&2 != 0, seed&4 != 0
+		m := &model{random: rand.New(rand.NewPCG(seed, 0)), up: time.Hour, fails: func() bool { return broken }, restored: map[string]bool{}, locked: []resource.Problem{{Code: "earlier"}}}
+		if locked {
+			m.locked = append(m.locked, resource.Problem{Code: "till"}, resource.Problem{Code: "unsaved"})
+		}
+		running := Trial{Site: m, Period: time.Minute}
+		for range 100 {
+			running.Step(t.Context(), running.Interval())
+			if cancelled && running.Phase == Watching {
+				running.Abandon("cancelled")
+			}
+		}
+		want := map[string]bool{}
+		if locked && !cancelled {
+			want["till"] = true
+		}
+		if !maps.Equal(m.restored, want) || (running.Phase == Reverted) != (broken || locked || cancelled) {
+			t.Fatalf("seed %d: %+v, restored %v", seed, running.State, m.restored)
 		}
 	}
 }

@@ -18,6 +18,7 @@ func (t acls) kind() *resource.Kind {
 		Name: "mqtt_acl", Stage: resource.Rights, Expand: expand, Loss: resource.DenyLoss,
 		Resolve: func(string, resource.Values, resource.Values) error { return nil }, // the name has every value
 		First:   func(v resource.Values) bool { return v["permission"] == rights.Deny },
+		Grantee: func(v resource.Values) string { return v["user"] },
 		Read: func(ctx context.Context) (map[string]resource.Values, error) {
 			found, err := t.list(ctx, &selection{})
 			return describe(found.ACLs), err

@@ -19,6 +19,7 @@ import (
 	"cairn/engine/access"
 	"cairn/engine/access/acl"
 	"cairn/engine/ensemble"
+	"cairn/engine/internal/auth/activity"
 	"cairn/engine/internal/auth/policy"
 	"cairn/engine/limits"
 	"cairn/platform/observe"
@@ -112,6 +113,7 @@ type Client struct {
 
 	version             uint64 // the table.version of the fields below
 	rules               ruleSet
+	decisions           uint
 	role                access.Role
 	deleted, tableEmpty bool
 	imported            bool // the user or one of its ACLs comes from Mosquitto
@@ -156,13 +158,35 @@ func (c *Client) may(o acl.Operation, name string) bool {
 	case c.role == access.Admin:
 		return true
 	case p.ACLs == policy.Required && !(allowEveryone && c.tableEmpty):
-		return c.rules.allows(&c.who, nameOf(o), name)
+		allowed := c.rules.allows(&c.who, nameOf(o), name)
+		c.recordActivity(o, name, allowed)
+		return allowed
 	case c.role == access.Viewer && o == acl.Write:
 		return false
 	case c.id.Service != "" && (c.id.User != "" || p.ACLs == policy.Transition):
 		c.noteUnenforced(policy.Operation{Operation: o, Name: name})
 	}
 	return true
+}
+
+// recordActivity records the first recordedMax decisions under each version of the ACLs, then a
+// sample, and every refusal. The hub decides for each message and subscriber.
+func (c *Client) recordActivity(o acl.Operation, name string, allowed bool) {
+	const recordedMax, sampling = 256, 61
+	c.decisions++
+	if c.id.Service == "" || (allowed && c.decisions > recordedMax && c.decisions%sampling != 0) {
+		return
+	}
+	user := c.who
+	user.anyClient = true
+	if !allowed && c.rules.allows(&user, nameOf(o), name) {
+		return // the topic belongs to another client ID of the same user
+	}
+	k := activity.Key{User: cmp.Or(c.id.User, anonymous), Action: "read MQTT topic", Name: name}
+	if o == acl.Write {
+		k.Action = "write to MQTT topic"
+	}
+	access.ActivityOf(c.authorizer.deps.Users).Record(k, "", allowed)
 }
 
 // refresh reads the user and its ACLs again if any has changed.
@@ -172,7 +196,7 @@ func (c *Client) refresh() {
 	if version == c.version {
 		return
 	}
-	c.version = version
+	c.version, c.decisions = version, 0
 	c.rules, c.tableEmpty = a.table.rulesOf(cmp.Or(c.id.User, anonymous))
 	c.imported = c.rules.hasImported()
 	if c.id.User != "" {

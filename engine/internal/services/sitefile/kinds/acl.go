@@ -27,6 +27,7 @@ func (a acls) kind() *resource.Kind {
 		Name: "acl", Stage: resource.Rights, Expand: expandACLs, Read: a.read, Loss: resource.DenyLoss,
 		Resolve: func(string, resource.Values, resource.Values) error { return nil }, // the name has every value
 		First:   func(v resource.Values) bool { return v["permission"] == "deny" },
+		Grantee: func(v resource.Values) string { return strings.TrimPrefix(v["principal"], acl.UserPrefix) },
 		Check:   checkACL, Put: changeACL, Delete: changeACL,
 	}
 }

@@ -41,7 +41,7 @@ const columns: Column<FleetSite>[] = [
   {
     title: 'State',
     sort: (s) => Object.keys(states).indexOf(s.state),
-    cell: (s) => <Badge tone={states[s.state].tone}>{states[s.state].label}</Badge>,
+    cell: (s) => (s.tolerated ? <Badge tone="neutral">Silent, tolerated</Badge> : <Badge tone={states[s.state].tone}>{states[s.state].label}</Badge>),
   },
   {
     title: 'Reason',
@@ -88,8 +88,8 @@ function Fleet({ sites }: { sites: FleetSite[] }) {
     [s.name, states[s.state].label, s.reason ?? '', versions(s), orderLabel(mainOrder(s))].some((text) =>
       text.toLowerCase().includes(filter.trim().toLowerCase()),
     )
-  const silent = sites.filter((s) => s.state === 'silent').length
-  const bad = sites.filter((s) => states[s.state].tone === 'bad').length - silent
+  const silent = sites.filter((s) => s.state === 'silent' && !s.tolerated).length
+  const bad = sites.filter((s) => states[s.state].tone === 'bad' && !s.tolerated).length - silent
   return (
     <>
       <Stats>
