@@ -69,8 +69,8 @@ export type FleetLinkSettings = { settings: { [key: string]: string } }
 export type FleetLinkStatus = { error?: string; failing_seconds?: string; node: number; sent_ms?: string }
 export type FleetOrder = { cause?: string; id?: string; kind: string; serial: string; state: string }
 export type FleetProblem = { code: string; subject: string; text: string }
-export type FleetReport = { backlog_bytes?: string; backlog_records?: string; backup_age_seconds?: string; cluster_id?: string; disk_used_percent: number; interval_seconds: number; node: number; nodes: number; nodes_online: number; notes?: Array<string>; order_serial?: string; orders?: Array<FleetOrder>; problem_count?: number; problems?: Array<FleetProblem>; quorum: boolean; sender: string; trust?: Array<FleetTrust>; versions?: Array<string> }
-export type FleetSite = { age_seconds?: string; name: string; reason?: string; received_ms?: string; repeated?: boolean; report?: FleetReport; state: "silent" | "duplicate" | "invalid" | "bad" | "unknown" | "never-seen" | "ok" }
+export type FleetReport = { backlog_bytes?: string; backlog_records?: string; backup_age_seconds?: string; cluster_id?: string; disk_used_percent: number; interval_seconds: number; node: number; nodes: number; nodes_online: number; notes?: Array<string>; order_serial?: string; order_v?: number; orders?: Array<FleetOrder>; problem_count?: number; problems?: Array<FleetProblem>; quorum: boolean; sender: string; silence_s?: number; trust?: Array<FleetTrust>; versions?: Array<string> }
+export type FleetSite = { age_seconds?: string; name: string; reason?: string; received_ms?: string; repeated?: boolean; report?: FleetReport; state: "silent" | "duplicate" | "invalid" | "bad" | "unknown" | "never-seen" | "ok"; tolerated?: boolean }
 export type FleetTrust = { cas?: Array<string>; client_ca?: string }
 export type Group = { deleted_unread?: string; lag?: string; member_count: number; name: string; protocol_type: string; state: string; topics: Array<string>; type: string }
 export type GroupDetail = { assignor?: string; deleted_unread?: string; lag?: string; member_count: number; members: Array<GroupMember>; name: string; partitions: Array<GroupPartition>; protocol_type: string; state: string; topics: Array<string>; type: string }
@@ -344,6 +344,7 @@ export interface Routes {
   "GET /groups/{group}/lag": { args: { path: { group: string } }; result: LagHistory }
   "DELETE /groups/{group}/offsets/{topic}": { args: { path: { group: string; topic: string }; query?: { partition?: Array<number | string> } }; result: undefined }
   "POST /groups/{group}/reset": { args: { path: { group: string }; body: OffsetReset }; result: OffsetResetResult }
+  "POST /lockouts/{user}/acknowledge": { args: { path: { user: string } }; result: undefined }
   "POST /loss-previews": { args: { body: PlannedChange }; result: LossPreview }
   "GET /machine": { args: { query?: { node?: number | string } }; result: NodeMachine }
   "GET /machine/history": { args: { query?: { node?: number | string; minutes?: number | string } }; result: MetricHistory }

@@ -41,7 +41,8 @@ const columns: Column<FleetSite>[] = [
   {
     title: 'State',
     sort: (s) => Object.keys(states).indexOf(s.state),
-    cell: (s) => (s.tolerated ? <Badge tone="neutral">Silent, tolerated</Badge> : <Badge tone={states[s.state].tone}>{states[s.state].label}</Badge>),
+    cell: (s) =>
+      s.tolerated ? <Badge tone="neutral">Silent, tolerated</Badge> : <Badge tone={states[s.state].tone}>{states[s.state].label}</Badge>,
   },
   {
     title: 'Reason',
