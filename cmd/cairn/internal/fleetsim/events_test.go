@@ -11,7 +11,7 @@ import (
 
 // newOrder returns the command line for a new site file, or for a change of the link alone.
 func (s *scenario) newOrder(l *laptop, shop *trackedShop) []string {
-	if !shop.isOnline() || s.random.IntN(3) > 0 {
+	if s.random.IntN(3) > 0 {
 		return s.newFile(l, shop)
 	}
 	s.latest.interval++

@@ -23,8 +23,8 @@ func TestMonth(t *testing.T) {
 	}
 	simulate(t, 1, func(w *world) {
 		l, chat := w.startFleet(), w.startWebhook()
-		l.run("notify", "add", "chat", "--url", chat.url, "--ignore", "fleet-site-silent")
-		s := l.addShop("shop", 1)
+		l.run("notify", "add", "chat", "--url", chat.url)
+		s := l.addShop("shop", 1, "--tolerated-silence", max(16*hour, 25*time.Minute).String())
 		var want []string
 		for day := 1; day <= days; day++ {
 			for range 10 {
@@ -36,7 +36,7 @@ func TestMonth(t *testing.T) {
 				s.cutPowerDuringDelivery(hour / 2)
 			case days * 2 / 3:
 				s.revokeUplinkFor(10 * time.Minute)
-				want = []string{"opened fleet-site-bad site/shop", "resolved fleet-site-bad site/shop"}
+				want = []string{"opened fleet-site-bad site/shop/link-topic-waiting", "resolved fleet-site-bad site/shop/link-topic-waiting"}
 			}
 			if day%4 == 1 {
 				s.setOnline(false)

@@ -74,7 +74,7 @@ func newScenario(w *world) *scenario {
 		s.backUpShop(shop)
 		s.shops = append(s.shops, shop)
 	}
-	s.laptops, s.centreBackup = []*laptop{l}, s.centre.backUp()
+	s.laptops, s.centreBackup = []*laptop{l, l.clone()}, s.centre.backUp()
 	return s
 }
 
