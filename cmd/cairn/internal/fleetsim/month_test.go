@@ -36,7 +36,10 @@ func TestMonth(t *testing.T) {
 				s.cutPowerDuringDelivery(hour / 2)
 			case days * 2 / 3:
 				s.revokeUplinkFor(10 * time.Minute)
-				want = []string{"opened fleet-site-bad site/shop/link-topic-waiting", "resolved fleet-site-bad site/shop/link-topic-waiting"}
+				want = []string{ // the shop and the centre both notice it
+					"opened fleet-site-bad site/shop/link-topic-waiting", "opened user-locked-out user/shop",
+					"resolved fleet-site-bad site/shop/link-topic-waiting", "resolved user-locked-out user/shop",
+				}
 			}
 			if day%4 == 1 {
 				s.setOnline(false)
@@ -80,7 +83,7 @@ func (s *shop) revokeUplinkFor(d time.Duration) {
 	time.Sleep(d)
 }
 
-// checkEvents compares all notifications so far with lines of the form "STATE CODE SUBJECT".
+// checkEvents compares all notifications so far with sorted lines of the form "STATE CODE SUBJECT".
 func (h *webhook) checkEvents(want []string) {
 	h.w.Helper()
 	var got []string
@@ -91,5 +94,6 @@ func (h *webhook) checkEvents(want []string) {
 			got = append(got, fmt.Sprint(e.State, " ", e.Code, " ", e.Subject))
 		}
 	}
+	slices.Sort(got)
 	h.w.must(expect(slices.Equal(got, want), "the notifications are %q, want %q: %s", got, want, h.received()))
 }
