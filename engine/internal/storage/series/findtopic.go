@@ -1,6 +1,7 @@
 package series
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,8 +19,8 @@ import (
 const namesakeRunsMax = 200
 
 // SelectTopic returns the newest run that has a topic, from a selected run backwards. It stays within
-// that run's cluster. If the name has belonged to several topics, it takes the one that existed at
-// the end of the period, and the restore names the one before.
+// that run's cluster. If the name has belonged to several topics, or a restore has rolled the topic
+// back, it takes the one that existed at the end of the period, and the restore names the others.
 func (r *Repository) SelectTopic(ctx context.Context, from Selection, topic string, period Period, identities []age.Identity) (Selection, error) {
 	finder := topicFinder{repository: r, name: topic, identities: identities, known: map[string]*archive.Topic{}}
 	defer finder.close()
@@ -29,6 +30,8 @@ func (r *Repository) SelectTopic(ctx context.Context, from Selection, topic stri
 		}
 	}
 	var found *archive.Topic
+	var named []*archive.Topic // the branches that the notes name
+	var newer time.Time        // of the last visited run that has the name
 	result, searched := from, 0
 	for m, err := range r.runsUpTo(ctx, from.Run) {
 		var t *archive.Topic
@@ -51,20 +54,73 @@ func (r *Repository) SelectTopic(ctx context.Context, from Selection, topic stri
 			result.skipped = nil // the topic was deleted before those runs
 		case found == nil:
 			found, result.Run, searched = t, m.Run, 1
-		case t != nil && !found.Lineage().Related(t.Lineage()):
-			if period.Until.IsZero() || m.Time.Before(period.Until) {
-				result.notes = []string{describeNamesake(topic, m.Run)}
-				return result, nil
+		case t != nil && !m.coveredBy(t, found) && !m.coveredBy(t, named...):
+			switch {
+			case period.prefers(m.Time, newer):
+				later := result.Run
+				found, named, result = t, nil, Selection{Run: m.Run}
+				if m.Time.Before(period.Until) {
+					result.notes = []string{describeSuccessor(topic, later)}
+				}
+			case !found.Lineage().Related(t.Lineage()):
+				result.notes = append(result.notes, describeNamesake(topic, m.Run))
+				if period.IsZero() || len(found.Ancestors) == 0 {
+					return result, nil
+				}
+				named = append(named, t) // a producer may have recreated the topic before a rollback
+			case !m.Time.Add(futureMax).Before(period.Since):
+				named, result.notes = append(named, t), append(result.notes, describeRollback(topic, m.Run))
 			}
-			found, result = t, Selection{Run: m.Run}
 		case period.IsZero() && searched > namesakeRunsMax:
 			return result, nil
+		}
+		if t != nil {
+			newer = m.Time
 		}
 	}
 	if found == nil {
 		return Selection{}, fmt.Errorf("run %d of series %s has no topic %q, and neither has an earlier intact run", from.Number, from.Series, topic)
 	}
 	return result, nil
+}
+
+// NameOmitted is like SelectTopic for a run that the user has chosen: it only adds the notes.
+func (r *Repository) NameOmitted(ctx context.Context, run Selection, topic string, period Period, identities []age.Identity) (Selection, error) {
+	open := Period{Since: cmp.Or(period.Since, time.UnixMilli(-1))}
+	found, err := r.SelectTopic(ctx, run, topic, open, identities)
+	if found.Series == run.Series && found.Number == run.Number {
+		run.notes = found.notes
+	}
+	return run, err
+}
+
+// coveredBy reports whether one of some later topics continues all the run's offsets of a topic.
+func (m *manifest) coveredBy(t *archive.Topic, later ...*archive.Topic) bool {
+	return slices.ContainsFunc(later, func(other *archive.Topic) bool {
+		for i := range t.Partitions {
+			if m.Partitions[KeyOf(t.ID, i)].End > other.Lineage().Shared(t.Lineage(), i) {
+				return false
+			}
+		}
+		return true
+	})
+}
+
+// prefers reports whether the period belongs to a topic rather than to its successor. The topic was
+// replaced at an unknown time between its last run and the successor's first.
+func (p Period) prefers(last, successor time.Time) bool {
+	endsBetween := p.Until.Before(successor) && p.Since.Before(last)
+	return !p.Until.IsZero() && (!last.Before(p.Until) || endsBetween)
+}
+
+func describeRollback(topic string, last Run) string {
+	return fmt.Sprintf("a restore rolled topic %s back after %s, and the records that it discarded are not included; to restore them, add --series %s --run %d",
+		topic, last.Time.UTC().Format(time.RFC3339), last.Series, last.Number)
+}
+
+func describeSuccessor(topic string, last Run) string {
+	return fmt.Sprintf("topic %s was replaced around the end of the period, and the later topic is not included; to restore that one, add --series %s --run %d",
+		topic, last.Series, last.Number)
 }
 
 func describeNamesake(topic string, last Run) string {

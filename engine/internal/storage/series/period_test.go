@@ -125,3 +125,33 @@ func TestARecreatedTopicIsNotJoinedWithItsNamesake(t *testing.T) {
 		t.Errorf("up to hour 7, got %v with the notes %q", got, notes)
 	}
 }
+
+func TestTheRecordsBeforeARollbackAreChosenOrNamed(t *testing.T) {
+	s, rolledBack := newSite(t, 1), orders(2, 0, 6)
+	rolledBack.Ancestors = []lineage.Ancestor{{ID: []byte{1}, Ends: []int64{3}}}
+	s.runWith(hour(3), orders(1, 0, 3))
+	s.runWith(hour(9), orders(1, 0, 9))
+	s.runWith(hour(12), orders(1, 0, 12))
+	s.runWith(hour(20), rolledBack)
+	for _, c := range []struct {
+		period  Period
+		records int
+		note    string
+	}{
+		{Period{hour(3), hour(12)}, 9, ""},
+		{Period{hour(3), hour(15)}, 9, "--run 4"},
+		{Period{hour(13), hour(15)}, 0, "--run 3"},
+		{Period{Since: hour(0)}, 6, "--run 3"},
+	} {
+		got, _, notes := s.restoreOrders(c.period)
+		text := strings.Join(notes, "; ")
+		if len(got) != c.records || !strings.Contains(text, c.note) || strings.Count(text, "--run") != min(len(c.note), 1) {
+			t.Errorf("%v: got %v with the notes %q", c.period, got, notes)
+		}
+	}
+	chosen := must(s.Select(t.Context(), 4, time.Time{}))
+	chosen = must(s.NameOmitted(t.Context(), chosen, "orders", Period{Until: hour(12)}, []age.Identity{s.identity}))
+	if chosen.Number != 4 || len(chosen.notes) != 1 {
+		t.Errorf("with --run 4, got %+v", chosen)
+	}
+}

@@ -77,7 +77,7 @@ func RestoreCommand() *cobra.Command {
 			return importKafka(c, args)
 		}
 		if location, _ := c.Flags().GetString("from"); location != "" {
-			if err := restoreRun(c, location); err != nil {
+			if err := restoreFrom(c, location); err != nil {
 				return fmt.Errorf("restore: %w", err)
 			}
 			return nil

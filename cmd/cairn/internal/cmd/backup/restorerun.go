@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 
 	"github.com/spf13/cobra"
 
@@ -11,6 +12,9 @@ import (
 	"cairn/cmd/cairn/internal/cli"
 	"cairn/engine/node"
 )
+
+// runFlags apply only to scheduled backups.
+var runFlags = []string{"run", "at", "series", "signing-key-file", "skip-damaged", "since", "until"}
 
 func addRunFlags(c *cobra.Command) {
 	f := c.Flags()
@@ -32,7 +36,7 @@ func checkRunFlags(c *cobra.Command, args []string) error {
 			return cli.Usage("--%s cannot be %q", name, flag.DefValue)
 		}
 	}
-	selector, other := cli.FirstSet(c, "run", "at", "series", "signing-key-file", "skip-damaged", "since", "until"), cli.FirstSet(c, "cancel", "data", "memory", "from-zookeeper", "zookeeper-logs", "passphrase-file")
+	selector, other := cli.FirstSet(c, runFlags...), cli.FirstSet(c, "cancel", "data", "memory", "from-zookeeper", "zookeeper-logs")
 	switch from := f.Changed("from"); {
 	case f.Changed("as") && !f.Changed("topic"):
 		return cli.Usage("--as requires --topic")
@@ -50,8 +54,25 @@ func checkRunFlags(c *cobra.Command, args []string) error {
 	return nil
 }
 
+// restoreFrom restores what --from names: scheduled backups, or the file of a full backup.
+func restoreFrom(c *cobra.Command, location string) error {
+	if info, err := os.Stat(location); err != nil || !info.Mode().IsRegular() {
+		return restoreRun(c, location)
+	}
+	if flag := cli.FirstSet(c, runFlags...); flag != "" {
+		return cli.Usage("--%s applies only to scheduled backups, and %s is a file", flag, location)
+	}
+	if full, err := restoreIfFull(c, location, location); full || err != nil {
+		return err
+	}
+	return cli.Usage("%s is not a full backup; to restore znodes from it, omit --from", location)
+}
+
 // restoreRun restores a run of a scheduled backup.
 func restoreRun(c *cobra.Command, location string) error {
+	if c.Flags().Changed("passphrase-file") {
+		return cli.Usage("--from cannot be combined with --passphrase-file, because %s is not a file", location)
+	}
 	r, err := repositoryOf(c, location)
 	if err != nil {
 		return err
@@ -73,6 +94,8 @@ func restoreRun(c *cobra.Command, location string) error {
 	run, err := r.Select(c.Context(), number, at)
 	if err == nil && topic != "" && number == 0 {
 		run, err = r.SelectTopic(c.Context(), run, topic, period, keys.Identities())
+	} else if err == nil && !period.IsZero() {
+		run, err = r.NameOmitted(c.Context(), run, topic, period, keys.Identities())
 	}
 	if err != nil {
 		return explainBucketTLS(err)
