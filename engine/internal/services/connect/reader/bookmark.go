@@ -29,6 +29,8 @@ type progress struct {
 	// Lost is the number of records from Offset to End that were counted as deleted.
 	End  int64 `json:"end,omitempty"`
 	Lost int64 `json:"lost,omitempty"`
+	// Unread means that Offset is only where a restore has made the partition start.
+	Unread bool `json:"unread,omitempty"`
 }
 
 // recovered returns how many of the lost records a range of offsets has at least.
@@ -68,13 +70,16 @@ func (all bookmarks) relatedTo(name string, t lineage.Topic) bookmarks {
 	return slices.DeleteFunc(slices.Clone(all), func(b bookmark) bool { return b.Name != name || !t.Related(b.Topic) })
 }
 
-// resume returns the first offset of a restored partition that was not delivered from any earlier
-// topic. Of the records from there on, so many were counted as lost, and so many may be repeated.
+// resume returns the first offset of a restored partition after all that were delivered from
+// earlier topics. Of the records from there on, so many were counted as lost, and so many may be
+// repeated. Lost records before a delivered one stay lost, because they would arrive out of order.
 func (all bookmarks) resume(t lineage.Topic, partition int) (offset, recovered, repeated int64) {
 	all = slices.DeleteFunc(slices.Clone(all), func(b bookmark) bool { return partition >= len(b.Partitions) })
 	offset = t.Start(partition)
-	for _, b := range all {
-		offset = max(offset, min(b.Partitions[partition].Offset, t.Shared(b.Topic, partition)))
+	for i, b := range all {
+		if p := b.Partitions[partition]; !p.Unread || i == 0 { // older bookmarks may have been dropped
+			offset = max(offset, min(p.Offset, t.Shared(b.Topic, partition)))
+		}
 	}
 	for _, b := range all {
 		p, shared := b.Partitions[partition], t.Shared(b.Topic, partition)

@@ -51,3 +51,21 @@ func TestOnlyTheNewestBookmarksAreKept(t *testing.T) {
 		t.Errorf("%d bookmarks take %d bytes", len(all), size)
 	}
 }
+
+func TestOmittedRecordsAreReadOnlyInOrder(t *testing.T) {
+	original := lineage.Topic{ID: []byte{1}}
+	period := original.Restored([]byte{2}, []int64{310}, []int64{320})
+	whole := period.Restored([]byte{3}, nil, []int64{320})
+	for inPeriod, want := range map[progress][2]int64{
+		{Offset: 320}: {320, 0},
+		{Offset: 310, End: 320, Lost: 10, Unread: true}: {300, 20},
+	} {
+		all := bookmarks{
+			{Topic: original, Partitions: []progress{{Offset: 300, End: 320, Lost: 20}}},
+			{Topic: period, Partitions: []progress{inPeriod}},
+		}
+		if at, recovered, _ := all.resume(whole, 0); [2]int64{at, recovered} != want {
+			t.Errorf("after %+v, got offset %d with %d recovered, want %v", inPeriod, at, recovered, want)
+		}
+	}
+}

@@ -54,6 +54,11 @@ func (r *Reader[P]) storeBookmark(ctx context.Context, b *bookmark, id [16]byte)
 	if b.Topic, err = r.Lineages.ByID(id); err != nil {
 		return err
 	}
+	for i, at := range b.Partitions {
+		if start := b.Topic.Start(i); start > 0 && max(at.Offset, at.Attempted) <= start {
+			b.Partitions[i].Unread, b.Partitions[i].Attempted = true, 0
+		}
+	}
 	b.Topic.Starts = nil
 	if next, err := r.Lineages.Current(ctx, b.Name, [16]byte{}); err == nil {
 		for i, at := range b.Partitions {
