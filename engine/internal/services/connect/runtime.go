@@ -53,6 +53,7 @@ type Deps struct {
 	NodeCertificate func(*tls.ClientHelloInfo) (*tls.Certificate, error)
 	Logins          *admission.Budget
 	Schemas         task.Schemas
+	Centre          func() task.Centre
 	// Kafka is nil if this node does not serve Kafka. It then neither runs nor manages connectors.
 	Kafka *Kafka
 	// DialPeer connects to ServePeer on another node. It is nil on a standalone node.

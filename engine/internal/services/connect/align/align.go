@@ -10,7 +10,10 @@
 // discards the result.
 package align
 
-import "iter"
+import (
+	"iter"
+	"slices"
+)
 
 // Record identifies a record that a link copies.
 type Record struct {
@@ -38,6 +41,8 @@ type Source struct {
 	Written int64
 	// Orphaned is the target's offset below which it had records that a restore took from the source.
 	Orphaned int64
+	// Remapped means that Written and Orphaned are from a partition with another set of sources.
+	Remapped bool
 	// Compacted means that newer records have replaced the ones that the log lacks.
 	Compacted bool
 }
@@ -81,7 +86,8 @@ type Result struct {
 	// Doubtful is how many of the records to send the target may already have.
 	Doubtful int64
 	// Lost counts the delivered records that neither side has. It is exact for an exclusive target
-	// without compaction, and otherwise an upper bound. Uncertain means that more may be missing.
+	// without compaction or remapping, and otherwise an upper bound. Uncertain means that more may
+	// be missing.
 	Lost      int64
 	Uncertain bool
 }
@@ -105,6 +111,9 @@ func lost(t Target, sources []Source, r Result, kept int64) (bound int64) {
 			bound += max(min(s.Deleted, s.Written-kept), 0)
 		}
 		bound += max(s.Orphaned-kept, 0)
+	}
+	if slices.ContainsFunc(sources, func(s Source) bool { return s.Remapped }) {
+		return bound
 	}
 	missing := max(written-kept, 0)
 	if !countable {

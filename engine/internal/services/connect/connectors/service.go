@@ -21,6 +21,7 @@ import (
 	"cairn/engine/internal/services/connect/connectrest"
 	"cairn/engine/internal/services/connect/governor"
 	"cairn/engine/internal/services/connect/stored"
+	"cairn/engine/internal/services/connect/task"
 	"cairn/engine/internal/services/connect/transform"
 	"cairn/engine/internal/services/connect/transform/steps"
 	"cairn/engine/internal/services/connect/transform/transformapi"
@@ -109,7 +110,7 @@ func openRuntime(cfg *service.Config, env *service.Env) (*connect.Runtime, *tran
 	d := connect.Deps{
 		Ensemble: env.Ensemble, Clock: env.Clock, Log: env.Observer.Log, Ready: env.Ready, ClockSynchronised: env.Health.ClockSynchronised,
 		MayStoreSecrets: env.Cluster.MayStoreSecrets, NodeCertificate: env.Accounts.CA.NodeCertificate, Logins: env.Accounts.Logins,
-		Schemas: schemas, Dial: env.Dial,
+		Schemas: schemas, Dial: env.Dial, Centre: func() task.Centre { return offer.Find[task.Centre](env.Offers) },
 	}
 	if b := env.Broker; b != nil {
 		d.Kafka = &connect.Kafka{Catalog: b.Catalog, Serve: b.ServeLocal, Holds: holder.New(metastore.New(env.Ensemble), b)}

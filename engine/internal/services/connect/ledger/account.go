@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"math"
+	"reflect"
 	"sync"
 
 	"cairn/engine/internal/servicekit/expiry"
@@ -52,7 +53,7 @@ func (a *Account) Load(stored Book) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.book, a.saved = stored.Merged(a.book), a.version
-	if !maps.Equal(a.book, stored) {
+	if !maps.EqualFunc(a.book, stored, func(a, b Entry) bool { return reflect.DeepEqual(a, b) }) {
 		a.touch()
 	}
 }
@@ -66,6 +67,15 @@ func (a *Account) Add(i task.Incident) int64 {
 		a.touch()
 	}
 	return added
+}
+
+// Withdraw implements task.Ledger.
+func (a *Account) Withdraw(code task.Code, key string) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.book.withdraw(code, key) {
+		a.touch()
+	}
 }
 
 // Settle implements task.Ledger.

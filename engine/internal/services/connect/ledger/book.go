@@ -35,6 +35,9 @@ type Entry struct {
 	Total int64 `json:"total,omitempty"`
 	// Allowed is the number of incidents since the last one without task.Incident.Allowed.
 	Allowed int64 `json:"allowed,omitempty"`
+	// Keyed has the latest incidents with a key. Copies of an entry share it, so it is never modified.
+	// Older releases drop it, and then show the withdrawn incidents again.
+	Keyed []Keyed `json:"keyed,omitempty"`
 	// Stamp is zero until the latest incident is stored.
 	Stamp expiry.Stamp `json:"stamp,omitzero"`
 }
@@ -63,6 +66,9 @@ func (b Book) add(i task.Incident) (added int64, changed bool) {
 		if e.Text, e.Place = i.Text, i.Place; len(e.Text) > textBytesMax {
 			e.Text = strings.ToValidUTF8(e.Text[:textBytesMax], "") + "…"
 		}
+		if i.Key != "" {
+			e.remember(Keyed{Key: i.Key, Number: e.Incidents, Records: added})
+		}
 		if added == 0 {
 			e.Uncounted++
 		}
@@ -88,7 +94,7 @@ func (b Book) Merged(other Book) Book {
 	merged := Book{}
 	maps.Copy(merged, b)
 	for code, e := range other {
-		if e.Incidents > merged[code].Incidents {
+		if e.follows(merged[code]) {
 			merged[code] = e
 		}
 	}
@@ -97,7 +103,7 @@ func (b Book) Merged(other Book) Book {
 
 // Open returns the codes that have incidents beyond the marks, in order.
 func (b Book) Open(marks Marks) []task.Code {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(b)), func(code task.Code) bool { return b[code].Incidents <= marks[code].Incidents })
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(b)), func(code task.Code) bool { return b[code].Incidents <= b[code].cleared(marks[code]).Incidents })
 }
 
 // Closed returns the marks after the given codes have been acknowledged.
@@ -113,7 +119,7 @@ func (b Book) Closed(marks Marks, codes []task.Code) Marks {
 // Findings returns a finding for each open code. command is the one that acknowledges them.
 func (b Book) Findings(marks Marks, command string) (list []task.Finding) {
 	for _, code := range b.Open(marks) {
-		e, m := b[code], marks[code]
+		e, m := b[code], b[code].cleared(marks[code])
 		records := e.Records - m.Records
 		text := headline(e.Effect, records, e.Uncounted > m.Uncounted)
 		if e.Place != "" {

@@ -37,8 +37,8 @@ const (
 	Altered  Effect = "altered"  // delivered, but incomplete, split or out of order
 )
 
-// Incident is an event that has harmed records, and that cannot be undone. The runtime adds up the
-// incidents of each code, and shows them as one finding for seven days or until it is acknowledged.
+// Incident is an event that has harmed records. The runtime adds up the incidents of each code, and
+// shows them as one finding for seven days or until it is acknowledged.
 type Incident struct {
 	Code Code
 	// Effect must be the same for all incidents of a code.
@@ -50,6 +50,8 @@ type Incident struct {
 	Text string
 	// Place, unless empty, follows that count, as in "12 records may be missing from the backups".
 	Place string
+	// Key, unless empty, lets Ledger.Withdraw find the incident.
+	Key string
 	// Total means that Records is the sum over the connector's life, which the type stores itself. Only
 	// its growth counts, so the task can report it after each commit and again when it starts.
 	Total bool
@@ -75,6 +77,8 @@ func (e *Env) Incident(i Incident) {
 type Ledger interface {
 	// Add records an incident, and returns the number of records that had not been counted before.
 	Add(Incident) int64
+	// Withdraw takes the incidents with a key out of their finding, because their harm is undone.
+	Withdraw(code Code, key string)
 	// Settle records the dead letters among some inputs.
 	Settle(Outcome)
 }

@@ -76,6 +76,8 @@ type Env struct {
 	Kafka func(...kgo.Opt) (*kgo.Client, error)
 	// Lineages tells where this cluster's topics came from. It may be nil in tests.
 	Lineages Lineages
+	// Centre returns nil without the fleet service. Call it only in Run. It may be nil in tests.
+	Centre func() Centre
 	// Schemas is this cluster's schema registry. It may be nil in tests.
 	Schemas Schemas
 	// NodeCertificate returns this node's certificate from the cluster's CA, which it creates if needed.
@@ -96,6 +98,12 @@ type Env struct {
 // Remote returns the task's way to its remote system.
 func (e *Env) Remote() outbound.Remote {
 	return outbound.Remote{Config: e.Config, Clock: e.Clock, Log: e.Log, Dial: e.Dial}
+}
+
+// Centre is what a site knows about the centre of its fleet.
+type Centre interface {
+	// CentreID returns the cluster ID that the last report has seen, or "". It costs no traffic.
+	CentreID(context.Context) string
 }
 
 // Schemas is a schema registry, with full access.

@@ -51,6 +51,7 @@ func (c *comparison) openSource(s *stream) align.Source {
 	return align.Source{
 		SourceLog: l, Start: start, Acked: acked, End: max(acked, min(h.Reached, l.Seek(kafkaclient.Latest))),
 		Deleted: max(min(start, s.At.Offset)-h.Floor, 0), Written: h.Written, Orphaned: h.Orphaned, Compacted: compacts(settings),
+		Remapped: h.Remapped,
 	}
 }
 

@@ -26,6 +26,7 @@ type gapDetector struct {
 	unassign func(*topic)
 	// unalignRestored reports whether a target topic was restored, and if so prepares its refill.
 	unalignRestored func(*topic) bool
+	addDeficit      func(target string, records int64)
 	incident        func(task.Incident)
 	config          settings.Config
 	// hasAllowance reports whether the monthly allowance has bytes left.
@@ -81,8 +82,13 @@ func (g *gapDetector) checkReplacement(ctx context.Context, t *topic) error {
 		s.written = 0
 	}
 	g.touch(sent...)
-	if lost > 0 || (uncertain && g.direction == up) {
-		g.reportGap(lost, fmt.Sprintf("target topic %s was replaced", t.target))
+	switch cause := fmt.Sprintf("target topic %s was replaced", t.target); {
+	case g.direction == up && (lost > 0 || uncertain):
+		g.addDeficit(t.target, lost)
+		g.incident(task.Incident{Code: codeTargetGap, Effect: task.Gap, Key: t.target, Records: lost,
+			Text: cause + "; unless that topic is restored from a backup, lower the connector's offsets to send the missing records again"})
+	case lost > 0:
+		g.reportGap(lost, cause)
 	}
 	return nil
 }

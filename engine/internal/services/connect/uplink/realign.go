@@ -33,6 +33,8 @@ type history struct {
 	// While the stream is Unaligned, Written is its stream.written in the previous target topic.
 	Unaligned bool  `json:"unaligned,omitempty"`
 	Written   int64 `json:"written,omitempty"`
+	// Remapped is align.Source.Remapped.
+	Remapped bool `json:"remapped,omitempty"`
 }
 
 // truncate forgets the source offsets from end on, which get other records.
@@ -134,6 +136,7 @@ func (r *runner) realign(ctx context.Context, of *stream) error {
 	for i, s := range group {
 		r.move(s, moves[i], target.End)
 	}
+	r.reduceDeficit(of.topic, surplus(target, sources, moves)-found.Doubtful)
 	r.reportAlignment(of, found)
 	return nil
 }
@@ -141,8 +144,12 @@ func (r *runner) realign(ctx context.Context, of *stream) error {
 // adoptTarget gives unaligned streams their partitions in the new target topic, which it creates if
 // the backup lacks it. They keep their partitions, unless the topic is empty.
 func (r *runner) adoptTarget(ctx context.Context, streams []*stream) error {
+	before := map[*stream]int32{}
+	for _, s := range streams {
+		before[s] = s.partition
+	}
 	for _, group := range kafkaclient.GroupBy(streams, func(s *stream) *topic { return s.topic }) {
-		t := group[0].topic
+		t, emptied := group[0].topic, false
 		meta, err := r.locate(ctx, t)
 		if err != nil {
 			return err
@@ -157,12 +164,19 @@ func (r *runner) adoptTarget(ctx context.Context, streams []*stream) error {
 			}
 			r.unalign(t) // it may have been replaced again
 			t.targetID = meta.ID
-			if !slices.ContainsFunc(slices.Collect(maps.Values(ends)), func(end int64) bool { return end > 0 }) {
+			emptied = !slices.ContainsFunc(slices.Collect(maps.Values(ends)), func(end int64) bool { return end > 0 })
+			if emptied {
 				r.unassign(t)
 			}
 		}
 		if err := r.mapPartitions(ctx, t, len(meta.Leaders)); err != nil {
 			return err
+		}
+		if emptied && slices.ContainsFunc(group, func(s *stream) bool { return s.partition != before[s] }) {
+			for _, s := range streams {
+				s.history.Remapped = true
+			}
+			r.touch(streams...)
 		}
 	}
 	return nil

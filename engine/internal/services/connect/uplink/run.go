@@ -46,6 +46,7 @@ type runner struct {
 	schemas   schemas
 	gaps      gapDetector
 	retention retentionChecker
+	recheck   recheck
 
 	// streams are those of the selected topics, by topic and partition.
 	streams    []*stream
@@ -163,7 +164,7 @@ func newRunner(env *task.Env, d direction) (r *runner, local *kafkaclient.Client
 	r.gaps = gapDetector{
 		direction: d, target: r.target, sender: r.sender,
 		streams: func() []*stream { return r.streams }, touch: r.touch, unassign: r.unassign, unalignRestored: r.unalignRestored, incident: r.incident,
-		config: c, hasAllowance: func() bool { r.account(); return r.allowance() != 0 },
+		addDeficit: r.addDeficit, config: c, hasAllowance: func() bool { r.account(); return r.allowance() != 0 },
 	}
 	r.retention = retentionChecker{
 		direction: d, target: r.target.Client, link: &r.link,
@@ -225,6 +226,7 @@ func (r *runner) round(ctx context.Context) (progress bool, err error) {
 	r.account()
 	if r.direction == up { // this cluster's topics are followed even while the link is down
 		r.follow(ctx)
+		r.recheckCluster(ctx)
 		if err := r.rest(ctx); err != nil {
 			return false, err
 		}
@@ -252,6 +254,7 @@ func (r *runner) round(ctx context.Context) (progress bool, err error) {
 		r.checkTargets(ctx)
 	}
 	if r.restored == nil {
+		r.recheckTopics(ctx)
 		r.gaps.verifyTargets(ctx)
 	}
 	r.publish()

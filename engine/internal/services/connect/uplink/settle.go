@@ -66,6 +66,7 @@ func (r *runner) settle(ctx context.Context, s *stream) error {
 func (r *runner) delivered(s *stream, p *piece) {
 	r.Sent, r.Restamped = r.Sent+int64(p.count), r.Restamped+int64(p.restamped)
 	s.topic.deliveredAt = time.Now()
+	r.recheck.deliveredAt = s.topic.deliveredAt
 	r.env.Meters.Records.Add(int64(p.count))
 	r.env.Meters.Bytes.Add(p.payload)
 	if s.refusals = 0; s.countMax > 0 {

@@ -61,6 +61,8 @@ type totals struct {
 	Lost      int64 `json:"lost,omitempty"`
 	// Refilled counts the records that were queued again for a restored target.
 	Refilled int64 `json:"refilled,omitempty"`
+	// Deficits is by target topic. Older releases drop it.
+	Deficits map[string]deficit `json:"deficits,omitempty"`
 	// Inexact means that Lost includes offsets that may not have held a record.
 	Inexact bool          `json:"inexact,omitempty"`
 	Usage   traffic.Usage `json:"usage"`

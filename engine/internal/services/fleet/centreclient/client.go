@@ -32,11 +32,12 @@ const (
 
 // Client connects at its first request. It is not safe for concurrent use.
 type Client struct {
-	remote outbound.Remote
-	meter  traffic.Meter
-	kafka  *kafkaclient.Client // nil unless the last request has reached the centre
-	topics map[string]*kafkaclient.Topic
-	inbox  inbox
+	remote    outbound.Remote
+	meter     traffic.Meter
+	kafka     *kafkaclient.Client // nil unless the last request has reached the centre
+	topics    map[string]*kafkaclient.Topic
+	inbox     inbox
+	clusterID string
 }
 
 // New returns a client for the settings of a link. It adds its traffic to bytes.
@@ -51,6 +52,9 @@ func (c *Client) Close() {
 		c.kafka = nil
 	}
 }
+
+// ClusterID returns the centre's cluster ID on the latest connection, or "" before the first.
+func (c *Client) ClusterID() string { return c.clusterID }
 
 // Report writes a report.
 func (c *Client) Report(ctx context.Context, report []byte) error {
@@ -148,7 +152,7 @@ func (c *Client) describe(ctx context.Context, topic string) (_ *kafkaclient.Top
 		if err != nil {
 			return nil, err
 		}
-		c.topics[topic] = topics[topic]
+		c.topics[topic], c.clusterID = topics[topic], c.kafka.Cluster()
 	}
 	return c.topics[topic], c.topics[topic].Err
 }

@@ -52,6 +52,7 @@ type Reporter struct {
 	reporting   sync.Mutex // held by a session's goroutine, so that the next begins after it has ended
 
 	session      atomic.Pointer[session] // nil without a link; only follow writes it
+	centreID     atomic.Pointer[string]  // as of this node's last report
 	networkBytes atomic.Int64
 	reachedUntil atomic.Int64 // a monotonic time; see ProbeUnlessRecent
 	sent, failed atomic.Int64
@@ -80,6 +81,8 @@ func Open(cfg service.Config, env *service.Env, store *table.Settings) (_ *Repor
 		return nil, err
 	}
 	env.Host.Answer(link.StatusQuery, host.Decoded(func(zxid int64) (any, error) { return r.localStatus(zxid), nil }))
+	r.centreID.Store(new(""))
+	env.Host.Answer(centreIDQuery, host.Decoded(func(struct{}) (any, error) { return r.centreID.Load(), nil }))
 	r.unsubscribe, err = store.Follow(r.follow)
 	return r, err
 }
@@ -200,6 +203,7 @@ func (r *Reporter) send(ctx context.Context, s *session, config settings.Config,
 	limited, cancel := context.WithTimeout(ctx, sendTimeout)
 	defer cancel()
 	err := client.Report(limited, report)
+	r.centreID.Store(new(client.ClusterID()))
 	if err == nil {
 		r.record(s, "")
 		r.orders.Poll(limited, config, client)

@@ -24,6 +24,25 @@ const (
 // olderLeader is the error after a downgrade, or after a node of an older release has returned.
 const olderLeader = "the ensemble's leader runs an older release, which sends no reports; upgrade all nodes"
 
+// centreIDQuery asks the node that reports for the result of CentreID.
+const centreIDQuery = "fleet.centre-id"
+
+// CentreID returns the centre's cluster ID as of the site's last report, or "" if that is unknown.
+// It sends nothing to the centre. Connectors find it among the offers, as a task.Centre.
+func (r *Reporter) CentreID(ctx context.Context) (id string) {
+	if r.session.Load() == nil {
+		return ""
+	}
+	ensemble := r.env.Ensemble.Status()
+	if roleOf(&ensemble) != follower || ensemble.Leader == 0 {
+		return *r.centreID.Load()
+	}
+	ctx, cancel := context.WithTimeout(ctx, link.StatusTimeout)
+	defer cancel()
+	_ = r.env.Host.Ask(ctx, int32(ensemble.Leader), centreIDQuery, struct{}{}, &id) // the ID is then unknown
+	return id
+}
+
 // Link returns the masked settings, and the status of the node that reports. It needs no quorum.
 func (r *Reporter) Link(ctx context.Context) api.FleetLink {
 	s := r.session.Load()

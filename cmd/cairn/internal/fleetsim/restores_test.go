@@ -1,0 +1,84 @@
+package fleetsim
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+)
+
+// openShop returns a shop whose uplink also copies the topic stock, and may create target topics.
+func openShop(w *world) (_ *laptop, _ *shop, file string) {
+	l := w.startFleet()
+	s := l.addShop("north", 1, "--config=interval=30s")
+	for _, topic := range []string{"north.sales", "north.stock"} {
+		l.run("acl", "allow", "north", "create", "read", "write", "describe-configs", "--topic", topic)
+	}
+	s.run("topic", "create", "stock", "--partitions", "3")
+	file = strings.Replace(s.file(firstVersion), "'sales'\nsite", "'sales,stock'\nsite", 1)
+	l.run(l.push(file, s.name)...)
+	return l, s, file
+}
+
+func (s *shop) awaitGap(want bool) {
+	s.w.Helper()
+	time.Sleep(time.Minute)
+	s.w.eventually(fmt.Sprintf("the shop reports a gap: %t", want), func() error {
+		findings := s.findings()
+		return expect(strings.Contains(findings, codeGap) == want, "%s", findings)
+	})
+}
+
+func TestAnIdleUplinkNoticesARestoredCentre(t *testing.T) {
+	simulate(t, 1, func(w *world) {
+		l, s, file := openShop(w)
+		backup := s.centre.backUp()
+		l.run("topic", "create", "north.stock", "--partitions", "1") // the uplink will create three
+		for i := range 3 {
+			s.run("produce", "stock", "--partition", fmt.Sprint(i), "a", "b")
+		}
+		delivered := func() error {
+			values, err := s.centre.consume("north.stock")
+			return expect(len(values) == 6, "%v, %v", values, err)
+		}
+		w.eventually("the uplink delivers", delivered)
+		time.Sleep(2 * time.Minute)
+		s.centre.restore(backup)
+		time.Sleep(2 * time.Minute)
+		w.eventually("the uplink notices", func() error { return contains(s.get("/doctor"), "remote.cluster.id") })
+		l.run(l.push(file+fmt.Sprintf("remote.cluster.id = %q\n", s.centre.id()), s.name)...)
+		w.eventually("the uplink refills", delivered)
+		s.awaitGap(false)
+	})
+}
+
+func TestARestoredIdleTopicIsRefilledAndEndsItsGap(t *testing.T) {
+	simulate(t, 1, func(w *world) {
+		l, s, _ := openShop(w)
+		backUp := func(name string) string {
+			file := w.path(name)
+			s.centre.target.asRoot("backup", "--all", "--no-encryption", "--to", file)
+			return file
+		}
+		restore := func(file string) {
+			l.run("topic", "delete", s.centreTopic())
+			s.centre.target.asRoot("restore", "--from", file, "--topic", s.centreTopic())
+			time.Sleep(5 * time.Minute)
+			s.run("produce", "stock", "a")
+		}
+		s.sell(3)
+		s.checkRecords()
+		original := backUp("original.cairn")
+		s.sell(2)
+		s.checkRecords()
+		l.run("topic", "delete", s.centreTopic())
+		s.sell(1)
+		s.awaitGap(true)
+
+		restore(backUp("recreated.cairn"))
+		s.awaitGap(true)
+		restore(original)
+		s.checkRecords()
+		s.awaitGap(false)
+	})
+}
