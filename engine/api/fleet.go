@@ -20,7 +20,7 @@ type FleetReport struct {
 	Trust            []FleetTrust   `json:"trust,omitempty" doc:"For the site's reports, and for its links that differ. Earlier releases omit it."`
 	OrderSerial      *Int64         `json:"order_serial,omitempty" doc:"The highest serial of the orders that the site has received. Absent if it accepts no orders."`
 	Orders           []FleetOrder   `json:"orders,omitempty" doc:"The last order of each kind that changes the site, and the orders that it has rejected."`
-	OrderVersion     int32          `json:"order_v,omitempty" doc:"2 if all nodes accept the kinds link and acknowledge."`
+	OrderVersion     int32          `json:"v,omitempty" doc:"2 if all nodes accept the kinds link and acknowledge."`
 	SilenceSeconds   int32          `json:"silence_s,omitempty" doc:"How long the site may be silent without a finding."`
 }
 

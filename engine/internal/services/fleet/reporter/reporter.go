@@ -36,6 +36,8 @@ const (
 	// roleCheckInterval is the longest time until a new leader reports.
 	roleCheckInterval = 5 * time.Second
 	startGrace        = 30 * time.Second
+	// nonceLimit gives five digits. Each byte of a report costs a site 22 kB a month.
+	nonceLimit = 1 << 25
 	// sendTimeout ends an attempt that a centre keeps alive by responding slowly.
 	sendTimeout = 3 * time.Minute
 )
@@ -76,7 +78,7 @@ type outcome struct {
 
 // Open follows the link's settings.
 func Open(cfg service.Config, env *service.Env, store *table.Settings) (_ *Reporter, err error) {
-	r := &Reporter{node: cfg.NodeID, env: env, started: make(chan struct{}), nonce: rand.Uint64()}
+	r := &Reporter{node: cfg.NodeID, env: env, started: make(chan struct{}), nonce: rand.Uint64N(nonceLimit)}
 	if r.orders, err = orders.Open(cfg, env, store, r); err != nil {
 		return nil, err
 	}
