@@ -167,3 +167,23 @@ func TestServersAreKnownByEveryName(t *testing.T) {
 type here struct{ net.Conn }
 
 func (here) LocalAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(192, 0, 2, 99), Port: 9093} }
+
+func TestABrowserKeepsItsCertificate(t *testing.T) {
+	a, _ := New("cairn")
+	other, _ := New("cairn")
+	issue := func(ca *Authority, requested, address string) string {
+		s, _ := ca.Server(func() []string { return []string{address} })
+		c, err := s.Certificate(&tls.ClientHelloInfo{ServerName: requested, Conn: here{}, SupportedProtos: []string{"h2", "http/1.1"}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return string(c.Certificate[0])
+	}
+	if issue(a, "press.local", "192.0.2.1") != issue(a, "press.local", "192.0.2.2") || issue(a, "", "2001:db8::1") != issue(a, "", "2001:db8::2") {
+		t.Error("a restart with another address changes the certificate")
+	}
+	first, _ := a.Server(nil)
+	if second, _ := other.Server(nil); first.key.Equal(second.key) {
+		t.Error("a new CA keeps the old key")
+	}
+}

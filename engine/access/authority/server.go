@@ -2,9 +2,14 @@ package authority
 
 import (
 	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/hkdf"
+	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
+	"fmt"
+	"math/big"
 	"net"
 	"net/netip"
 	"slices"
@@ -22,12 +27,24 @@ type Server struct {
 	made map[string]*tls.Certificate
 }
 
-// Server generates a private key for a node and returns the issuer of that node's certificates. The
-// names function must return the node's current addresses and host names, the most commonly used
-// first.
+// Server returns the issuer of a node's certificates. The names function must return the node's current
+// addresses and host names, the most commonly used first.
+//
+// A browser's exception holds for one certificate, so the same CA and names always give the same one.
+// The private key is derived from the CA's, which every node has anyway.
 func (a *Authority) Server(names func() []string) (*Server, error) {
-	key, err := newKey()
-	return &Server{authority: a, key: key, names: names}, err
+	secret, err := a.key.Bytes()
+	if err != nil {
+		return nil, err
+	}
+	for { // one value in 2^32 exceeds the order of the curve
+		if secret, err = hkdf.Key(sha256.New, secret, nil, "cairn server key", 32); err != nil {
+			return nil, err
+		}
+		if key, err := ecdsa.ParseRawPrivateKey(elliptic.P256(), secret); err == nil {
+			return &Server{authority: a, key: key, names: names}, nil
+		}
+	}
 }
 
 const (
@@ -40,22 +57,7 @@ const (
 // SNI. Including any requested name is safe, because clients trust the cluster CA only to assert
 // that a node belongs to the cluster.
 func (s *Server) Certificate(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
-	var names []string
-	if hello.ServerName != "" && len(hello.ServerName) <= 253 {
-		names = append(names, strings.ToLower(hello.ServerName))
-	}
-	if hello.Conn != nil {
-		if a, ok := hello.Conn.LocalAddr().(*net.TCPAddr); ok {
-			names = append(names, a.AddrPort().Addr().Unmap().WithZone("").String())
-		}
-	}
-	for _, name := range s.names() {
-		if name = certifiable(name); len(names) < namesMax && name != "" && !slices.Contains(names, name) {
-			names = append(names, name)
-		}
-	}
-	slices.Sort(names)
-	names = slices.Compact(names)
+	names := s.namesFor(hello)
 	id := strings.Join(names, " ")
 	s.mu.Lock()
 	c := s.made[id]
@@ -74,6 +76,35 @@ func (s *Server) Certificate(hello *tls.ClientHelloInfo) (*tls.Certificate, erro
 	}
 	s.made[id] = c
 	return c, nil
+}
+
+// namesFor gives a browser no name that it cannot have asked for, so that its certificate outlasts a new
+// DHCP lease or a temporary IPv6 address.
+func (s *Server) namesFor(hello *tls.ClientHelloInfo) []string {
+	browser, overIPv4 := slices.Contains(hello.SupportedProtos, "h2"), false
+	var names []string
+	if hello.ServerName != "" && len(hello.ServerName) <= 253 {
+		names = append(names, strings.ToLower(hello.ServerName))
+	}
+	if browser && names != nil {
+		return names
+	}
+	if hello.Conn != nil {
+		if a, ok := hello.Conn.LocalAddr().(*net.TCPAddr); ok {
+			names = append(names, a.AddrPort().Addr().Unmap().WithZone("").String())
+			overIPv4 = a.IP.To4() != nil
+		}
+	}
+	for _, name := range s.names() {
+		if a, _ := netip.ParseAddr(name); browser && overIPv4 && a.Is6() && !a.IsLoopback() {
+			continue
+		}
+		if name = certifiable(name); len(names) < namesMax && name != "" && !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
 }
 
 // certifiable returns a host in the form that a certificate needs. It returns "" for a wildcard
@@ -103,7 +134,10 @@ func (s *Server) make(names []string) (*tls.Certificate, error) {
 			template.IPAddresses = append(template.IPAddresses, a.AsSlice())
 		}
 	}
-	der, err := create(template, s.authority.certificate, s.key.Public(), s.authority.key)
+	serial := sha256.Sum256(fmt.Appendf(nil, "%s %q", s.authority.fingerprint, names))
+	template.NotBefore, template.NotAfter, template.SerialNumber = always, forever, new(big.Int).SetBytes(serial[:15])
+	// Without a source of randomness, the signature is deterministic (RFC 6979).
+	der, err := x509.CreateCertificate(nil, template, s.authority.certificate, s.key.Public(), s.authority.key)
 	if err != nil {
 		return nil, err
 	}
