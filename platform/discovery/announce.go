@@ -1,10 +1,12 @@
 package discovery
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"net"
 	"net/netip"
+	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -17,12 +19,13 @@ const refreshInterval = 3 * time.Second
 
 // Announcer responds to mDNS queries for this machine's services until it is closed.
 type Announcer struct {
-	host     string
-	floating netip.Addr
-	log      *slog.Logger
-	changed  chan struct{} // capacity 1; signals a call of Set
-	cancel   context.CancelFunc
-	done     chan struct{}
+	host         string
+	floating     netip.Addr
+	ownsHostName bool
+	log          *slog.Logger
+	changed      chan struct{} // capacity 1; signals a call of Set
+	cancel       context.CancelFunc
+	done         chan struct{}
 
 	mu       sync.Mutex // protects services
 	services []Service
@@ -47,7 +50,7 @@ type stationKey struct {
 // the Announcer sends no responses: see the package comment.
 func (n *Network) Announce(host string, log *slog.Logger) *Announcer {
 	ctx, cancel := context.WithCancel(context.Background())
-	a := &Announcer{host: domain(host), floating: n.Floating, log: log, changed: make(chan struct{}, 1), cancel: cancel, done: make(chan struct{})}
+	a := &Announcer{host: domain(host), floating: n.Floating, ownsHostName: n.OwnsHostName, log: log, changed: make(chan struct{}, 1), cancel: cancel, done: make(chan struct{})}
 	go a.run(ctx)
 	return a
 }
@@ -137,6 +140,9 @@ func (a *Announcer) update(interfaces []net.Interface, services []Service) (last
 			link = append(link, p.Addr())
 		}
 		z := newZone(a.host, services, link, machine)
+		if a.ownsHostName {
+			z.addAlias(LocalName()+".", a.host)
+		}
 		for _, group := range groups(near) {
 			key := stationKey{i.Index, group.To4() != nil}
 			s := a.stations[key]
@@ -170,4 +176,11 @@ func (a *Announcer) logChange(what string, arguments ...any) {
 		a.lastLogged = what
 		a.log.Info(what, arguments...)
 	}
+}
+
+// LocalName returns this machine's host name in the domain .local.
+func LocalName() string {
+	name, _ := os.Hostname() // it cannot fail on Linux
+	name, _, _ = strings.Cut(strings.ToLower(name), ".")
+	return cmp.Or(name, "localhost") + ".local"
 }

@@ -42,8 +42,10 @@ type Network struct {
 	// machine's.
 	Floating netip.Addr
 
-	system func(ctx context.Context, host string) ([]netip.Addr, error) // nil: the system's resolver
-	links  func() ([]*link, error)                                      // nil: openLinks
+	// OwnsHostName means that no other program announces this machine, so Announce adds its host name.
+	OwnsHostName bool
+	system       func(ctx context.Context, host string) ([]netip.Addr, error) // nil: the system's resolver
+	links        func() ([]*link, error)                                      // nil: openLinks
 
 	mu         sync.Mutex // protects the fields below; never held while blocking
 	names      map[string]*name

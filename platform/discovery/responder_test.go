@@ -241,3 +241,13 @@ func FuzzResponder(f *testing.F) {
 		}
 	})
 }
+
+func TestAnAliasHasTheHostsAddresses(t *testing.T) {
+	z := newZone(testHost, []Service{{Kind: "_cairn._tcp", Instance: "a", Port: 1}}, []netip.Addr{netip.MustParseAddr("192.0.2.1")}, nil)
+	for _, name := range []string{"press-3.local.", testHost} {
+		z.addAlias(name, testHost)
+		if a := z[keyFor(name, dns.TypeA)]; len(a) != 1 || a[0].Header().Name != name || z.match(dns.Question{Name: name, Qtype: dns.TypeAAAA, Qclass: dns.ClassINET}) == nil {
+			t.Errorf("%s has %v", name, a)
+		}
+	}
+}

@@ -66,6 +66,21 @@ func newZone(host string, services []Service, link, machine []netip.Addr) zone {
 	return z
 }
 
+// addAlias gives another name the addresses of the host.
+func (z zone) addAlias(alias, host string) {
+	if z[keyFor(alias, dns.TypeNSEC)] != nil {
+		return
+	}
+	for _, key := range z.present(host, dns.TypeA, dns.TypeAAAA) {
+		for _, rr := range z[key] {
+			rr = dns.Copy(rr)
+			rr.Header().Name = alias
+			z[keyFor(alias, key.kind)] = append(z[keyFor(alias, key.kind)], rr)
+			z.addNSEC(rr.Header())
+		}
+	}
+}
+
 // addNSEC adds an NSEC record, which lists the record types that a name has. It serves as the
 // negative response to queries for any other type; without it, a resolver would wait until its
 // timeout (RFC 6762, section 6.1).

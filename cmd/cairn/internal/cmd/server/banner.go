@@ -38,7 +38,7 @@ func printBanner(out io.Writer, cfg *configs.Config, n *node.Node) {
 	}
 	onImage := len(machineSections) > 0 // such a machine has no shell and no browser
 	if a := at["http"]; a != nil && onImage {
-		b.WriteString(remoteConsole(a))
+		b.WriteString(remoteConsole(a, own))
 	} else if a != nil {
 		fmt.Fprintf(&b, "  %-10s http://%s/ui/\n", "Console", localAddress(a))
 		if remote := reachableAddress(a, own); remote != localAddress(a) {
@@ -111,16 +111,16 @@ func reachableAddress(listener net.Addr, own []netip.Addr) string {
 
 // remoteConsole returns the banner's line that tells users of other machines where the web console
 // is, or "" if they cannot reach it.
-func remoteConsole(listener net.Addr) string {
+func remoteConsole(listener net.Addr, own []netip.Addr) string {
 	a, ok := listener.(*net.TCPAddr)
 	if !ok || a.IP.IsLoopback() {
 		return ""
 	}
-	host := a.IP.String()
-	if a.IP.IsUnspecified() {
-		host = "ADDRESS"
+	urls := "https://" + net.JoinHostPort(discovery.LocalName(), strconv.Itoa(a.Port)) + "/ui/"
+	if address := reachableAddress(a, own); !a.IP.IsUnspecified() || address != localAddress(a) {
+		urls += " or https://" + address + "/ui/"
 	}
-	return fmt.Sprintf("  %-10s https://%s/ui/ from another computer\n", "Console", net.JoinHostPort(host, strconv.Itoa(a.Port)))
+	return fmt.Sprintf("  %-10s %s from another computer\n", "Console", urls)
 }
 
 // clientFlag returns the flag that a command on this machine needs to reach a listener, or "" if
