@@ -78,22 +78,26 @@ packages: ## Build .deb, .rpm, archives and an OCI image in bin/packages (ARCH=a
 	cd packaging && $(GO) run ./build -out ../bin/packages -arch '$(ARCH)'
 
 .PHONY: image
-image: ## Build the disk images in bin/images (BOARDS=pi for one board; UPDATE_KEY=FILE adds signed updates; SECURE_BOOT_KEY=FILE signs for Secure Boot; SETUP=code or off restricts the setup in a browser)
+image: ## Build the disk images in bin/images (BOARDS=pi for one board; UPDATE_KEY=FILE replaces your default key for updates; SECURE_BOOT_KEY=FILE signs for Secure Boot; SETUP=code or off restricts the setup in a browser)
 	cd cmd/cairn-image && $(BUILD) -o ../../bin/cairn-image .
 	mkdir -p bin/images
-	set -e; export SOURCE_DATE_EPOCH=$$(packaging/version --epoch); for board in $(BOARDS); do \
+	set -e; export SOURCE_DATE_EPOCH=$$(packaging/version --epoch); \
+	key=$(if $(filter undefined,$(origin UPDATE_KEY)),$$(bin/cairn-image update-key),'$(firstword $(UPDATE_KEY))'); \
+	for board in $(BOARDS); do \
 		arch=$$board; [ $$board != pi ] || arch=arm64; \
 		GOOS=linux GOARCH=$$arch $(BUILD) -buildvcs=true -tags appliance,nethttpomithttp2 -o bin/images/cairn-$$arch ./cmd/cairn; \
 		[ '$(FETCH)' = no ] || cmd/cairn-image/fetch $(if $(filter backports,$(KERNEL)),--backports) bin/debian $$arch || \
 			{ echo 'cannot check for a newer kernel; make image FETCH=no builds from the packages in bin/debian' >&2; exit 1; }; \
 		bin/cairn-image build --board $$board --version '$(VERSION)' --cairn bin/images/cairn-$$arch \
-			--packages bin/debian --out bin/images/cairn-$$board.img --trust '$(firstword $(UPDATE_KEY))' --setup '$(or $(SETUP),open)' \
+			--packages bin/debian --out bin/images/cairn-$$board.img --trust "$$key" --setup '$(or $(SETUP),open)' \
 			$$([ -n '$(SECURE_BOOT_KEY)' ] && [ $$board != pi ] || echo --xz); \
 		[ -z '$(SECURE_BOOT_KEY)' ] || [ $$board = pi ] || bin/cairn-image sign --key '$(SECURE_BOOT_KEY)' \
 			--out bin/images/cairn-$$board.img --xz bin/images/cairn-$$board.img; \
-		[ -z '$(UPDATE_KEY)' ] || bin/cairn-image bundle $(UPDATE_KEY:%=--key %) \
+		[ -z "$$key" ] || bin/cairn-image bundle $(or $(UPDATE_KEY:%=--key %),--key "$$key") \
 			--out bin/images/cairn-$$board.update bin/images/cairn-$$board.img; \
-	done
+	done; \
+	if [ -n "$$key" ]; then echo "Back up $$key, and keep it private: these machines accept only updates that it has signed."; \
+	else echo 'These images have no update key, so their machines can never be updated.'; fi
 
 .PHONY: repositories
 repositories: ## Build signed apt and dnf repositories in bin/repositories (CAIRN_GPG_KEY names the key)

@@ -32,7 +32,7 @@ func rootCommand() *cobra.Command {
 		SilenceErrors: true,
 		Version:       version,
 	}
-	root.AddCommand(configCommand(), buildCommand(), inspectCommand(), flashCommand(flash.ThisHost()), bundleCommand(), secureBootKeyCommand(), signCommand())
+	root.AddCommand(configCommand(), buildCommand(), inspectCommand(), flashCommand(flash.ThisHost()), bundleCommand(), updateKeyCommand(), secureBootKeyCommand(), signCommand())
 	return root
 }
 

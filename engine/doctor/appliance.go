@@ -13,6 +13,8 @@ const (
 	codeBootUnclean Code = "boot-unclean"
 	// The data partition of the disk image, or its file system, does not fill the disk. Grade: note.
 	codeDiskSpaceUnused Code = "disk-space-unused"
+	// The disk image was built without an update key, so only reflashing can update it. Grade: note.
+	codeUpdateKeyMissing Code = "update-key-missing"
 	// A kernel option of the disk image has no effect, or needs a reboot. Grade: note.
 	codeKernelOptionIgnored Code = "kernel-option-ignored"
 	// On a machine with the disk image and several networks, a gateway or the path behind it has
@@ -25,7 +27,7 @@ const (
 
 var applianceCodes = map[string]Code{
 	"unclean boot": codeBootUnclean, "unused space": codeDiskSpaceUnused, "kernel option": codeKernelOptionIgnored,
-	"failed route": codeRouteFailed, "stalled network": codeInterfaceStalled,
+	"failed route": codeRouteFailed, "stalled network": codeInterfaceStalled, "no update key": codeUpdateKeyMissing,
 }
 
 func (d *diagnosis) appliance(problems []ApplianceProblem) {

@@ -10,7 +10,7 @@ import (
 func TestEachProblemOfAnApplianceIsAFinding(t *testing.T) {
 	for kind, code := range map[string]Code{
 		host.UncleanBoot: "boot-unclean", host.UnusedSpace: "disk-space-unused", host.FailedRoute: "route-failed",
-		host.KernelOption: "kernel-option-ignored", host.StalledNetwork: "interface-stalled",
+		host.KernelOption: "kernel-option-ignored", host.StalledNetwork: "interface-stalled", host.NoUpdateKey: "update-key-missing",
 	} {
 		for severe, grade := range map[bool]Grade{false: Note, true: Bad} {
 			root := host.Root(t.TempDir())

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"io"
 	"slices"
 	"time"
@@ -15,6 +16,7 @@ import (
 	"cairn/engine/internal/control/endpoints"
 	"cairn/engine/internal/control/health"
 	"cairn/engine/internal/control/hostmon"
+	"cairn/engine/internal/control/metastore"
 	"cairn/engine/internal/control/restart"
 	"cairn/engine/internal/control/zkconfig"
 	"cairn/engine/internal/storage/scrub"
@@ -117,7 +119,22 @@ func (n *Node) openReports() error {
 		Cluster: n.cluster, Broker: n.broker, ZooKeeper: n.zookeeper, Link: n.linkListener, Policy: &n.policy,
 		Addresses: n.Addresses, Conditions: n.health.Conditions, Networks: n.deps.Networks, Services: n.listeners,
 	})
+	n.guardReset()
 	return nil
+}
+
+// guardReset keeps a machine with the image from erasing a node that its cluster needs.
+func (n *Node) guardReset() {
+	machine := n.appliance()
+	if machine == nil || machine.OnReset == nil {
+		return
+	}
+	machine.OnReset(func() error {
+		ctx, cancel := context.WithTimeout(context.Background(), metastore.RequestTimeout)
+		defer cancel()
+		return n.restartLock().CheckErasable(ctx)
+	})
+	n.onClose("reset check", func() error { machine.OnReset(nil); return nil })
 }
 
 func (n *Node) restartLock() *restart.Lock {

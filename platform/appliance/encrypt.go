@@ -55,7 +55,7 @@ func (c *encryption) convert(q status.Conversion) (commit func() error, _ error)
 		return nil, err
 	}
 	if q.TPM {
-		if _, err := ownTPM.Seal([]byte("test"), nil); err != nil {
+		if err := probeTPM(); err != nil {
 			return nil, err
 		}
 	}
@@ -215,4 +215,9 @@ func writeFiles(files map[string][]byte) error {
 		}
 	}
 	return vfs.OS().SyncDir(dataDir)
+}
+
+func probeTPM() error {
+	_, err := ownTPM.Seal([]byte("test"), nil)
+	return err
 }

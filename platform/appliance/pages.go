@@ -2,6 +2,7 @@ package appliance
 
 import (
 	"encoding/json"
+	"fmt"
 	"io"
 	"mime"
 	"net/http"
@@ -35,6 +36,7 @@ func (m *machine) operations() status.Operations {
 		Restart: func() { m.ending.whenSafe(reboot) }, Off: func() { m.ending.whenSafe(powerOff) },
 		AddPeer: m.addPeer, Peers: m.peers.all, Admin: m.settingsStore.admin, SharedSettings: m.sharedSettings,
 		Encryption: m.crypt.operations(), SetClock: m.setClockTo, OnTime: func(confirm func() error) { m.clock.confirm.Store(&confirm) },
+		OnReset: func(check func() error) { m.resetCheck.Store(&check) },
 	}
 }
 
@@ -84,6 +86,11 @@ func (m *machine) trySettings(file []byte) error {
 func (m *machine) reset(q status.Erasing) error {
 	if m.versions.owner == nil {
 		return errNoUpdates
+	}
+	if check := m.resetCheck.Load(); check != nil && *check != nil && !q.Force {
+		if err := (*check)(); err != nil {
+			return fmt.Errorf("%w. A forced reset (--force) skips this check", err)
+		}
 	}
 	if q.KeepSettings && m.crypt.on() {
 		return m.crypt.resetEncrypted()

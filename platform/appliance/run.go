@@ -82,12 +82,13 @@ type machine struct {
 	mu      sync.Mutex // protects service; no other lock is taken while it is held
 	service service
 
-	ending  *ending
-	node    *local
-	network atomic.Pointer[network.State] // nil until the first interface appears
-	clock   wallClock
-	lights  lights
-	peers   peerList
+	ending     *ending
+	node       *local
+	network    atomic.Pointer[network.State] // nil until the first interface appears
+	clock      wallClock
+	resetCheck atomic.Pointer[func() error] // see status.Operations.OnReset
+	lights     lights
+	peers      peerList
 }
 
 // Run is the main function of PID 1. It does not return.

@@ -147,7 +147,7 @@ func (m *machine) setupDeps(screen io.Writer) setup.Deps {
 	return setup.Deps{
 		FS: vfs.OS(), Log: m.log, Uptime: uptime, Listen: net.Listen, Peers: claim.LAN(), Show: display.Show,
 		Assets: m.program.Assets, Settings: m.program.Settings, SiteFile: m.program.SiteFile,
-		Name: m.hostName,
+		Name: m.hostName, ProbeTPM: probeTPM,
 		Encrypt: func(files map[string][]byte) error {
 			if err := m.crypt.mayEncrypt(); err != nil {
 				return err

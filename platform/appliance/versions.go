@@ -15,6 +15,7 @@ import (
 	"cairn/platform/appliance/slot"
 	"cairn/platform/appliance/status"
 	"cairn/platform/appliance/update"
+	"cairn/platform/host"
 )
 
 // versions drives this machine's A/B updates. Package slot decides which steps to take, and package
@@ -56,6 +57,11 @@ func (m *machine) openVersions() *versions {
 		return v
 	}
 	v.release = release
+	if len(keys) == 0 {
+		warnOf(m.log, "update-key", []host.Problem{{
+			Kind: host.NoUpdateKey, Text: "this machine accepts no update, because its image has no update key; build another image, and flash it with `cairn-image flash --keep-data`",
+		}})
+	}
 	meta, err := os.OpenFile(m.disk.device(m.disk.number(gpt.MetaName)), os.O_RDWR, 0)
 	if err != nil {
 		m.log.Error("cannot open the META partition: updates are disabled", "error", err)

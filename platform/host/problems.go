@@ -13,6 +13,7 @@ const problemsDir = "run/cairn-problems"
 const (
 	UncleanBoot    = "unclean boot"
 	UnusedSpace    = "unused space"
+	NoUpdateKey    = "no update key"
 	KernelOption   = "kernel option"
 	FailedRoute    = "failed route"
 	StalledNetwork = "stalled network"

@@ -61,6 +61,8 @@ type Request struct {
 	Settings string `json:"settings,omitempty"` // a cairn.toml with a join secret
 	// TimeMs is the owner's time in a reservation, in Unix milliseconds. The commit sets the clock by it.
 	TimeMs int64 `json:"time_ms,omitempty"`
+	// TPM makes a reservation fail on a machine without a working TPM.
+	TPM bool `json:"tpm,omitempty"`
 }
 
 // Refusal is a machine's response to a request that has failed.

@@ -34,6 +34,8 @@ type Operations struct {
 	// unless that is nil.
 	SetClock func(time.Time) error
 	OnTime   func(confirm func() error)
+	// OnReset sets the check that Reset must pass, or removes it with nil.
+	OnReset func(check func() error)
 }
 
 // MachineHandler is the handler of the endpoint Machine. A node that is given this handler offers

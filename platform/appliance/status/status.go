@@ -79,4 +79,6 @@ type TimeRequest struct {
 type Erasing struct {
 	// KeepSettings preserves the current cairn.toml across the reset.
 	KeepSettings bool `json:"keep_settings,omitempty"`
+	// Force erases the machine even if other nodes need it.
+	Force bool `json:"force,omitempty"`
 }

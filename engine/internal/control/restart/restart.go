@@ -176,32 +176,44 @@ const (
 
 // next returns the next step, and the reason if that step is to wait.
 func (v view) next() (step, string) {
-	voters, online, others := 0, 0, 0
-	isVoter := false
-	for _, m := range v.cluster.Members {
-		if int32(m.Server) != v.self {
-			others++
-		}
-		if m.State != "leader" && m.State != "follower" {
-			continue
-		}
-		voters++
-		isVoter = isVoter || int32(m.Server) == v.self
-		if m.Alive && m.Behind <= lagMax {
-			online++
-		}
-	}
+	n := countVotes(v.cluster, v.self)
 	switch {
-	case !v.cluster.Serving || v.cluster.Leader == 0 || others == 0:
+	case !v.cluster.Serving || v.cluster.Leader == 0 || n.others == 0:
 		return stepRestart, ""
 	case v.holder == "":
 		return stepLock, ""
 	case v.holder != strconv.Itoa(int(v.self)):
 		return stepWait, "node " + v.holder + " restarts first"
-	case isVoter && voters > 1 && online <= quorum.Majority(voters) && v.waited < safeTimeout:
-		return stepWait, fmt.Sprintf("the cluster cannot do without this node: it would lose its quorum, with %d of %d voters online now", online, voters)
+	case n.needed() && n.voters > 1 && v.waited < safeTimeout:
+		return stepWait, fmt.Sprintf("the cluster cannot do without this node: it would lose its quorum, with %d of %d voters online now", n.online, n.voters)
 	case v.needed != "" && v.waited < safeTimeout:
 		return stepWait, fmt.Sprintf("the cluster cannot do without this node: partition %s would have too few in-sync replicas", v.needed)
 	}
 	return stepRestart, ""
 }
+
+// votes counts a cluster's members from the view of one node.
+type votes struct {
+	others, voters, online int
+	isVoter                bool
+}
+
+func countVotes(cluster ensemble.Cluster, self int32) (v votes) {
+	for _, m := range cluster.Members {
+		if int32(m.Server) != self {
+			v.others++
+		}
+		if m.State != "leader" && m.State != "follower" {
+			continue
+		}
+		v.voters++
+		v.isVoter = v.isVoter || int32(m.Server) == self
+		if m.Alive && m.Behind <= lagMax {
+			v.online++
+		}
+	}
+	return v
+}
+
+// needed reports whether the quorum depends on the node.
+func (v votes) needed() bool { return v.isVoter && v.online <= quorum.Majority(v.voters) }

@@ -145,10 +145,11 @@ func (a *Appliance) trySettings(_ context.Context, in *struct{ Body ApplianceSet
 // ApplianceReset is the body of a request for a factory reset.
 type ApplianceReset struct {
 	KeepSettings bool `json:"keep_settings" doc:"Whether cairn.toml survives the reset."`
+	Force        bool `json:"force,omitempty" doc:"Erase the machine even if other nodes need its vote or its data."`
 }
 
 func (a *Appliance) reset(_ context.Context, in *struct{ Body ApplianceReset }) (api.None, error) {
-	return a.change(func() error { return a.Reset(status.Erasing{KeepSettings: in.Body.KeepSettings}) })
+	return a.change(func() error { return a.Reset(status.Erasing(in.Body)) })
 }
 
 // ApplianceTime is the body of a request to set the clock.

@@ -59,7 +59,7 @@ func (s *Server) coordinate(ctx context.Context, o *order, id string) error {
 	if err != nil {
 		return err
 	}
-	reserved, err := s.reserveAll(o.Machines, id, browser)
+	reserved, err := s.reserveAll(o.Machines, claim.Request{ID: id, TPM: o.Encryption != nil && o.Encryption.TPM}, browser)
 	if err == nil {
 		err = s.commit(claim.Request{ID: id, Code: code, Settings: p.Settings}, p)
 	}
@@ -71,9 +71,10 @@ func (s *Server) coordinate(ctx context.Context, o *order, id string) error {
 	return err
 }
 
-func (s *Server) reserveAll(machines []claim.Target, id string, browser ownerClock) (reserved []claim.Target, _ error) {
+func (s *Server) reserveAll(machines []claim.Target, q claim.Request, browser ownerClock) (reserved []claim.Target, _ error) {
 	for i, m := range machines {
-		if err := s.send(m, claim.PathReserve, claim.Request{ID: id, TimeMs: browser.at(s.deps.Uptime())}, s.reserve); err != nil {
+		q.TimeMs = browser.at(s.deps.Uptime())
+		if err := s.send(m, claim.PathReserve, q, s.reserve); err != nil {
 			return machines[:i], fmt.Errorf("%w. No machine was changed", err)
 		}
 	}
@@ -95,11 +96,17 @@ func (s *Server) send(to claim.Target, path string, q claim.Request, local func(
 func (s *Server) reserve(q claim.Request) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	err := s.gate.reserve(q, s.deps.Uptime())
-	if err == nil {
-		s.reserved = ownerClock{q.TimeMs, s.deps.Uptime()}
+	next := s.gate
+	if err := next.reserve(q, s.deps.Uptime()); err != nil {
+		return err
 	}
-	return err
+	if q.TPM {
+		if err := s.deps.ProbeTPM(); err != nil {
+			return refuse(http.StatusUnprocessableEntity, "it cannot unlock with a TPM (%v): enable the TPM in the firmware, or turn that option off", err)
+		}
+	}
+	s.gate.holder, s.gate.until, s.reserved = next.holder, next.until, ownerClock{q.TimeMs, s.deps.Uptime()}
+	return nil
 }
 
 func (s *Server) release(q claim.Request) error {

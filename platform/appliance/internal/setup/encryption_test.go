@@ -30,6 +30,9 @@ func TestEncryptedSetup(t *testing.T) {
 	o.Encryption = &encryptionChoice{}
 	anna.want(m, "order", o, 422, "missing or mistyped")
 	o.Encryption.RecoveryKey = key
+	o.Encryption.TPM = true
+	anna.want(m, "order", o, 409, "TPM.*No machine was changed")
+	o.Encryption.TPM = false
 	anna.want(m, "order", o, 200, "")
 	m.format(false)
 	anna.await(m, `"done":1`)

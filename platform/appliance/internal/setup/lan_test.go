@@ -12,6 +12,7 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"os"
 	"regexp"
 	"sync"
 	"sync/atomic"
@@ -107,8 +108,9 @@ func (m *machine) boot() {
 		Show:   func(p Presence) { m.shown.Store(&p) }, Blink: func() { m.blinks.Add(1) },
 		SetClock: func(at time.Time) error { m.clock.Store(at.UnixMilli()); return nil },
 		Settings: parseSettings, SiteFile: l.loadSite,
-		Encrypt: func(files map[string][]byte) error { m.handed.Store(&files); return nil },
-		Node:    Node{Call: l.call, Restore: m.restoreFile, FindCluster: findCluster},
+		ProbeTPM: func() error { return os.ErrNotExist },
+		Encrypt:  func(files map[string][]byte) error { m.handed.Store(&files); return nil },
+		Node:     Node{Call: l.call, Restore: m.restoreFile, FindCluster: findCluster},
 	}
 	var err error
 	if own, _ := parseSettings([]byte(m.settings())); own.Secret != "" {

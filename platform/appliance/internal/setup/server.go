@@ -56,6 +56,8 @@ type Deps struct {
 	// Encrypt takes the files of a claim with encryption, by path. Once Claimed is closed, the caller must
 	// close the Server, write the files to an encrypted file system, and call Resume.
 	Encrypt func(files map[string][]byte) error
+	// ProbeTPM fails unless the machine can seal a key.
+	ProbeTPM func() error
 }
 
 // Server serves the setup on ports 80 and 443.

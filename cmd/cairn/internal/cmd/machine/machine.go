@@ -192,6 +192,7 @@ func machineReset() *cobra.Command {
 		Example: "  cairn machine reset --i-know-that-data-are-lost",
 	}
 	keep := c.Flags().Bool("keep-settings", false, "erase only the data; the machine keeps its settings and rejoins the cluster as a new node")
+	force := c.Flags().Bool("force", false, "erase the machine even if other nodes need its vote or its data")
 	sure := c.Flags().Bool("i-know-that-data-are-lost", false, "confirm that the data will be erased")
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		if !*sure && *keep {
@@ -201,7 +202,7 @@ func machineReset() *cobra.Command {
 		if !*sure {
 			return cli.Usage("this command erases all of the machine's data and settings. To proceed, add --i-know-that-data-are-lost")
 		}
-		err := cli.ConsoleCall(c, http.MethodPost, status.Reset, status.Erasing{KeepSettings: *keep}, nil)
+		err := cli.ConsoleCall(c, http.MethodPost, status.Reset, status.Erasing{KeepSettings: *keep, Force: *force}, nil)
 		if err == nil {
 			cli.NewPrinter(c).Line("the machine is restarting and will erase its data")
 		}

@@ -134,7 +134,7 @@ function Result({ result }: { result: Progress }) {
         </>
       )}
       <Button onClick={leave}>Close the setup and open the console</Button>
-      <p class="hint">Your browser shows its warning again, unless you have installed the cluster's ca.pem.</p>
+      <p class="hint">Your browser shows its warning once more, because the console has the cluster's certificate.</p>
     </Gate>
   )
 }

@@ -45,7 +45,7 @@ export function Login({ expired, state, onDone }: { expired: boolean; state: Log
             <a class="button primary" href={location.href.replace('http:', 'https:')}>
               Continue with HTTPS
             </a>
-            <p class="hint">Your browser shows a warning until it trusts the cluster's CA.</p>
+            <p class="hint">Your browser warns about the cluster's certificate until you add an exception.</p>
           </>
         )}
       </Gate>

@@ -241,8 +241,9 @@ function Update({ status, onClose }: { status: ApplianceStatus; onClose: () => v
 
 function Reset({ onClose }: { onClose: () => void }) {
   const [keep, setKeep] = useState(true)
+  const [force, setForce] = useState(false)
   const [typed, setTyped] = useState('')
-  const reset = () => api('POST /appliance/reset', { body: { keep_settings: keep } }).then(() => toast('The machine is resetting'))
+  const reset = () => api('POST /appliance/reset', { body: { keep_settings: keep, force } }).then(() => toast('The machine is resetting'))
   return (
     <FormDialog
       title="Reset this machine?"
@@ -257,6 +258,7 @@ function Reset({ onClose }: { onClose: () => void }) {
       {keep && (
         <p class="hint">If this is the only node, its users and security policy are erased too. A new admin needs the join secret.</p>
       )}
+      <Checkbox label="Force the reset, even if other nodes need this one" checked={force} onChange={setForce} />
       <TextField label="Type erase to confirm" mono value={typed} onInput={setTyped} />
     </FormDialog>
   )
