@@ -1,6 +1,8 @@
 package kafkaserver
 
 import (
+	"cmp"
+	"net/netip"
 	"strings"
 
 	"cairn/engine/access"
@@ -8,31 +10,39 @@ import (
 	"cairn/engine/internal/auth/activity"
 )
 
-// recordActivity notes a decision that a producer or a consumer depends on.
+// watchedActions are those that producers and consumers depend on. They include Describe, because a new
+// client without rights gets no further than Metadata or FindCoordinator.
+var watchedActions = [...]struct {
+	name      string
+	operation acl.Operation
+	resource  acl.ResourceType
+}{
+	{"write to topic", acl.Write, acl.Topic},
+	{"read topic", acl.Read, acl.Topic},
+	{"describe topic", acl.Describe, acl.Topic},
+	{"use group", acl.Read, acl.Group},
+	{"describe group", acl.Describe, acl.Group},
+	{"use transactional ID", acl.Write, acl.TransactionalID},
+	{"describe transactional ID", acl.Describe, acl.TransactionalID},
+}
+
 func (r *request) recordActivity(who *principal, v acl.Verdict, o acl.Operation, t acl.ResourceType, name string) {
-	if action, users := actionOf(o, t), r.conn.server.deps.Users; action != "" && users != nil {
-		access.ActivityOf(users).Record(activity.Key{User: strings.TrimPrefix(who.Principal, acl.UserPrefix), Action: action, Name: name}, "", v.Allowed())
+	users := r.conn.server.deps.Users
+	for _, a := range &watchedActions {
+		if a.operation == o && a.resource == t && users != nil {
+			access.ActivityOf(users).Record(activity.Key{User: strings.TrimPrefix(who.Principal, acl.UserPrefix), Action: a.name, Name: name}, who.Host, v.Allowed())
+		}
 	}
 }
 
-// actionOf includes Describe, because a new client without rights gets no further than Metadata or
-// FindCoordinator.
-func actionOf(o acl.Operation, t acl.ResourceType) string {
-	switch {
-	case t == acl.Topic && o == acl.Write:
-		return "write to topic"
-	case t == acl.Topic && o == acl.Read:
-		return "read topic"
-	case t == acl.Topic && o == acl.Describe:
-		return "describe topic"
-	case t == acl.Group && o == acl.Read:
-		return "use group"
-	case t == acl.Group && o == acl.Describe:
-		return "describe group"
-	case t == acl.TransactionalID && o == acl.Write:
-		return "use transactional ID"
-	case t == acl.TransactionalID && o == acl.Describe:
-		return "describe transactional ID"
+// setActivityChecks lets the activity log repeat a decision with the current ACLs and roles.
+func (s *Server) setActivityChecks() {
+	for _, a := range &watchedActions {
+		access.ActivityOf(s.deps.Users).SetCheck(a.name, func(e activity.Entry) bool {
+			address, _ := netip.ParseAddr(e.Credential) // an unknown address matches only ACLs for all hosts
+			who := principal{under: s.enforcedAuthorizer(), role: s.deps.Users.RoleOf(s.deps.Users.Called(e.User))}
+			who.Client = cmp.Or(who.under, policyAuthorizer).config.Client(acl.UserPrefix+e.User, address)
+			return who.role == access.Admin || who.judge(&s.deps.Catalog.Current().ACLs, a.operation, a.resource, e.Example).Allowed()
+		})
 	}
-	return ""
 }

@@ -184,6 +184,7 @@ func (s *Server) Start() error {
 		close(s.caughtUp)
 	}
 	if s.deps.Users != nil {
+		s.setActivityChecks()
 		go s.closeDeletedUsers(s.deps.Users.Watch())
 		go s.principals.invalidateClients(s, s.deps.Users.Watch())
 	}

@@ -1,6 +1,7 @@
 package fleetsim
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -12,6 +13,7 @@ func TestEnrolmentOutlivesItsLaptop(t *testing.T) {
 		first := w.startFleet()
 		second, spare := first.clone(), first.read("spare.key")
 		site := first.addSite("a", 1, quick, "--uplink", "sales")
+		site.run("connect", "update", "centre", "compression.type=none") // a zstd decoder outlives the bubble
 		delivers := func(value string) {
 			site.run("produce", "sales", value)
 			w.eventually("the uplink delivers", func() error {
@@ -44,5 +46,15 @@ func TestEnrolmentOutlivesItsLaptop(t *testing.T) {
 		second.run("fleet", "rotate", "--all", "--login")
 		delivers("2")
 		first.fails(first.push("[topic.stolen]", "a"), "rejected", "the keys were renewed")
+
+		moved := *w.startFleet()
+		moved.fleetDir = second.fleetDir
+		file := moved.run("fleet", "add", "a", "--centre", moved.centre.kafka(), "--centre-ca", moved.login["ca"], "--uplink", "sales")
+		second.fails(second.push(file+fmt.Sprintf("compression.type = 'none'\nremote.cluster.id = %q", moved.centre.id()), "a"), "moves the site")
+		moved.awaitOrder("a", "apply kept")
+		second.run("fleet", "remove", "a")
+		moved.run(moved.push("[fleet]\ninterval = '2s'", "a")...)
+		first = &moved
+		delivers("3")
 	})
 }

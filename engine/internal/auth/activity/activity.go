@@ -29,7 +29,8 @@ const (
 // Login is the Key.Action of a password login.
 const Login = "log in"
 
-// Key is something that a user does, such as "write to topic" with the name "orders".
+// Key is something that a user does, such as "write to topic" with the name "orders". Without a
+// name, it stands for all names, since some clients never use one twice.
 type Key struct {
 	User   string `json:"user"`
 	Action string `json:"action"`
@@ -40,8 +41,11 @@ type Key struct {
 type Entry struct {
 	Key
 	Worked int64 `json:"worked,omitempty"`
-	// Credential identifies the password with which a Login has last worked.
+	// Credential identifies the password with which a Login has last worked. For a Kafka request,
+	// it is the client's address, on which ACLs may depend.
 	Credential string `json:"credential,omitempty"`
+	// Example is the name with which the action has last worked.
+	Example string `json:"example,omitempty"`
 	// Refused has the last distinct seconds with a refusal since then, in ascending order.
 	Refused []int64 `json:"refused,omitempty"`
 }

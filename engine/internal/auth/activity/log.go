@@ -13,6 +13,7 @@ type Log struct {
 	mu                  sync.Mutex // protects all fields; only now is called while it is held
 	now                 func() time.Time
 	changed             chan struct{}
+	checks              map[string]func(Entry) bool // by action
 	worked, onlyRefused table
 }
 
@@ -24,43 +25,73 @@ type table struct {
 }
 
 // Start begins with an earlier result of Successes. The channel is signaled when that result has
-// another key, credential or day.
+// another key, password or day.
 func (l *Log) Start(now func() time.Time, saved []Entry) <-chan struct{} {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.now, l.changed = now, make(chan struct{}, 1)
 	for _, s := range saved {
 		if e := l.worked.add(s.Key, now()); e != nil {
-			e.Worked, e.Credential = s.Worked, s.Credential
+			e.Worked, e.Credential, e.Example = s.Worked, s.Credential, s.Example
 		}
 	}
 	return l.changed
 }
 
-// Record notes the result of an attempt. credential is "" unless the action is Login. The key's
-// strings are borrowed until Record returns.
+// SetCheck sets the function that reports whether an entry's last success would be allowed now.
+func (l *Log) SetCheck(action string, allowed func(Entry) bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.checks == nil {
+		l.checks = map[string]func(Entry) bool{}
+	}
+	l.checks[action] = allowed
+}
+
+// Revoked reports whether an entry's last success would be refused now. A node that does not serve the
+// action's protocol concludes that only from the refusal of the same name.
+func (l *Log) Revoked(e Entry) bool {
+	l.mu.Lock()
+	allowed := l.checks[e.Action]
+	l.mu.Unlock()
+	if allowed == nil {
+		return e.Name != ""
+	}
+	return !allowed(e)
+}
+
+// Record notes the result of an attempt. The key's strings are borrowed until Record returns.
 func (l *Log) Record(k Key, credential string, allowed bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.now == nil || max(len(k.User), len(k.Name)) > nameBytesMax {
 		return
 	}
-	if allowed {
-		l.allow(k, credential, l.now())
-	} else {
-		l.refuse(k, l.now())
+	now := l.now()
+	for _, key := range [...]Key{{User: k.User, Action: k.Action}, k} {
+		if allowed {
+			l.allow(key, k.Name, credential, now)
+		} else {
+			l.refuse(key, now)
+		}
 	}
 }
 
-func (l *Log) allow(k Key, credential string, now time.Time) {
+func (l *Log) allow(k Key, name, credential string, now time.Time) {
 	const day = 24 * 60 * 60
 	l.onlyRefused.remove(k)
 	e := l.worked.add(k, now)
 	if e == nil {
 		return
 	}
-	if e.Worked/day != now.Unix()/day || e.Credential != credential {
+	if e.Worked/day != now.Unix()/day || (k.Action == Login && e.Credential != credential) {
 		l.signal()
+	}
+	if e.Worked == now.Unix() && e.Refused == nil && k.Action != Login {
+		return // one example a second spares a busy client's requests an allocation
+	}
+	if e.Example != name {
+		e.Example = strings.Clone(name)
 	}
 	e.Worked, e.Credential, e.Refused = now.Unix(), credential, nil
 }
@@ -132,12 +163,12 @@ func (t *table) add(k Key, now time.Time) *Entry {
 	if e := t.entries[k]; e != nil {
 		return e
 	}
-	if t.full(k.User) && now.Sub(t.swept).Abs() >= time.Minute {
+	if t.full(k) && now.Sub(t.swept).Abs() >= time.Minute {
 		t.swept = now
 		anyUser, idleSince := len(t.entries) >= entriesMax, now.Add(-idleMin).Unix()
 		t.removeIf(func(e *Entry) bool { return (anyUser || e.User == k.User) && e.last() < idleSince })
 	}
-	if t.full(k.User) {
+	if t.full(k) {
 		return nil
 	}
 	if t.entries == nil {
@@ -149,8 +180,8 @@ func (t *table) add(k Key, now time.Time) *Entry {
 	return e
 }
 
-func (t *table) full(user string) bool {
-	return len(t.entries) >= entriesMax || t.counts[user] >= entriesPerUserMax
+func (t *table) full(k Key) bool {
+	return len(t.entries) >= entriesMax || (k.Name != "" && t.counts[k.User] >= entriesPerUserMax)
 }
 
 func (t *table) removeIf(which func(*Entry) bool) {

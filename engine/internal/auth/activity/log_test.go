@@ -3,6 +3,8 @@ package activity
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 )
@@ -28,7 +30,9 @@ func TestNodesTogetherSeeLockouts(t *testing.T) {
 			all := Entry{Key: k}
 			for _, i := range random.Perm(3) {
 				for _, e := range append(logs[i].Refusals(), logs[i].Find([]Key{k})...) {
-					all = all.Merge(e)
+					if e.Key == k {
+						all = all.Merge(e)
+					}
 				}
 			}
 			if len(all.Refused) != refusals || all.LockedOut(now) != (worked && refusals > 0) || all.LockedOut(now.Add(RefusalMemory)) {
@@ -54,5 +58,27 @@ func TestFloodsDisplaceNoSuccess(t *testing.T) {
 	l.Record(k, "", false)
 	if found := l.Find([]Key{k, {User: "busy", Name: "new"}}); len(found) != 2 || !found[0].LockedOut(now) {
 		t.Errorf("found %+v", found)
+	}
+}
+
+func TestLockoutWithEverNewNames(t *testing.T) {
+	var l Log
+	now, prefix := time.Unix(1e9, 0), "plant/"
+	l.Start(func() time.Time { return now }, nil)
+	l.SetCheck("write", func(e Entry) bool { return strings.HasPrefix(e.Example, prefix) })
+	lockedOut := func(name string) bool {
+		now = now.Add(time.Second)
+		l.Record(Key{"dev", "write", name}, "", strings.HasPrefix(name, prefix))
+		return slices.ContainsFunc(l.Refusals(), func(e Entry) bool { return e.LockedOut(now) && l.Revoked(e) })
+	}
+	for i := range 2 * entriesPerUserMax {
+		if lockedOut(fmt.Sprint("plant/", i)) || lockedOut("office") {
+			t.Fatal("a right that the user never had counts")
+		}
+	}
+	for _, prefix = range []string{"plnt/", "plant/1"} {
+		if got := lockedOut("plant/new"); got != (prefix == "plnt/") {
+			t.Errorf("with the right to %s, locked out is %t", prefix, got)
+		}
 	}
 }

@@ -27,8 +27,8 @@ import (
 )
 
 // A user's clients have worked, and are refused since a change of the ACLs or the password. This is a
-// note until the third refusal. It ends with a success, or a day after the last refusal. Grade: note
-// or bad.
+// note until the third refusal. It ends when the access is back, or a day after the last refusal.
+// Grade: note or bad.
 const codeLockedOut doctor.Code = "user-locked-out"
 
 const (
@@ -46,15 +46,16 @@ type lockouts struct {
 	log *activity.Log
 }
 
-// lockout is one user's refused action with the most refusals.
-type lockout struct {
-	activity.Entry
-	refusals int // of all of the user's actions
-}
+// lockout is one user's action with the most refusals.
+type lockout activity.Entry
 
 // Open implements service.Open.
 func Open(cfg service.Config, env *service.Env) (service.Service, error) {
 	l := &lockouts{env, access.ActivityOf(env.Accounts.Users)}
+	l.log.SetCheck(activity.Login, func(e activity.Entry) bool { // any client can cause failed logins
+		user, exists := env.Accounts.Users.Find(e.User)
+		return !exists || user.PasswordID() == e.Credential
+	})
 	env.Host.Answer(refusalsQuery, func(json.RawMessage) (any, error) { return l.log.Refusals(), nil })
 	env.Host.Answer(findQuery, host.Decoded(func(keys []activity.Key) (any, error) { return l.log.Find(keys), nil }))
 	env.Host.Answer(forgetQuery, host.Decoded(func(user string) (any, error) {
@@ -82,10 +83,10 @@ func (l *lockouts) addRoutes(t *api.Table) {
 
 func (l *lockouts) findings() (found []doctor.Finding) {
 	all := l.find(l.env.Host.Context())
-	users := slices.SortedFunc(maps.Keys(all), func(a, b string) int { return cmp.Or(all[b].refusals-all[a].refusals, cmp.Compare(a, b)) })
+	users := slices.SortedFunc(maps.Keys(all), func(a, b string) int { return cmp.Or(len(all[b].Refused)-len(all[a].Refused), cmp.Compare(a, b)) })
 	for _, user := range users[:min(len(users), findingsMax)] {
 		f := doctor.Finding{Grade: doctor.Note, Code: codeLockedOut, Subject: "user/" + user, Text: all[user].describe()}
-		if all[user].refusals >= activity.RefusalsMax {
+		if len(all[user].Refused) >= activity.RefusalsMax {
 			f.Grade = doctor.Bad
 		}
 		found = append(found, doctor.Acknowledgeable(f, "lockouts", user))
@@ -98,7 +99,7 @@ func (o lockout) describe() string {
 	if o.Action == activity.Login {
 		return fmt.Sprintf("user %q last logged in at %s, and is refused since the password has changed: give its clients the new password", o.User, since)
 	}
-	return fmt.Sprintf("user %q could %s %q until %s, and is now refused: check its ACLs", o.User, o.Action, o.Name, since)
+	return fmt.Sprintf("user %q could %s %q until %s, and is now refused: check its ACLs", o.User, o.Action, o.Example, since)
 }
 
 // Describe implements service.Lockouts.
@@ -121,22 +122,16 @@ func (l *lockouts) Forget(ctx context.Context, user string) error {
 	return nil
 }
 
-// find ignores failed logins while the password is unchanged, because any client can cause those.
 func (l *lockouts) find(ctx context.Context) map[string]lockout {
 	all := map[string]lockout{}
 	for _, e := range l.refused(ctx) {
-		if !e.LockedOut(l.env.Clock.Now().Wall) {
-			continue
-		}
-		if user, exists := l.env.Accounts.Users.Find(e.User); e.Action == activity.Login && (!exists || user.PasswordID() == e.Credential) {
+		if !e.LockedOut(l.env.Clock.Now().Wall) || !l.log.Revoked(e) {
 			continue
 		}
 		o := all[e.User]
 		if cmp.Or(len(e.Refused)-len(o.Refused), cmp.Compare(e.Action, o.Action), cmp.Compare(o.Name, e.Name)) > 0 {
-			o.Entry = e
+			all[e.User] = lockout(e)
 		}
-		o.refusals = min(o.refusals+len(e.Refused), activity.RefusalsMax)
-		all[e.User] = o
 	}
 	return all
 }

@@ -54,7 +54,7 @@ func compare(c *cobra.Command, at centre, dir fleetdir.Dir, sites []api.FleetSit
 		all = append(all, status)
 	}
 	if unshared > 0 {
-		cli.Note(c, "only %s has the enrolment of %s; run `cairn fleet sync`, so that the spare key can replace this directory", dir, cli.Count(unshared, "site"))
+		cli.Note(c, "only the directory %s has the enrolment of %s; run `cairn fleet sync`, so that the spare key can replace this directory", dir, cli.Count(unshared, "site"))
 	}
 	return all
 }

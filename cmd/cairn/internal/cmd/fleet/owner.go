@@ -36,6 +36,7 @@ type owner struct {
 	noted  map[string]bool
 	// unshared means that the centre does not store the sites' files.
 	unshared bool
+	retired  bool // see fleetdir.Exchange.Retired
 }
 
 func addDir(c *cobra.Command) *fleetdir.Dir {

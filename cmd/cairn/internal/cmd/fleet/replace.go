@@ -20,6 +20,9 @@ func (r *rollout) confirmReplacements() error {
 	for _, p := range r.sites {
 		kind := p.tracker.Kind
 		old := p.orders().Unfinished(kind)
+		if r.retired && (old != nil || stages.IsOffline(&p.health)) { // otherwise the site's rejection shows at once
+			return fmt.Errorf("site %s would reject this order, because the key in %s was retired", p.Name, r.dir)
+		}
 		if old == nil || old.Label == cancellation || old.ID == r.signer.ID(p.ClusterID, *p.body) || old.ID == r.signer.ID(p.ClusterID, order.Body{}) {
 			continue
 		}
@@ -34,6 +37,15 @@ func (r *rollout) confirmReplacements() error {
 		return confirm(r.c)
 	}
 	return nil
+}
+
+// dismissCovered cancels a failed order of the other kind, if the new file makes all its changes too.
+func (r *rollout) dismissCovered(ctx context.Context, p *participant) (err error) {
+	other := map[string]string{order.Apply: order.Link, order.Link: order.Apply}[p.tracker.Kind]
+	if old := p.orders().Last(other); old != nil && order.Failed(old.StateIn(p.health.Report, other).State) && len(old.Discarded(other, p.tracker.Sent.Parts)) == 0 {
+		_, err = r.send(ctx, p.target, other, cancellation, &order.Body{})
+	}
+	return err
 }
 
 // checkStillWaiting fails if another command has replaced an offline site's order during the rollout.

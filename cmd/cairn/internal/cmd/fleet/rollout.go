@@ -16,6 +16,7 @@ import (
 	"cairn/cmd/cairn/internal/fleetdir"
 	"cairn/cmd/cairn/internal/stages"
 	"cairn/engine/api/backoff"
+	"cairn/engine/api/fleet"
 	"cairn/engine/api/fleet/order"
 )
 
@@ -224,6 +225,9 @@ func (r *rollout) sendTo(ctx context.Context, indexes []int) (err error) {
 		if err == nil {
 			p.tracker.Sent, err = r.send(ctx, p.target, p.tracker.Kind, cmp.Or(r.version, r.file), p.body)
 		}
+		if err == nil {
+			err = r.dismissCovered(ctx, p)
+		}
 		if err != nil {
 			return err
 		}
@@ -266,10 +270,15 @@ func (r *rollout) stopped(p *participant, progress []stages.Progress) error {
 	case order.Kept:
 		advice = "The site keeps the order, so send a corrected one. If the order is not the cause, continue with --ignore CODE or --except " + p.Name
 	}
+	if p.health.State == fleet.Silent && slices.Contains(p.tracker.Sent.Parts, "[fleet] bootstrap.servers") {
+		advice = "If the order moves the site to another centre, `cairn fleet status` there shows the result"
+	} else if p.health.Tolerated {
+		advice = "The same command continues when the site is back"
+	}
 	if pending := count(progress, stages.Working, stages.Deferred); pending > 0 {
 		advice += fmt.Sprintf(". It is still pending at %s, unless you run `cairn fleet cancel`", cli.Count(pending, "site"))
 	}
-	return fmt.Errorf("the rollout has stopped at site %s: %s\n%s", p.Name, p.said, advice)
+	return fmt.Errorf("the rollout has stopped at site %s: %s\n%s", p.Name, forOwner(p.Name, p.said), advice)
 }
 
 // recordProblems keeps a stopped rollout's new problems out of the next order's baseline.

@@ -117,7 +117,7 @@ func printFindings(out cli.Printer, site string, r *api.FleetReport) {
 		out.Line(strings.TrimSuffix(fmt.Sprintf("order %d, %s: %s: %s", o.Serial, o.Kind, o.State, o.Cause), ": "))
 	}
 	for _, p := range r.Problems {
-		out.Line(fmt.Sprintf("bad   %s: %s", p.Subject, strings.Replace(p.Text, "`cairn acknowledge ", "`cairn fleet acknowledge "+site+" ", 1)))
+		out.Line(fmt.Sprintf("bad   %s: %s", p.Subject, forOwner(site, p.Text)))
 	}
 	if omitted := int(r.ProblemCount) - len(r.Problems); omitted > 0 {
 		out.Line("bad   " + cli.Count(omitted, "more problem") + " did not fit into the report")
@@ -140,4 +140,9 @@ func ago(seconds *api.Int64) string {
 		return fmt.Sprintf("%dm ago", *seconds/minute)
 	}
 	return fmt.Sprintf("%ds ago", *seconds)
+}
+
+// forOwner turns a finding's advice into the command that works through the centre.
+func forOwner(site, text string) string {
+	return strings.Replace(text, "`cairn acknowledge ", "`cairn fleet acknowledge "+site+" ", 1)
 }

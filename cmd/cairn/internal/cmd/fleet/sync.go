@@ -90,6 +90,7 @@ func (o *owner) explain(x *fleetdir.Exchange) {
 		o.note("warning: site %s was removed, but the centre has it again; repeat `cairn fleet remove %[1]s`", site)
 	}
 	if x.Retired {
+		o.retired = true
 		o.note("warning: the keys were renewed in another directory; copy its order.key and keys.pub into %s", o.dir)
 	}
 }
@@ -140,5 +141,5 @@ func (o *owner) publish(ctx context.Context, records fleetdir.Records) (err erro
 
 func (o *owner) cannotShare(cause error) {
 	o.unshared = true
-	o.note("warning: only %s has the sites' enrolments, so back it up, or let this user create, read and write the topic %s (%v)", o.dir, order.SitesTopic, cause)
+	o.note("warning: only the directory %s has the sites' enrolments, so back it up, or let this user create, read and write the topic %s (%v)", o.dir, order.SitesTopic, cause)
 }

@@ -1,6 +1,7 @@
 package orders
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"strings"
 
 	"cairn/engine/api"
+	"cairn/engine/api/fleet"
 	"cairn/engine/api/fleet/order"
 	"cairn/engine/internal/servicekit/resource"
 	"cairn/engine/internal/servicekit/table"
@@ -35,7 +37,11 @@ func (s *site) Prepare(ctx context.Context) (b trial.Baseline, _ error) {
 	if err != nil {
 		return b, err
 	}
+	changesLink := slices.ContainsFunc(changes, func(c *resource.Change) bool { return c.Resource == linkID && !c.ComesLast() })
 	for _, c := range changes {
+		if changesLink && c.Want["bootstrap.servers"] == fleet.Servers {
+			continue // its test would use the old link, so only the trial can tell
+		}
 		if err := s.test(ctx, c); err != nil {
 			return b, err
 		}
@@ -79,6 +85,10 @@ func baselineOf(changes []*resource.Change, problems map[string][]resource.Probl
 		saved := api.SiteTable{Kind: c.Kind.Name, Name: c.Name}
 		switch t := c.Kind.Trial; {
 		case c.ComesLast() || !c.Writes():
+		case c.Kind.Grantee != nil:
+			if text := "the ACLs of " + cmp.Or(c.Kind.Grantee(c.Have), c.Kind.Grantee(c.Want)); !slices.Contains(remains, text) {
+				remains = append(remains, text)
+			}
 		case c.Resource == linkID && problems[linkID] != nil: // going back would cut the site off
 			remains = append(remains, c.Resource)
 		case t != nil && c.Have != nil:

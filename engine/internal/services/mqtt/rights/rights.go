@@ -19,7 +19,6 @@ import (
 	"cairn/engine/access"
 	"cairn/engine/access/acl"
 	"cairn/engine/ensemble"
-	"cairn/engine/internal/auth/activity"
 	"cairn/engine/internal/auth/policy"
 	"cairn/engine/limits"
 	"cairn/platform/observe"
@@ -53,6 +52,7 @@ type Authorizer struct {
 func Open(deps Deps) (*Authorizer, error) {
 	a := &Authorizer{deps: deps, usersChanged: deps.Users.Watch()}
 	a.table.version.Store(1) // a new Client has version 0
+	a.setActivityChecks()
 	_, err := deps.Ensemble.Subscribe(TablePath, a.table.apply)
 	return a, err
 }
@@ -167,26 +167,6 @@ func (c *Client) may(o acl.Operation, name string) bool {
 		c.noteUnenforced(policy.Operation{Operation: o, Name: name})
 	}
 	return true
-}
-
-// recordActivity records the first recordedMax decisions under each version of the ACLs, then a
-// sample, and every refusal. The hub decides for each message and subscriber.
-func (c *Client) recordActivity(o acl.Operation, name string, allowed bool) {
-	const recordedMax, sampling = 256, 61
-	c.decisions++
-	if c.id.Service == "" || (allowed && c.decisions > recordedMax && c.decisions%sampling != 0) {
-		return
-	}
-	user := c.who
-	user.anyClient = true
-	if !allowed && c.rules.allows(&user, nameOf(o), name) {
-		return // the topic belongs to another client ID of the same user
-	}
-	k := activity.Key{User: cmp.Or(c.id.User, anonymous), Action: "read MQTT topic", Name: name}
-	if o == acl.Write {
-		k.Action = "write to MQTT topic"
-	}
-	access.ActivityOf(c.authorizer.deps.Users).Record(k, "", allowed)
 }
 
 // refresh reads the user and its ACLs again if any has changed.
