@@ -113,7 +113,7 @@ func findingsPage(t *testing.T) string {
 }
 
 // Wherever a call or a literal has both a code and a constant grade, the code's comment must allow
-// that grade. An incident is always bad.
+// that grade. An incident is bad unless it is Allowed.
 func TestFindingsHaveTheirDocumentedGrades(t *testing.T) {
 	grades := map[string]string{} // by the directory and the name of the constant
 	for _, c := range declaredCodes(t) {
@@ -136,8 +136,8 @@ func TestFindingsHaveTheirDocumentedGrades(t *testing.T) {
 		for _, e := range parts {
 			if field, ok := e.(*ast.KeyValueExpr); ok {
 				e = field.Value
-				if types.ExprString(field.Key) == "Bad" && types.ExprString(e) == "true" {
-					grade = "bad"
+				if implied := map[string]string{"Bad": "bad", "Allowed": "note"}[types.ExprString(field.Key)]; implied != "" && types.ExprString(e) == "true" {
+					grade = implied
 				}
 			}
 			if text := strings.TrimPrefix(types.ExprString(e), "doctor."); constants[text] != "" {

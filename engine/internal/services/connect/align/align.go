@@ -24,8 +24,8 @@ type Record struct {
 
 // SourceLog reads a source partition.
 type SourceLog interface {
-	// Seek returns the offset of the first record with at least this timestamp, or -1.
-	Seek(timestamp int64) int64
+	// FirstAt returns the offset of the first record with at least this timestamp, or -1.
+	FirstAt(timestamp int64) int64
 	// Records yields the records that the link copies from a range of offsets.
 	Records(from, to int64) iter.Seq[Record]
 }
@@ -49,8 +49,8 @@ type Source struct {
 
 // TargetLog reads the target partition.
 type TargetLog interface {
-	// Seek returns the first record with at least this timestamp. Its offset is -1 if there is none.
-	Seek(timestamp int64) Record
+	// FirstAt returns the first record with at least this timestamp. Its offset is -1 if there is none.
+	FirstAt(timestamp int64) Record
 	// Read returns about so many bytes from an offset, but at least one batch. The page is zero if
 	// the target refuses.
 	Read(offset int64, bytes int) Page

@@ -9,7 +9,7 @@ import (
 
 type fakeSource []Record
 
-func (l fakeSource) Seek(timestamp int64) int64 {
+func (l fakeSource) FirstAt(timestamp int64) int64 {
 	if i := slices.IndexFunc(l, func(r Record) bool { return r.Timestamp >= timestamp }); i >= 0 {
 		return l[i].Offset
 	}
@@ -43,7 +43,7 @@ type world struct {
 	recordBytes    int
 }
 
-func (w *world) Seek(timestamp int64) Record {
+func (w *world) FirstAt(timestamp int64) Record {
 	if i := slices.IndexFunc(w.log, func(r stored) bool { return r.Timestamp >= timestamp }); i >= 0 {
 		return w.log[i].Record
 	}

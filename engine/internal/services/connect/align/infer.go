@@ -33,10 +33,10 @@ func infer(t Target, sources []Source) (r Result) {
 // newestOf returns the first record with the target's highest timestamp. Few brokers can be asked
 // for it directly. The steps grow while they find records, and then bisect.
 func newestOf(t Target) Record {
-	newest, limit, step := t.Seek(0), int64(math.MaxInt64), int64(1)
+	newest, limit, step := t.FirstAt(0), int64(math.MaxInt64), int64(1)
 	for newest.Offset >= 0 && newest.Timestamp >= 0 && limit-newest.Timestamp > 1 {
 		probe := newest.Timestamp + min(step, (limit-newest.Timestamp)/2)
-		if found := t.Seek(probe); found.Offset >= 0 && found.Timestamp >= probe {
+		if found := t.FirstAt(probe); found.Offset >= 0 && found.Timestamp >= probe {
 			newest, step = found, min(step, math.MaxInt64/64)*64
 		} else {
 			limit = probe
@@ -59,7 +59,7 @@ func locateByTime(t Target, s Source, newest Record, byOffset int64) (offset int
 		return offset, true
 	}
 	for r := range s.Records(s.back(offset, confirmations), offset) {
-		if ok = r.Timestamp >= 0 && t.Seek(r.Timestamp).Timestamp == r.Timestamp; !ok {
+		if ok = r.Timestamp >= 0 && t.FirstAt(r.Timestamp).Timestamp == r.Timestamp; !ok {
 			break
 		}
 	}

@@ -1,11 +1,11 @@
 package align
 
-// seek is like Seek, but stays between Start and End.
+// seek is like FirstAt, but stays between Start and End.
 func (s Source) seek(timestamp int64) int64 {
 	if timestamp <= 0 {
 		return s.Start
 	}
-	if offset := s.Seek(timestamp); offset >= 0 {
+	if offset := s.FirstAt(timestamp); offset >= 0 {
 		return min(max(offset, s.Start), s.End)
 	}
 	return s.End

@@ -35,9 +35,9 @@ type (
 
 func (c *comparison) openTarget(s *stream) align.Target {
 	l := targetLog{c, s}
-	start := max(l.Seek(kafkaclient.Earliest).Offset, 0)
+	start := max(l.FirstAt(kafkaclient.Earliest).Offset, 0)
 	return align.Target{
-		TargetLog: l, Start: start, End: max(l.Seek(kafkaclient.Latest).Offset, start),
+		TargetLog: l, Start: start, End: max(l.FirstAt(kafkaclient.Latest).Offset, start),
 		Exclusive: l.exclusive() && !peerSharesTarget(c.env, up, s.topic), Untouched: len(c.Former) == 0,
 	}
 }
@@ -46,10 +46,10 @@ func (c *comparison) openSource(s *stream) align.Source {
 	l, h := sourceLog{c, s}, s.history
 	settings, err := topicSettings(c.ctx, c.source.Client, s.topic.name)
 	c.err = cmp.Or(c.err, err)
-	start := max(l.Seek(kafkaclient.Earliest), h.Floor)
+	start := max(l.FirstAt(kafkaclient.Earliest), h.Floor)
 	acked := max(s.At.Offset, start)
 	return align.Source{
-		SourceLog: l, Start: start, Acked: acked, End: max(acked, min(h.Reached, l.Seek(kafkaclient.Latest))),
+		SourceLog: l, Start: start, Acked: acked, End: max(acked, min(h.Reached, l.FirstAt(kafkaclient.Latest))),
 		Deleted: max(min(start, s.At.Offset)-h.Floor, 0), Written: h.Written, Orphaned: h.Orphaned, Compacted: compacts(settings),
 		Remapped: h.Remapped,
 	}
@@ -74,8 +74,8 @@ func (c *comparison) planMove(s *stream, source align.Source, offset int64) (m m
 	return m
 }
 
-// Seek implements align.SourceLog.
-func (l sourceLog) Seek(timestamp int64) int64 {
+// FirstAt implements align.SourceLog.
+func (l sourceLog) FirstAt(timestamp int64) int64 {
 	if l.err != nil {
 		return -1
 	}
@@ -119,8 +119,8 @@ func (l targetLog) exclusive() bool {
 	return exclusive(l.env.Config) && !slices.Contains(l.sender.Shared, l.stream.topic.target)
 }
 
-// Seek implements align.TargetLog.
-func (l targetLog) Seek(timestamp int64) align.Record {
+// FirstAt implements align.TargetLog.
+func (l targetLog) FirstAt(timestamp int64) align.Record {
 	if l.err == nil {
 		found := l.target.listOffset(l.ctx, l.stream, timestamp)
 		if found.Err == nil {
