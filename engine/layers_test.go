@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// layers lists the folders of the module from the top down, as docs/architecture.md draws them. A
-// package imports only from its own layer and from those below.
+// layers lists the folders of the module from the top down, as docs/develop/architecture.md draws
+// them. A package imports only from its own layer and from those below.
 var layers = [][]string{
 	{"cmd", "packaging", "engine/sim"},
 	{"configs"},

@@ -66,8 +66,8 @@ func awaitClosed(t *testing.T, conn net.Conn) {
 
 func TestContributingShowsTheExampleService(t *testing.T) {
 	_, code, _ := strings.Cut(string(must(os.ReadFile("example_test.go"))(t)), "\n")
-	if page := string(must(os.ReadFile("../../../docs/contributing.md"))(t)); !strings.Contains(page, "\npackage probe\n"+code+"```") {
-		t.Error("the example in docs/contributing.md differs from example_test.go")
+	if page := string(must(os.ReadFile("../../../docs/develop/contributing.md"))(t)); !strings.Contains(page, "\npackage probe\n"+code+"```") {
+		t.Error("the example in docs/develop/contributing.md differs from example_test.go")
 	}
 }
 

@@ -1,6 +1,6 @@
 // Command compare measures cairn beside Kafka, NATS JetStream, ZooKeeper and an earlier release of
 // cairn, with real client libraries, on the machine's disk and on a model of an SD card.
-// test/bench/run-compare builds and runs it. docs/benchmarks.md describes the method.
+// test/bench/run-compare builds and runs it. docs/develop/benchmarks.md describes the method.
 //
 // The terms, from large to small:
 //   - A row is one load on one kind of disk. rows.go lists all rows.

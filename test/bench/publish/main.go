@@ -22,7 +22,7 @@ import (
 const (
 	guidePage      = "operate/performance.md"  // the overviews
 	referencePage  = "reference/comparison.md" // the complete tables
-	developersPage = "benchmarks.md"           // the machine, the goals and the regression limits
+	developersPage = "develop/benchmarks.md"   // the machine, the goals and the regression limits
 	plotsDir       = "operate/performance"
 )
 

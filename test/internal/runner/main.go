@@ -1,5 +1,5 @@
 // Command runner runs the suites of .ci/suites. Start it with .ci/run, which installs its tools and
-// sets its environment. docs/testing.md describes its use.
+// sets its environment. docs/develop/testing.md describes its use.
 //
 // The gate runs in the checkout, one suite at a time. Any other run takes these steps:
 //
