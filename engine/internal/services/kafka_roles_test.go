@@ -22,6 +22,8 @@ var kafkaRows = []row{
 	{ID: "changeTopicSettings", Path: "/topics/roles/settings", Body: `{"set":{"retention.ms":"-1"}}`, Want: changing, Prepare: prepareTopic},
 	{ID: "addPartitions", Path: "/topics/roles/partitions", Body: `{"partition_count":2}`, Want: changing, Prepare: prepareTopic},
 	{ID: "setReplicationFactor", Path: "/topics/roles/replication-factor", Body: `{"replication_factor":1}`, Want: reading, Prepare: prepareTopic},
+	{ID: "listLeaderlessPartitions", Path: "/leaderless-partitions", Want: anyUser},
+	{ID: "recoverPartitions", Path: "/leaderless-partitions/recovery", Body: `{"accept_loss":true,"topics":["roles"]}`, Want: reading, Prepare: prepareTopic},
 	{ID: "trimTopic", Path: "/topics/roles/trim", Body: `{"all":true}`, Want: reading, Prepare: prepareTopic},
 	{ID: "previewLoss", Path: "/loss-previews", Body: `{"topic":"roles","set":{"retention.ms":"1d"}}`, Want: reading, Prepare: prepareTopic},
 	{ID: "deleteTopic", Path: "/topics/roles", Want: changing, Prepare: prepareTopic},

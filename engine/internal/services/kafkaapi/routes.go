@@ -58,6 +58,7 @@ func open(cfg service.Config, env *service.Env) (service.Service, error) {
 
 func (s *shared) addRoutes(t *api.Table) {
 	topicRoutes(t, s)
+	recoveryRoutes(t)
 	recordRoutes(t, s)
 	groupRoutes(t, s)
 	transactionRoutes(t)
