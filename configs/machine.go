@@ -69,7 +69,7 @@ func forMachine(file []byte, check func(*Config) error) (s settings.Settings, er
 	known := keysOf(reflect.TypeFor[applianceSettings](), "")
 	for _, key := range meta.Undecoded() {
 		if len(key) > 1 && slices.ContainsFunc(known, func(k string) bool { return strings.HasPrefix(k, strings.ToLower(key[0])+".") }) {
-			return s, cmp.Or(misplaced(key[0], key[1]), belongsInKafka(key[1:]), unknown("setting", key.String(), known))
+			return s, cmp.Or(belongsInCard(key.String()), misplaced(key[0], key[1]), belongsInKafka(key[1:]), unknown("setting", key.String(), known))
 		}
 	}
 	node := map[string]any{}

@@ -32,7 +32,7 @@ type Page struct {
 func (m *machine) operations() status.Operations {
 	return status.Operations{
 		Status: m.describe, Log: machineLog, Update: m.installUpdate, Time: m.setTime, Reset: m.reset, Disks: m.listDisks, Move: m.requestMove,
-		Settings: m.settingsStore.file, TrySettings: m.trySettings, Confirm: m.confirmSettings,
+		Settings: m.settingsStore.file, TrySettings: m.trySettings, Confirm: m.confirmSettings, Network: m.addressing, TryNetwork: m.tryAddressing,
 		Restart: func() { m.ending.whenSafe(reboot) }, Off: func() { m.ending.whenSafe(powerOff) },
 		AddPeer: m.addPeer, Peers: m.peers.all, Admin: m.settingsStore.admin, SharedSettings: m.sharedSettings,
 		Encryption: m.crypt.operations(), SetClock: m.setClockTo, OnTime: func(confirm func() error) { m.clock.confirm.Store(&confirm) },

@@ -21,6 +21,7 @@ import (
 	"cairn/platform/appliance/network"
 	"cairn/platform/appliance/settings"
 	"cairn/platform/appliance/slot"
+	"cairn/platform/appliance/status"
 	"cairn/platform/identity"
 )
 
@@ -38,6 +39,8 @@ type Program struct {
 	Assets http.Handler
 	// FindCluster returns the host:port of a node that has the secret. Without an address, it searches.
 	FindCluster func(ctx context.Context, secret identity.Secret, address string) (string, error)
+	// WithNetwork, if not nil, returns a cairn.toml with other addresses and time servers.
+	WithNetwork func(file []byte, n status.Network) (string, error)
 	// SharedSettings, if not nil, returns the part of a cairn.toml that suits a further machine.
 	SharedSettings func(file []byte) (string, error)
 	// WithoutMembership returns the part of a cairn.toml that stays when the machine joins as a new node.

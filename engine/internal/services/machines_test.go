@@ -118,6 +118,8 @@ func TestTheImagesRoutesReachTheMachine(t *testing.T) {
 		Log:         func() ([]byte, error) { return []byte("content of " + status.Log), nil },
 		Settings:    func() ([]byte, error) { return []byte("\ufeffcontent of " + status.Settings), nil },
 		TrySettings: func(file []byte) error { return record("try %s", file) },
+		Network:     func() status.Network { return status.Network{Interfaces: []status.Interface{{Name: "eth0", MAC: "m"}}} },
+		TryNetwork:  func(n status.Network) error { return record("network %v %s", n.TimeServers, n.Interfaces[0].MAC) },
 		Confirm:     func() error { return record("confirm") },
 		Restart:     func() { requests <- "restart" },
 		Off:         func() { requests <- "off" },
@@ -136,10 +138,11 @@ func TestTheImagesRoutesReachTheMachine(t *testing.T) {
 	}{
 		{"POST", "/update", update, fmt.Sprintf("update %x", sha256.Sum256(update))},
 		{"PUT", "/settings", fields{"text": "lan = true"}, "try lan = true"},
+		{"PUT", "/network", `{"time_servers":["ntp"],"interfaces":[{"name":"eth0","dhcp":true}]}`, "network [ntp] m"},
 		{"POST", "/settings/confirmation", nil, "confirm"},
 		{"POST", "/reboot", nil, "restart"},
 		{"POST", "/power-off", nil, "off"},
-		{"POST", "/reset", fields{"keep_settings": true}, "reset {true}"},
+		{"POST", "/reset", fields{"keep_settings": true}, "reset {true false}"},
 		{"POST", "/disks/move", fields{"purpose": "data", "disk": "sda", "erase": "c"}, "move {data sda c}"},
 		{"PUT", "/time", fields{"time_ms": "1500"}, "time 1500"},
 	} {
@@ -151,6 +154,7 @@ func TestTheImagesRoutesReachTheMachine(t *testing.T) {
 	if p := h.do("POST", "/appliance/update", "refused").wantError(409, "conflict"); p.Message != "not an update" {
 		t.Error(p.Message)
 	}
+	h.do("PUT", "/appliance/network", `{"interfaces":[{"name":"eth9","dhcp":true}]}`).want(400)
 	var s nodeapi.ApplianceStatus
 	if h.do("GET", "/appliance", nil).want(200).into(&s); s.Version != "2" || s.Rollback != 60 || s.Time != 1000 || s.Failure.Why != "no quorum" {
 		t.Errorf("%+v", s)

@@ -38,6 +38,8 @@ var nodeRows = []row{
 	{ID: "updateAppliance", Path: "/appliance/update", Body: "x", Want: forAdmins(404)},
 	{ID: "getApplianceSettings", Path: "/appliance/settings", Want: forAdmins(404)},
 	{ID: "setApplianceSettings", Path: "/appliance/settings", Body: fields{"text": ""}, Want: forAdmins(404)},
+	{ID: "getApplianceNetwork", Path: "/appliance/network", Want: forAdmins(404)},
+	{ID: "setApplianceNetwork", Path: "/appliance/network", Body: fields{}, Want: forAdmins(404)},
 	{ID: "confirmApplianceSettings", Path: "/appliance/settings/confirmation", Want: forAdmins(404)},
 	{ID: "rebootAppliance", Path: "/appliance/reboot", Want: forAdmins(404)},
 	{ID: "powerOffAppliance", Path: "/appliance/power-off", Want: forAdmins(404)},

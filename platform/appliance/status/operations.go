@@ -28,6 +28,9 @@ type Operations struct {
 	Peers   func() []string
 	// Admin returns the admin of the settings, or empty strings. Call it only before the node is ready.
 	Admin func() (name, password string)
+	// Network returns the addresses and time servers. TryNetwork changes them, as TrySettings does.
+	Network    func() Network
+	TryNetwork func(Network) error
 	// SharedSettings returns the part of the settings that suits a further machine.
 	SharedSettings func() (string, error)
 	// SetClock only sets the clock. Time then also calls the function that was last given to OnTime,

@@ -51,6 +51,9 @@ func AddApplianceRoutes(t *api.Table, machine *status.Operations, wall clock.Clo
 	r = route("setApplianceSettings", http.MethodPut, "/settings", "Try a new cairn.toml", "The node restarts, and rolls back unless the settings are confirmed.")
 	r.BodyBytesMax = plaintext.BytesMax
 	api.Handle(t, r, a.trySettings)
+	api.Handle(t, route("getApplianceNetwork", http.MethodGet, "/network", "Get this machine's addresses and time servers", ""), a.network)
+	api.Handle(t, route("setApplianceNetwork", http.MethodPut, "/network", "Try new addresses and time servers",
+		"Tries a cairn.toml that keeps all other settings, but no comments. The node restarts, and rolls back unless the settings are confirmed."), a.tryNetwork)
 	api.Handle(t, route("confirmApplianceSettings", http.MethodPost, "/settings/confirmation", "Keep the new cairn.toml", ""), command(func() error { return a.Confirm() }))
 
 	api.Handle(t, route("rebootAppliance", http.MethodPost, "/reboot", "Reboot this machine", ""), command(func() error { a.Restart(); return nil }))

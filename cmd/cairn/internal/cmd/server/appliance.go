@@ -35,6 +35,7 @@ func RunAsInit(run func(ctx context.Context, args []string, in io.Reader, out, e
 		SiteFile: LoadInitialSite,
 		Assets:   node.ConsoleFiles().Handler, FindCluster: findCluster, SharedSettings: configs.SharedSettings,
 		WithoutMembership: configs.WithoutMembership,
+		WithNetwork:       configs.WithNetwork,
 		OnTrial:           func(kept <-chan struct{}) { machineUpdateKept = kept },
 		Run: func(ctx context.Context, pages []appliance.Page, args []string, out, errs io.Writer) int {
 			for _, p := range pages {
