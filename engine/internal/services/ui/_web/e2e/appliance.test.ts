@@ -1,22 +1,13 @@
 // These routes exist only on the image, so the browser gets them from a stand-in. The type check keeps
 // the stand-in's responses in line with the API.
 import assert from 'node:assert/strict'
-import type { ApplianceDisks, ApplianceSettings, ApplianceStatus, ClusterUpdate, UpdateFile } from '../src/api/schema'
+import type { ApplianceDisks, ApplianceSettings, ClusterUpdate, UpdateFile } from '../src/api/schema'
 import { test } from './harness'
+import { asImage } from './image'
 
 test('machine: log, update, disks, settings and reboot', async (t) => {
   t.allow(409)
-  const status: ApplianceStatus = {
-    version: '1.4.0',
-    board: 'pi',
-    slot: 'a',
-    kept: true,
-    network: 'eth0 192.168.1.10/24 (DHCP)',
-    up_seconds: 93_000,
-    time_ms: String(Date.now()),
-    time_source: 'ntp',
-    update_bytes_max: '1000',
-  }
+  const status = await asImage(t)
   const settings: ApplianceSettings = { text: 'lan = true\n' }
   const disk = { bus: 'nvme', bytes: '512000000000', system: false, data: false }
   const disks: ApplianceDisks = {
@@ -27,11 +18,6 @@ test('machine: log, update, disks, settings and reboot', async (t) => {
   }
   const log = `${Array.from({ length: 5000 }, (_, i) => `[${i}.000] INFO routine line`).join('\n')}\nWARN <b>disk</b> \x1b[31mslow\n`
   const changes: string[] = []
-  await t.open('/nowhere')
-  await t.page.route('**/api/v1/session/state', async (route) => {
-    const json = await (await route.fetch()).json()
-    await route.fulfill({ json: { ...json, session: { ...json.session, appliance: true } } })
-  })
   await t.page.route(/\/api\/v1\/appliance/, (route) => {
     const request = route.request()
     const path = request.url().replace(/.*appliance/, '')

@@ -5,8 +5,10 @@ export type Adoption = { machine: SelectedMachine; replaces?: number; settings?:
 export type ApplianceDisk = { bus: string; bytes: string; data: boolean; erase_code?: string; holds: string; model: string; name: string; serial: string; system: boolean }
 export type ApplianceDisks = { disks: Array<ApplianceDisk>; move?: ApplianceMove }
 export type ApplianceFailure = { version: string; why: string }
+export type ApplianceInterface = { addresses?: Array<string>; current_addresses?: Array<string>; current_gateways?: Array<string>; current_name_servers?: Array<string>; dhcp: boolean; gateways?: Array<string>; mac?: string; name: string; name_servers?: Array<string> }
 export type ApplianceMove = { disk: string; error?: string; percent?: number; purpose: "install" | "data"; state: "copying" | "waiting" | "done" | "failed" }
 export type ApplianceMoveRequest = { disk: string; erase?: string; purpose: "install" | "data" }
+export type ApplianceNetwork = { interfaces?: Array<ApplianceInterface>; time_servers?: Array<string> }
 export type AppliancePeer = { address: string }
 export type ApplianceReset = { force?: boolean; keep_settings: boolean }
 export type ApplianceSettings = { text: string }
@@ -84,6 +86,8 @@ export type KeyHistory = { items: Array<Record>; next?: string }
 export type KeyRecord = { other_partitions: Array<number>; record: Record }
 export type LagHistory = { interval_seconds: number; now: number; peak_interval_seconds: number; times: Array<number>; topics: Array<LagSeries>; untracked: Array<string> }
 export type LagSeries = { topic: string; values: Array<number | null> }
+export type LeaderlessPartition = { lost: boolean; partition: number; replicas: Array<number>; stranded?: boolean; topic: string }
+export type LeaderlessPartitions = { partitions: Array<LeaderlessPartition> }
 export type ListenerSecurity = { address: string; authentication: string; name?: string; service: string; tls: string }
 export type LogEntry = { app?: string; fields?: { [key: string]: string }; host?: string; message: Bytes; offset: string; partition: number; pid?: string; severity?: string; timestamp_ms: string; truncated?: boolean; unreadable?: string }
 export type LogPage = { incomplete?: string; items: Array<LogEntry>; next?: string; remaining: string; scanned_records: string; tail?: string; warnings?: Array<string> }
@@ -153,6 +157,7 @@ export type PageTransform = { items: Array<Transform>; next?: string; total: num
 export type PageUser = { items: Array<User>; next?: string; total: number }
 export type PageZnodeChild = { items: Array<ZnodeChild>; next?: string; total: number }
 export type PartitionCountChange = { partition_count: number }
+export type PartitionRecovery = { accept_loss: boolean; empty?: boolean; topics?: Array<string> }
 export type PlannedChange = { delete?: boolean; node?: number; set?: { [key: string]: string }; topic?: string; unset?: Array<string> }
 export type Problem = { code: string; details?: Array<ProblemDetail>; message: string; status: number }
 export type ProblemDetail = { location: string; message: string }
@@ -272,6 +277,8 @@ export interface Routes {
   "POST /appliance/disks/move": { args: { body: ApplianceMoveRequest }; result: undefined }
   "POST /appliance/encryption": { args: { body: EncryptionRequest }; result: undefined }
   "GET /appliance/log": { args: {  }; result: undefined }
+  "GET /appliance/network": { args: {  }; result: ApplianceNetwork }
+  "PUT /appliance/network": { args: { body: ApplianceNetwork }; result: undefined }
   "POST /appliance/peers": { args: { body: AppliancePeer }; result: undefined }
   "POST /appliance/power-off": { args: {  }; result: undefined }
   "POST /appliance/reach": { args: { body: ReachRequest }; result: ReachReport }
@@ -344,6 +351,8 @@ export interface Routes {
   "GET /groups/{group}/lag": { args: { path: { group: string } }; result: LagHistory }
   "DELETE /groups/{group}/offsets/{topic}": { args: { path: { group: string; topic: string }; query?: { partition?: Array<number | string> } }; result: undefined }
   "POST /groups/{group}/reset": { args: { path: { group: string }; body: OffsetReset }; result: OffsetResetResult }
+  "GET /leaderless-partitions": { args: {  }; result: LeaderlessPartitions }
+  "POST /leaderless-partitions/recovery": { args: { body: PartitionRecovery }; result: LeaderlessPartitions }
   "POST /lockouts/{user}/acknowledge": { args: { path: { user: string } }; result: undefined }
   "POST /loss-previews": { args: { body: PlannedChange }; result: LossPreview }
   "GET /machine": { args: { query?: { node?: number | string } }; result: NodeMachine }

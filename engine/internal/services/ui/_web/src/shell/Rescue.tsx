@@ -3,6 +3,7 @@ import { place } from '../lib/router'
 import { useStore } from '../lib/store'
 import { Appliance } from '../pages/cluster/Appliance'
 import { Button, Confirmations, Message, Notice } from '../ui'
+import { Rollback } from './Rollback'
 
 /** The console of a machine that has no cluster yet. */
 export function Rescue({ waiting, silent, onLogOut }: { waiting: string; silent: boolean; onLogOut: () => Promise<void> }) {
@@ -17,6 +18,7 @@ export function Rescue({ waiting, silent, onLogOut }: { waiting: string; silent:
       <Notice tone="warn" action={action}>
         <Message text={silent ? 'The node may have restarted or found its cluster. It then has a new certificate.' : capitalize(waiting)} />
       </Notice>
+      <Rollback />
       <Appliance params={{ tab }} />
       <Confirmations />
     </main>

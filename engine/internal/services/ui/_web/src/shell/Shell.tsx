@@ -8,6 +8,7 @@ import { useStore } from '../lib/store'
 import { theme, toggleTheme } from '../lib/theme'
 import { routes } from '../pages/routes'
 import { Button, Card, Confirmations, Empty, ErrorNotice, Icon, Page, Text } from '../ui'
+import { Rollback } from './Rollback'
 
 function focusSearch(event: KeyboardEvent) {
   if (event.key !== '/' || event.ctrlKey || event.metaKey || (event.target as Element).closest('input, textarea, select, dialog')) return
@@ -26,6 +27,7 @@ function useSiteName() {
 
 export function Shell({ onLogOut }: { onLogOut: () => Promise<void> }) {
   const { segments } = useStore(place)
+  const { appliance, viewer } = useSession()
   const site = useSiteName()
   const [menuOpen, setMenuOpen] = useState(false)
   const main = useRef<HTMLElement>(null)
@@ -65,6 +67,7 @@ export function Shell({ onLogOut }: { onLogOut: () => Promise<void> }) {
         <Account onLogOut={onLogOut} />
       </header>
       <main ref={main} tabIndex={-1}>
+        {appliance && viewer && <Rollback />}
         <Boundary key={pageKey}>{route ? <route.page params={match(route, segments) ?? {}} /> : <NotFound />}</Boundary>
         <Confirmations />
       </main>

@@ -32,12 +32,15 @@ import {
 import { askTime } from './ClusterTime'
 import { AddPeer, Reach } from './Connectivity'
 import { Disks } from './Disks'
+import { Network } from './Network'
 
-const tabs = ['Status', 'Log', 'Settings', 'Disks'].map((label) => ({
+const tabs = ['Status', 'Log', 'Network', 'Settings', 'Disks'].map((label) => ({
   id: label.toLowerCase(),
   label,
   href: href(['machine', label.toLowerCase()]),
 }))
+
+const views = new Map(Object.entries({ log: Log, network: Network, settings: Settings, disks: Disks }))
 
 const reboot = () =>
   confirm({
@@ -61,6 +64,7 @@ export function Appliance({ params }: PageProps) {
   const [dialog, setDialog] = useState<'update' | 'reset'>()
   const close = () => setDialog(undefined)
   const tab = params.tab ?? 'status'
+  const Tab = views.get(tab) ?? Status
   const setClock = () => askTime((body) => api('PUT /appliance/time', { body }).then(status.reload))
   const actions = admin && status.data && (
     <>
@@ -83,9 +87,9 @@ export function Appliance({ params }: PageProps) {
       <Load query={status}>
         {(data) => (
           <>
-            <Notices status={data} onChange={status.reload} />
+            <Notices status={data} />
             {admin && <Tabs label="Machine" current={tab} tabs={tabs} />}
-            {tab === 'log' ? <Log /> : tab === 'settings' ? <Settings /> : tab === 'disks' ? <Disks /> : <Status status={data} />}
+            <Tab status={data} />
             {admin && tab === 'status' && (
               <div class="grid">
                 <AddPeer />
@@ -101,20 +105,9 @@ export function Appliance({ params }: PageProps) {
   )
 }
 
-function Notices({ status, onChange }: { status: ApplianceStatus; onChange: () => void }) {
-  const keep = () => api('POST /appliance/settings/confirmation').then(onChange)
-  const action = useSession().admin && (
-    <Button small kind="primary" onClick={keep}>
-      Keep settings
-    </Button>
-  )
+function Notices({ status }: { status: ApplianceStatus }) {
   return (
     <>
-      {!!status.settings_rollback_seconds && (
-        <Notice tone="warn" action={action}>
-          The new settings are rolled back in {duration(status.settings_rollback_seconds * 1000)}, unless an admin keeps them.
-        </Notice>
-      )}
       {status.needs_recovery_key && (
         <Notice tone="warn" title="This machine needs its recovery key at the next boot">
           Neither a peer nor a TPM can unlock it. Check that you have the key before you reboot, power off, update or install it.
@@ -195,7 +188,7 @@ function Settings() {
   const apply = () =>
     confirm({
       title: 'Apply these settings?',
-      body: 'The node restarts. Log in again and choose Keep settings on this page, or the machine goes back to the old settings.',
+      body: 'The node restarts. Log in again and choose Keep settings, or the machine goes back to the old settings.',
       action: 'Apply and restart',
       run: () => api('PUT /appliance/settings', { body: { text: edited ?? '' } }).then(() => toast('The node is restarting')),
     })

@@ -24,6 +24,7 @@ import {
   toast,
 } from '../../ui'
 import { big, settingLines, total } from './input'
+import { Leaderless } from './Leaderless'
 import { amount, NoneYet, none, refreshMs, size, TopicLink } from './parts'
 import { DamageNotice, healthOf, TopicHealth, useDamage } from './TopicHealth'
 
@@ -41,6 +42,7 @@ export function TopicsPage() {
   )
   return (
     <Page title="Topics" actions={create}>
+      <Leaderless onChange={query.reload} />
       <DamageNotice damage={damage} />
       <Load query={query}>
         {(every) => {

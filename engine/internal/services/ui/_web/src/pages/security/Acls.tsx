@@ -22,7 +22,7 @@ import {
   Toolbar,
   toast,
 } from '../../ui'
-import { AclTabs, confirmDeletion, Operations, type Permission, PermissionSelect, ruleColumn } from './aclParts'
+import { AclTabs, confirmDeletion, Operations, type Permission, PermissionSelect, resourceOf, ruleColumn } from './aclParts'
 import { useUserNames } from './names'
 
 type ResourceType = KafkaACL['resource_type']
@@ -144,11 +144,7 @@ function CreateAcl({ onCreated, onClose }: { onCreated: () => void; onClose: () 
   const user = principal.trim().replace(/^User:/, '')
   const unknownUser = users && user !== '' && user !== '*' && !users.includes(user)
   async function create() {
-    const prefixed = /.\*$/.test(name.trim())
-    const resource =
-      type === 'cluster'
-        ? {}
-        : { resource_name: prefixed ? name.trim().slice(0, -1) : name.trim(), pattern: prefixed ? ('prefixed' as const) : undefined }
+    const resource = type === 'cluster' ? {} : resourceOf(name.trim())
     const acls = operations.map((operation) => ({
       principal: principal.trim(),
       resource_type: type,

@@ -28,6 +28,7 @@ import {
 } from '../../ui'
 import { IgnoredLogins } from './IgnoredLogins'
 import { OpenPortsHint } from './Policy'
+import { allowTopics, noTopics, UserTopics } from './UserTopics'
 
 const roles = {
   none: { label: 'No role', hint: 'For applications and devices. ACLs decide what the user may do.' },
@@ -148,10 +149,16 @@ function EditUser({ user, first, onClose }: { user?: User; first: boolean; onClo
   const [password, setPassword] = useState('')
   const [repeated, setRepeated] = useState('')
   const [zookeeper, setZooKeeper] = useState(user?.zookeeper ?? false)
+  const [topics, setTopics] = useState(noTopics)
+  // If the ACLs are refused, the next attempt changes the user that this one has created.
+  const [created, setCreated] = useState<string>()
+  const asksTopics = !user && role !== 'admin'
   async function submit() {
+    const existing = user?.name ?? created
     if (password !== repeated) throw new Error('the two passwords differ')
-    if (user) await api('PATCH /users/{name}', { path: { name: user.name }, body: { role, password: password || undefined, zookeeper } })
+    if (existing) await api('PATCH /users/{name}', { path: { name: existing }, body: { role, password: password || undefined, zookeeper } })
     else await api('POST /users', { body: { name: name.trim(), role, password, zookeeper } })
+    if (asksTopics) await allowTopics(name.trim(), topics).finally(() => setCreated(name.trim()))
     toast(user ? `Changed user ${user.name}` : `Created user ${name.trim()}`)
   }
   const secret = { type: 'password', autocomplete: 'new-password', required: !user || (zookeeper && !user.zookeeper) } as const
@@ -162,7 +169,7 @@ function EditUser({ user, first, onClose }: { user?: User; first: boolean; onClo
       onClose={onClose}
       onSubmit={submit}
     >
-      {!user && <TextField label="Name" required value={name} onInput={setName} />}
+      {!user && <TextField label="Name" required disabled={!!created} value={name} onInput={setName} />}
       <Select
         label="Role"
         value={role}
@@ -186,6 +193,8 @@ function EditUser({ user, first, onClose }: { user?: User; first: boolean; onClo
         checked={zookeeper}
         onChange={setZooKeeper}
       />
+      {asksTopics && <UserTopics value={topics} onChange={setTopics} />}
+      {created && <Notice tone="warn">The user was created, but still lacks some of its topics.</Notice>}
       {first && <Notice tone="warn">Once a user exists, the console and the HTTP port require a login, also for metrics.</Notice>}
       {first && <IgnoredLogins />}
       {own && role !== 'admin' && <Notice tone="warn">You will no longer be able to manage users.</Notice>}

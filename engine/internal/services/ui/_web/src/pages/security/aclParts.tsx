@@ -56,3 +56,7 @@ export function Operations<T extends string>({
     </fieldset>
   )
 }
+
+/** Parses the name of a Kafka resource, in which a final * marks a prefix. */
+export const resourceOf = (name: string) =>
+  /.\*$/.test(name) ? { resource_name: name.slice(0, -1), pattern: 'prefixed' as const } : { resource_name: name }
