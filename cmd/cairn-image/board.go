@@ -39,7 +39,7 @@ const raspberryQuirks = "usb-storage.quirks=174c:55aa:u,174c:0829:u,2109:0715:u,
 //   - cma lowers the 64 MiB that the kernel reserves for video devices, which have no drivers here.
 //
 // Only the Raspberry Pi needs the backported kernel. It is larger, and UEFI cannot reliably load it in
-// 256 MB, where the boot loader, the stub and the kernel each hold a copy of the initramfs.
+// 256 MB (docs/reference/hardware.md, "Memory during the boot").
 var boards = []board{
 	{"amd64", "amd64", elf.EM_X86_64, "console=tty0 console=ttyS0,115200 panic=10 loglevel=6 gpt rootfstype=ramfs hugepages=0", efi("x64"), true},
 	{"arm64", "arm64", elf.EM_AARCH64, "console=tty0 console=ttyAMA0,115200 panic=10 loglevel=6 gpt rootfstype=ramfs cma=16M", efi("aa64"), true},

@@ -62,7 +62,7 @@ func bootPrograms(b board, packages, suffix string) (stub, loader []byte, err er
 func (s *system) unified(stub []byte, version, cmdline string) ([]byte, error) {
 	number := strings.TrimPrefix(version, "v")
 	release := fmt.Sprintf("ID=cairn\nNAME=cairn\nPRETTY_NAME=\"cairn %s\"\nVERSION_ID=%s\n", number, number)
-	return uki.Build(stub, []uki.Section{
+	return uki.Build(uki.IgnoreRelease(stub), []uki.Section{
 		{Name: ".osrel", Body: []byte(release)},
 		{Name: ".cmdline", Body: []byte(cmdline)},
 		{Name: ".linux", Body: s.kernel},

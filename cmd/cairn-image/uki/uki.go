@@ -96,6 +96,24 @@ func Build(stub []byte, sections []Section) ([]byte, error) {
 	return out, nil
 }
 
+// IgnoreRelease returns a copy of the stub that ignores the section .osrel, which saves as much
+// memory during the boot as the initramfs is large.
+//
+// Since systemd 257, the stub passes .osrel to the kernel in a second archive, and copies both
+// archives into one buffer (src/boot/stub.c, combine_initrds). No option disables that, and the
+// section must stay: the boot loader, which updates do not replace, skips an image without it. So
+// this function changes one byte of the name that the stub looks for. A Secure Boot signature is
+// added later, and covers both the stub and the section.
+//
+// A stub that does not contain the name exactly once is returned unchanged.
+func IgnoreRelease(stub []byte) []byte {
+	name, out := []byte(".osrel\x00"), slices.Clone(stub)
+	if bytes.Count(out, name) == 1 {
+		out[bytes.Index(out, name)] = '_'
+	}
+	return out
+}
+
 func readLayout(stub []byte) (*layout, error) {
 	file, err := pe.NewFile(bytes.NewReader(stub))
 	if err != nil {

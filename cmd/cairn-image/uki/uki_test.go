@@ -103,3 +103,15 @@ func TestBuildRefuses(t *testing.T) {
 		}
 	}
 }
+
+func TestIgnoreRelease(t *testing.T) {
+	for stub, want := range map[string]string{
+		".linux\x00.osrel\x00.initrd\x00": ".linux\x00_osrel\x00.initrd\x00",
+		".osrel\x00.osrel\x00":            ".osrel\x00.osrel\x00",
+		".osrelease\x00":                  ".osrelease\x00",
+	} {
+		if got := string(IgnoreRelease([]byte(stub))); got != want {
+			t.Errorf("%q: got %q, want %q", stub, got, want)
+		}
+	}
+}

@@ -33,6 +33,8 @@ If you pass the image or an update on to others, the GPL and the LGPL require th
 the source of the packages under those licences. "apt-get source NAME=VERSION" downloads a current
 version, and snapshot.debian.org keeps all earlier ones.
 
+In an image for UEFI, one byte of systemd's EFI stub is modified: the string ".osrel" is "_osrel".
+
 An update does not replace this file on the boot partition. "cairn machine licences" prints the
 file of the version that a machine runs.
 
