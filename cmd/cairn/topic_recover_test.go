@@ -100,7 +100,7 @@ func TestDoctorNamesTheCommandThatRecoversPartitions(t *testing.T) {
 	}
 	left.start(t)
 	advice := left.until(t, "doctor", "3 partitions have no leader")
-	named := regexp.MustCompile("`cairn (topic recover[^`]*)`").FindAllStringSubmatch(advice, -1)
+	named := regexp.MustCompile("permanently lost, `cairn (topic recover[^`]*)`").FindAllStringSubmatch(advice, -1)
 	if len(named) != 1 {
 		t.Fatalf("doctor names %d commands:\n%s", len(named), advice)
 	}
