@@ -17,14 +17,8 @@ func (c *CutOffLogs) DropOne() string {
 	if len(paths) == 0 {
 		return ""
 	}
-	d, to := c.logs.dir, strings.TrimSuffix(paths[0], suffixDirCutOff)+suffixDirDelete
-	d.sweeping.Lock()
-	defer d.sweeping.Unlock()
-	if d.retryWithBallast(func() error { return d.fs.Rename(paths[0], to) }) != nil {
+	if dropStray(c.logs.dir, paths[0], strings.TrimSuffix(paths[0], suffixDirCutOff)+suffixDirDelete) != nil {
 		return ""
 	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.retired = append(d.retired, to)
 	return paths[0]
 }

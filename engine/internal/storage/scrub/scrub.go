@@ -158,6 +158,18 @@ func (s *Scrubber) Start(r Request) error {
 	return nil
 }
 
+// Strays lists the logs that this node has set aside. It blocks on disk I/O.
+func (s *Scrubber) Strays() (all []seglog.Stray) {
+	if s.deps.Kafka == nil {
+		return nil
+	}
+	for _, dir := range s.deps.Kafka.Dirs {
+		found, _ := seglog.Strays(dir) // a failed directory has a finding of its own
+		all = append(all, found...)
+	}
+	return all
+}
+
 // Status is the state of this node's scrub.
 func (s *Scrubber) Status() Status {
 	s.mu.Lock()
