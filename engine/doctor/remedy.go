@@ -31,7 +31,7 @@ func pathOf(segments ...string) (path string) {
 // places says where the causes of findings are, by the beginnings of their codes. The first match
 // counts. A finding that is not listed belongs to its subject.
 var places = []struct{ prefixes, page, command string }{
-	{"corruption- data- partitions-corrupt raft-log- znode-writes- records-set-aside", "/scrub", "scrub --status"},
+	{"corruption- data- partitions-corrupt raft-log- znode-writes- records-set-aside logs-orphaned", "/scrub", "scrub --status"},
 	{"partitions-", "/topics", "status"},
 	{"topic min-isr- unclean- records- key-index-", "/topics", "topic list"},
 	{"transactions-", "/transactions", "transaction hanging"},

@@ -46,6 +46,8 @@ var kafkaRows = []row{
 	{ID: "describeGroup", Path: "/groups/roles", Want: reading, Prepare: prepareGroup},
 	{ID: "getLagHistory", Path: "/groups/roles/lag", Want: reading, Prepare: prepareGroup},
 	{ID: "acknowledgeGroup", Path: "/groups/roles/acknowledge", Want: statuses{401, 403, 403, 404}, Prepare: prepareGroup},
+	{ID: "getGroupSettings", Path: "/groups/roles/settings", Want: reading},
+	{ID: "changeGroupSettings", Path: "/groups/roles/settings", Body: `{"unset":["share.auto.offset.reset"]}`, Want: changing},
 	{ID: "deleteOffsets", Path: "/groups/roles/offsets/roles", Want: changing, Prepare: prepareGroup},
 	{ID: "deleteGroup", Path: "/groups/roles", Want: changing, Prepare: prepareGroup},
 

@@ -8,6 +8,7 @@ import (
 
 	v1 "cairn/engine/api"
 	"cairn/engine/internal/servicekit/api"
+	"cairn/platform/appliance/settings"
 	"cairn/platform/appliance/status"
 )
 
@@ -27,6 +28,19 @@ func (k *keeper) addRoutes(t *api.Table) {
 		ID: "forgetUnlockKeys", Method: http.MethodDelete, Path: "/cluster/encryption/{id}", Tag: "Nodes", Access: api.Admins,
 		Summary: "Confirm that a removed node's machine was erased",
 	}, k.forget)
+	api.Handle(t, api.Route{
+		ID: "generateRecoveryKey", Method: http.MethodPost, Path: "/recovery-keys", Tag: "The image", Access: api.Admins,
+		Summary: "Generate a recovery key", Description: "The node neither stores nor uses the key.",
+	}, generateKey)
+}
+
+// GeneratedRecoveryKey is a key that no machine uses yet.
+type GeneratedRecoveryKey struct {
+	RecoveryKey string `json:"recovery_key"`
+}
+
+func generateKey(context.Context, *struct{}) (GeneratedRecoveryKey, error) {
+	return GeneratedRecoveryKey{string(settings.NewRecoveryKey())}, nil
 }
 
 func (k *keeper) get(ctx context.Context, in *struct {

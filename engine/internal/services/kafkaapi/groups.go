@@ -7,12 +7,14 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cairn/engine/api/kafkaadmin"
+	coordinator "cairn/engine/broker/group"
 	"cairn/engine/internal/servicekit/api"
 )
 
@@ -73,10 +75,15 @@ type listGroupsInput struct {
 	api.PageRequest
 	Filter string `query:"filter" doc:"Only groups whose names contain this text, in any case."`
 	Topic  string `query:"topic" maxLength:"249" doc:"Only groups that read this topic. Their topics and lag then cover only this topic."`
+	Idle   *int32 `query:"idle_seconds" minimum:"0" doc:"Only groups that have had no members and no commits for this long."`
 }
 
 func listGroups(ctx context.Context, client *kgo.Client, in *listGroupsInput) (api.Page[Group], error) {
-	listed, err := listedGroups(ctx, client, in.Filter)
+	var states []string
+	if in.Idle != nil {
+		states = []string{coordinator.IdleFilter(time.Duration(*in.Idle) * time.Second)}
+	}
+	listed, err := listedGroups(ctx, client, in.Filter, states...)
 	if err != nil {
 		return api.Page[Group]{}, fmt.Errorf("list groups: %w", err)
 	}
@@ -108,8 +115,10 @@ func listGroups(ctx context.Context, client *kgo.Client, in *listGroupsInput) (a
 
 // listedGroups returns the groups whose names contain the filter, by name. With an error, it still
 // returns the groups of the other coordinators.
-func listedGroups(ctx context.Context, client *kgo.Client, filter string) (map[string]kmsg.ListGroupsResponseGroup, error) {
-	responses, err := gather[*kmsg.ListGroupsResponse](ctx, client, kmsg.NewPtrListGroupsRequest())
+func listedGroups(ctx context.Context, client *kgo.Client, filter string, states ...string) (map[string]kmsg.ListGroupsResponseGroup, error) {
+	req := kmsg.NewPtrListGroupsRequest()
+	req.StatesFilter = states
+	responses, err := gather[*kmsg.ListGroupsResponse](ctx, client, req)
 	listed := map[string]kmsg.ListGroupsResponseGroup{} // two brokers can list a group while it moves
 	for _, resp := range responses {
 		err = cmp.Or(err, kerr.ErrorForCode(resp.ErrorCode))

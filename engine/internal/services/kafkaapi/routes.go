@@ -117,6 +117,8 @@ func groupRoutes(t *api.Table, s *shared) {
 	handle(t, route("describeGroup", "GET", "/groups/{group}", "Describe a group's members, offsets and lag", ""), describeGroup)
 	handle(t, route("getLagHistory", "GET", "/groups/{group}/lag", "Read a group's lag over the last 24 hours",
 		"Every node samples all groups, and keeps the samples in memory until it restarts."), s.lagHistory)
+	handle(t, route("getGroupSettings", "GET", "/groups/{group}/settings", "List a group's settings", ""), groupSettings)
+	handle(t, route("changeGroupSettings", "PATCH", "/groups/{group}/settings", "Change a group's settings", ""), changeGroupSettings)
 	handle(t, route("deleteGroup", "DELETE", "/groups/{group}", "Delete a group and its offsets", "The group must have no members."), deleteGroup)
 	handle(t, route("resetOffsets", "POST", "/groups/{group}/reset", "Reset a group's offsets, or preview a reset", "The group must have no members, except for a preview."), resetOffsets)
 	handle(t, route("acknowledgeGroup", "POST", "/groups/{group}/acknowledge", "Clear the findings about a share group's lost records and dead letters",

@@ -16,11 +16,11 @@ import (
 	"cairn/engine/internal/servicekit/api"
 )
 
-// Setting is a setting of a topic or a broker.
+// Setting is a setting of a topic, a group or a broker.
 type Setting struct {
 	Name      string  `json:"name"`
 	Value     *string `json:"value,omitempty" doc:"Absent if the setting has no value, or is sensitive."`
-	Source    string  `json:"source" enum:"topic,node,cluster,file,default" doc:"Where the value is set: on the topic, on this node, on the cluster, in the node's configuration, or nowhere."`
+	Source    string  `json:"source" enum:"topic,group,node,cluster,file,default" doc:"Where the value is set: on the topic or the group, on this node, on the cluster, in the node's configuration, or nowhere."`
 	Inherited *string `json:"inherited,omitempty" doc:"The value that would apply if this one were unset."`
 	Type      string  `json:"type" doc:"Kafka's type, such as boolean, int, long, list or string."`
 	ReadOnly  bool    `json:"read_only" doc:"The setting cannot be changed while the node runs."`
@@ -54,6 +54,21 @@ type changeTopicSettingsInput struct {
 
 func changeTopicSettings(ctx context.Context, client *kgo.Client, in *changeTopicSettingsInput) (api.None, error) {
 	return api.None{}, alterSettings(ctx, client, kmsg.ConfigResourceTypeTopic, in.Topic, in.Body)
+}
+
+func groupSettings(ctx context.Context, client *kgo.Client, in *GroupPath) (Settings, error) {
+	undefined := func(string) (*settings.Definition, bool) { return nil, false }
+	list, err := describeSettings(ctx, client, kmsg.ConfigResourceTypeGroupConfig, in.Group, undefined)
+	return Settings{Settings: list}, err
+}
+
+type changeGroupSettingsInput struct {
+	GroupPath
+	Body SettingsChange
+}
+
+func changeGroupSettings(ctx context.Context, client *kgo.Client, in *changeGroupSettingsInput) (api.None, error) {
+	return api.None{}, alterSettings(ctx, client, kmsg.ConfigResourceTypeGroupConfig, in.Group, in.Body)
 }
 
 type brokerSettingsInput struct {
@@ -137,6 +152,8 @@ func sourceOf(s kmsg.ConfigSource) string {
 	switch s {
 	case kmsg.ConfigSourceDynamicTopicConfig:
 		return "topic"
+	case kmsg.ConfigSourceGroupConfig:
+		return "group"
 	case kmsg.ConfigSourceDynamicBrokerConfig:
 		return "node"
 	case kmsg.ConfigSourceDynamicDefaultBrokerConfig:
@@ -177,6 +194,8 @@ func resourceName(kind kmsg.ConfigResourceType, name string) string {
 	switch {
 	case kind == kmsg.ConfigResourceTypeTopic:
 		return "topic " + name
+	case kind == kmsg.ConfigResourceTypeGroupConfig:
+		return "group " + name
 	case name == "":
 		return "the cluster"
 	}

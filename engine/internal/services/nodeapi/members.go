@@ -23,6 +23,8 @@ func (n *routes) addMemberRoutes(t *api.Table) {
 		"The node restarts afterwards."), n.join)
 	api.Handle(t, route("removeNode", http.MethodDelete, "/cluster/nodes/{id}", "Remove a stopped node for good, and revoke its key", ""), n.remove)
 	api.Handle(t, route("evictNode", http.MethodPost, "/cluster/nodes/{id}/eviction", "Remove a stolen node, and replace the join secret", ""), n.evict)
+	api.Handle(t, route("promoteNode", http.MethodPost, "/cluster/nodes/{id}/promotion", "Make an observer a voter", ""), n.promote)
+	api.Handle(t, route("rotateJoinSecret", http.MethodPost, "/cluster/secret/rotation", "Replace the join secret", "Members are not affected."), n.rotateSecret)
 	api.Handle(t, route("transferLeadership", http.MethodPut, "/cluster/leader", "Ask a voter to become the raft leader", ""), n.transfer)
 
 	api.Handle(t, route("drainNode", http.MethodPost, "/cluster/drain", "Move this node's replicas away, and then remove it from the cluster",
@@ -91,6 +93,31 @@ func (n *routes) remove(ctx context.Context, in *nodeInput) (api.None, error) {
 		err = n.Cluster.Reconfigure(ctx, jute.ReconfigRequest{Leaving: strconv.Itoa(int(in.ID)), CurConfigID: c.Version})
 	}
 	return api.None{}, api.ChangeProblem(err)
+}
+
+func (n *routes) promote(ctx context.Context, in *nodeInput) (api.None, error) {
+	c, err := n.findMember(ctx, in.ID)
+	if err != nil || len(c.Members) == 1 { // the only member already votes
+		return api.None{}, err
+	}
+	line, err := c.Line(strconv.Itoa(int(in.ID)), "participant")
+	if err == nil {
+		err = n.Cluster.Reconfigure(ctx, jute.ReconfigRequest{Joining: line, CurConfigID: c.Version})
+	}
+	return api.None{}, api.ChangeProblem(err)
+}
+
+// JoinSecret is the secret with which new nodes join.
+type JoinSecret struct {
+	Secret string `json:"secret"`
+}
+
+func (n *routes) rotateSecret(ctx context.Context, _ *struct{}) (JoinSecret, error) {
+	secret, err := n.Cluster.Secret() // fails if the cluster has none to replace
+	if err == nil {
+		secret, err = n.Cluster.RotateSecret(ctx)
+	}
+	return JoinSecret{secret.Text()}, api.ChangeProblem(err)
 }
 
 // NodeEviction tells what the disk of an evicted node still holds, and so must be replaced.

@@ -74,12 +74,14 @@ export type FleetProblem = { code: string; subject: string; text: string }
 export type FleetReport = { backlog_bytes?: string; backlog_records?: string; backup_age_seconds?: string; cluster_id?: string; disk_used_percent: number; interval_seconds: number; node: number; nodes: number; nodes_online: number; notes?: Array<string>; order_serial?: string; orders?: Array<FleetOrder>; problem_count?: number; problems?: Array<FleetProblem>; quorum: boolean; sender: string; silence_s?: number; trust?: Array<FleetTrust>; v?: number; versions?: Array<string> }
 export type FleetSite = { age_seconds?: string; name: string; reason?: string; received_ms?: string; repeated?: boolean; report?: FleetReport; state: "silent" | "duplicate" | "invalid" | "bad" | "unknown" | "never-seen" | "ok"; tolerated?: boolean }
 export type FleetTrust = { cas?: Array<string>; client_ca?: string }
+export type GeneratedRecoveryKey = { recovery_key: string }
 export type Group = { deleted_unread?: string; lag?: string; member_count: number; name: string; protocol_type: string; state: string; topics: Array<string>; type: string }
 export type GroupDetail = { assignor?: string; deleted_unread?: string; lag?: string; member_count: number; members: Array<GroupMember>; name: string; partitions: Array<GroupPartition>; protocol_type: string; state: string; topics: Array<string>; type: string }
 export type GroupMember = { assignment: Array<TopicPartitions>; client_id: string; host: string; id: string; instance_id?: string }
 export type GroupPartition = { committed_offset?: string; deleted_unread?: string; end_offset?: string; lag?: string; member?: string; members?: Array<string>; partition: number; start_offset?: string; topic: string }
 export type GuessedPeriod = { correction_ms: string; from_ms: string; until_ms: string }
 export type HangingTransaction = { partition: number; start_offset: string | number }
+export type JoinSecret = { secret: string }
 export type KafkaACL = { host?: string; operation: "all" | "read" | "write" | "create" | "delete" | "alter" | "describe" | "cluster_action" | "describe_configs" | "alter_configs" | "idempotent_write" | "create_tokens" | "describe_tokens" | "two_phase_commit"; pattern?: "literal" | "prefixed"; permission?: "allow" | "deny"; principal: string; resource_name?: string; resource_type: "topic" | "group" | "cluster" | "transactional_id" | "delegation_token" | "user" }
 export type KafkaACLs = { acls: Array<KafkaACL> }
 export type KeyHistory = { items: Array<Record>; next?: string }
@@ -151,6 +153,7 @@ export type PageMQTTClient = { items: Array<MQTTClient>; next?: string; total: n
 export type PageModel = { items: Array<Model>; next?: string; total: number }
 export type PageNotificationTarget = { items: Array<NotificationTarget>; next?: string; total: number }
 export type PageQuota = { items: Array<Quota>; next?: string; total: number }
+export type PageStrayLog = { items: Array<StrayLog>; next?: string; total: number }
 export type PageTopic = { items: Array<Topic>; next?: string; total: number }
 export type PageTransaction = { items: Array<Transaction>; next?: string; total: number }
 export type PageTransform = { items: Array<Transform>; next?: string; total: number }
@@ -206,7 +209,7 @@ export type Series = { incomplete?: string; interval_ms: string; jq_failures?: F
 export type SeriesLine = { interval_ms: string; key?: Bytes; points: Array<SeriesPoint> }
 export type SeriesPoint = { count: string; max: number; mean: number; min: number; timestamp_ms: string }
 export type Session = { appliance?: boolean; local: boolean; method: "anonymous" | "password" | "certificate" | "cookie" | "socket"; node: number; role?: "viewer" | "admin"; secret?: string; user?: string }
-export type Setting = { doc?: string; has_effect: boolean; inherited?: string; name: string; read_only: boolean; sensitive: boolean; source: "topic" | "node" | "cluster" | "file" | "default"; type: string; value?: string }
+export type Setting = { doc?: string; has_effect: boolean; inherited?: string; name: string; read_only: boolean; sensitive: boolean; source: "topic" | "group" | "node" | "cluster" | "file" | "default"; type: string; value?: string }
 export type Settings = { node?: number; settings: Array<Setting> }
 export type SettingsChange = { dry_run?: boolean; set?: { [key: string]: string }; unset?: Array<string> }
 export type Site = { name: string }
@@ -217,6 +220,7 @@ export type SiteField = { from: string; key: string; to: string }
 export type SitePlan = { applied: boolean; changes: Array<SiteChange>; faults?: Array<SiteFault>; needed_files?: Array<string>; skipped?: string; unmanaged?: Array<string>; unrecorded?: boolean }
 export type SiteTable = { kind: string; list?: boolean; name?: string; values: { [key: string]: string } }
 export type SiteUpload = { adopt?: boolean; allow_loss?: Array<string>; content: string; dry_run?: boolean; files?: { [key: string]: string }; name: string; variables?: string }
+export type StrayLog = { bytes: string; name: string; partition: number; reason?: string; topic: string }
 export type StreamError = { error: Problem }
 export type SummaryColumn = { name: string; type: "time" | "text" | "number" }
 export type SummaryEvent = { columns?: Array<SummaryColumn>; progress?: SummaryProgress; report?: SummaryReport; rows?: Array<Array<string | null>>; text?: string }
@@ -310,6 +314,8 @@ export interface Routes {
   "POST /cluster/new-machines/blink": { args: { body: SelectedMachine }; result: undefined }
   "DELETE /cluster/nodes/{id}": { args: { path: { id: number | string } }; result: undefined }
   "POST /cluster/nodes/{id}/eviction": { args: { path: { id: number | string } }; result: NodeEviction }
+  "POST /cluster/nodes/{id}/promotion": { args: { path: { id: number | string } }; result: undefined }
+  "POST /cluster/secret/rotation": { args: {  }; result: JoinSecret }
   "GET /cluster/time": { args: {  }; result: ClusterTime }
   "PUT /cluster/time": { args: { body: TimeConfirmation }; result: ClusterTime }
   "POST /cluster/time/confirm": { args: { body: TimeConfirmation }; result: ClusterTime }
@@ -344,13 +350,15 @@ export interface Routes {
   "PUT /fleet/link": { args: { body: FleetLinkSettings }; result: undefined }
   "POST /fleet/link/probe": { args: {  }; result: undefined }
   "GET /fleet/sites": { args: { query?: { limit?: number | string; after?: string } }; result: PageFleetSite }
-  "GET /groups": { args: { query?: { limit?: number | string; after?: string; filter?: string; topic?: string } }; result: PageGroup }
+  "GET /groups": { args: { query?: { limit?: number | string; after?: string; filter?: string; topic?: string; idle_seconds?: number | string } }; result: PageGroup }
   "DELETE /groups/{group}": { args: { path: { group: string } }; result: undefined }
   "GET /groups/{group}": { args: { path: { group: string } }; result: GroupDetail }
   "POST /groups/{group}/acknowledge": { args: { path: { group: string } }; result: undefined }
   "GET /groups/{group}/lag": { args: { path: { group: string } }; result: LagHistory }
   "DELETE /groups/{group}/offsets/{topic}": { args: { path: { group: string; topic: string }; query?: { partition?: Array<number | string> } }; result: undefined }
   "POST /groups/{group}/reset": { args: { path: { group: string }; body: OffsetReset }; result: OffsetResetResult }
+  "GET /groups/{group}/settings": { args: { path: { group: string } }; result: Settings }
+  "PATCH /groups/{group}/settings": { args: { path: { group: string }; body: SettingsChange }; result: undefined }
   "GET /leaderless-partitions": { args: {  }; result: LeaderlessPartitions }
   "POST /leaderless-partitions/recovery": { args: { body: PartitionRecovery }; result: LeaderlessPartitions }
   "POST /lockouts/{user}/acknowledge": { args: { path: { user: string } }; result: undefined }
@@ -387,6 +395,7 @@ export interface Routes {
   "PATCH /quotas": { args: { body: QuotaChange }; result: undefined }
   "GET /rebalance": { args: {  }; result: RebalanceStatus }
   "PUT /rebalance": { args: { body: RebalanceControl }; result: undefined }
+  "POST /recovery-keys": { args: {  }; result: GeneratedRecoveryKey }
   "DELETE /restore": { args: {  }; result: undefined }
   "POST /restore": { args: { query?: { keep_expired?: boolean; bytes?: number | string; batch_bytes_max?: number | string } }; result: RestoreResult }
   "POST /restore/topic": { args: { query: { topic: string; as: string; bytes?: number | string; batch_bytes_max?: number | string } }; result: RestoreResult }
@@ -420,6 +429,9 @@ export interface Routes {
   "GET /site-file/text": { args: {  }; result: undefined }
   "POST /site-file/text": { args: { body: SiteUpload }; result: SitePlan }
   "GET /site-file/{kind}/{name}": { args: { path: { kind: string; name: string } }; result: undefined }
+  "GET /stray-logs": { args: { query?: { limit?: number | string; after?: string } }; result: PageStrayLog }
+  "DELETE /stray-logs/{name}": { args: { path: { name: string } }; result: undefined }
+  "GET /stray-logs/{name}/records": { args: { path: { name: string } }; result: undefined }
   "GET /support-bundle": { args: {  }; result: undefined }
   "GET /topics": { args: { query?: { limit?: number | string; after?: string; filter?: string; internal?: boolean } }; result: PageTopic }
   "POST /topics": { args: { body: TopicCreation }; result: TopicCreated }
