@@ -187,6 +187,24 @@ for (const action of ['Remove', 'Evict']) {
   })
 }
 
+test('nodes: promote an observer, and drain it', async (t) => {
+  await t.api('PUT', '/rebalance', { paused: true })
+  const node = await addNode(t)
+  await t.choose(`Actions for node ${node}`, 'Make voter')
+  await t.submit('Make voter')
+  await t.row(`Node ${node}`).getByText('Follower').waitFor()
+  await t.open('/nodes', { node: 4 })
+  await t.choose(`Actions for node ${node}`, 'Drain')
+  await t.check('node-drain')
+  await t.submit('Cancel drain')
+  await t.choose(`Actions for node ${node}`, 'Drain')
+  await t.button('Drain and remove').click()
+  await t.see(`Node ${node} has left the cluster`)
+  await t.kill(4)
+  await t.api('PUT', '/rebalance', { paused: false })
+  await t.control('/whole')
+})
+
 test('nodes: a standalone node without users becomes a cluster, and gets its first admin', async (t) => {
   t.allow(0, 401)
   await t.control('/spare')

@@ -48,6 +48,9 @@ test('events: the audit state and its checkpoints', async (t) => {
   assert.match(file, new RegExp(`^cairn/${topic}/0/.*\n15\n[^]*\n— cairn-audit .*\ncairn/${topic}/1/.*\n16\n`))
   await t.see(/--key cairn-audit\+/)
   await t.check('topic-audit')
+  await t.button('Start new origins').click()
+  await t.submit('Start new origins')
+  await t.see(/^Restored$/)
 
   await t.api('POST', `/topics/${topic}/trim`, { partitions: [0], before_offset: 5 })
   await rowsStartWith(t, 'Checkpoints', /^0 15 5 15 .* Trimmed by 5$/, /^1 16 0 16 /)

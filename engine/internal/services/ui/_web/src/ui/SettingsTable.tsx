@@ -11,7 +11,7 @@ import { Table } from './Table'
 import { Message, Text } from './Text'
 import { toast } from './Toast'
 
-const sources = { topic: 'Topic', node: 'Node', cluster: 'Cluster', file: 'Configuration', default: 'Default' }
+const sources = { topic: 'Topic', group: 'Group', node: 'Node', cluster: 'Cluster', file: 'Configuration', default: 'Default' }
 
 /** Explains a number of milliseconds or bytes. */
 function explain(name: string, value = ''): string {
@@ -23,7 +23,7 @@ function explain(name: string, value = ''): string {
 interface Props {
   settings: Setting[]
   /** The level at which changes are made. */
-  own: 'topic' | 'node' | 'cluster'
+  own: 'topic' | 'group' | 'node' | 'cluster'
   /** The result is false if the user has declined the change. */
   onChange: (change: SettingsChange) => Promise<boolean>
 }

@@ -1,5 +1,7 @@
-import { useState } from 'preact/hooks'
+import { useContext, useState } from 'preact/hooks'
+import { type Control, controlsFor } from '../lib/controls'
 import { count, dateTime } from '../lib/format'
+import { SessionContext } from '../lib/session'
 import { hidden, mark } from '../lib/text'
 import { Button } from './Button'
 
@@ -26,9 +28,25 @@ export function Text({ value, multiline = false }: { value: string; multiline?: 
   return <bdi dir="ltr">{marked(value, multiline)}</bdi>
 }
 
-/** Shows a message of the node, in which `backticks` enclose a command. */
+/** Shows a message of the node, in which `backticks` enclose a command. On the image, links to the matching controls follow. */
 export function Message({ text }: { text: string }) {
-  return <>{text.split(/`([^`]+)`/).map((part, i) => (i % 2 ? <code>{marked(part, false)}</code> : marked(part, true)))}</>
+  const caller = useContext(SessionContext)
+  return (
+    <>
+      {text.split(/`([^`]+)`/).map((part, i) => (i % 2 ? <code>{marked(part, false)}</code> : marked(part, true)))}
+      {caller?.appliance && controlsFor(text).map((control) => <Directions key={control.for[0]} to={control} />)}
+    </>
+  )
+}
+
+function Directions({ to: { page, path, note } }: { to: Control }) {
+  if (!page) return <span class="directions">{note}</span>
+  return (
+    <span class="directions">
+      In the console: <a href={`#${page}`}>{path}</a>
+      {note && ` (${note})`}
+    </span>
+  )
 }
 
 const charactersMax = 65_536

@@ -31,6 +31,7 @@ import {
 } from '../../ui'
 import { askTime } from './ClusterTime'
 import { AddPeer, Reach } from './Connectivity'
+import { EncryptMachine } from './Conversion'
 import { Disks } from './Disks'
 import { Network } from './Network'
 
@@ -61,7 +62,7 @@ const powerOff = () =>
 export function Appliance({ params }: PageProps) {
   const { admin } = useSession()
   const status = useQuery('GET /appliance', {}, 5000)
-  const [dialog, setDialog] = useState<'update' | 'reset'>()
+  const [dialog, setDialog] = useState<'update' | 'encrypt' | 'reset'>()
   const close = () => setDialog(undefined)
   const tab = params.tab ?? 'status'
   const Tab = views.get(tab) ?? Status
@@ -76,6 +77,7 @@ export function Appliance({ params }: PageProps) {
         items={[
           { label: 'Set time', onSelect: setClock },
           { label: 'Reboot', onSelect: reboot },
+          { label: 'Encrypt', onSelect: () => setDialog('encrypt') },
           { label: 'Power off', danger: true, onSelect: powerOff },
           { label: 'Factory reset', danger: true, onSelect: () => setDialog('reset') },
         ]}
@@ -100,6 +102,7 @@ export function Appliance({ params }: PageProps) {
         )}
       </Load>
       {dialog === 'update' && status.data && <Update status={status.data} onClose={close} />}
+      {dialog === 'encrypt' && <EncryptMachine onClose={close} />}
       {dialog === 'reset' && <Reset onClose={close} />}
     </Page>
   )

@@ -8,7 +8,9 @@ import { Button, Card, confirm, Dialog, FormDialog, Load, Menu, Message, Notice,
 import { Adopt } from './Adopt'
 import { ClusterTime } from './ClusterTime'
 import { UpdateDialog, UpdateProgress } from './ClusterUpdate'
+import { Drain } from './Drain'
 import { Encryption } from './Encryption'
+import { UnfinishedRestore } from './findings'
 import { AddNode, JoinCluster } from './Joining'
 import { isRemoved, NodeTable } from './NodeTable'
 import { Rebalancing } from './Rebalancing'
@@ -18,7 +20,7 @@ const isStandalone = (cluster: ClusterStatus) => cluster.nodes.length === 1 && !
 export function Nodes() {
   const { admin, appliance } = useSession()
   const cluster = useQuery('GET /cluster', {}, 3000)
-  const [dialog, setDialog] = useState<'add' | 'join' | 'backup' | 'update'>()
+  const [dialog, setDialog] = useState<'add' | 'join' | 'backup' | 'update' | 'drain'>()
   const [evicted, setEvicted] = useState<NodeEviction>()
   const [adopting, setAdopting] = useState<{ replacing: number }>()
   const close = () => setDialog(undefined)
@@ -29,6 +31,13 @@ export function Nodes() {
     toast(`Asked node ${node.id} to lead`)
     cluster.reload()
   }
+  const promote = (node: ClusterNode) =>
+    confirm({
+      title: `Make node ${node.id} a voter?`,
+      body: 'The node then counts towards the quorum, which is a majority of the voters.',
+      action: 'Make voter',
+      run: () => api('POST /cluster/nodes/{id}/promotion', { path: { id: node.id } }).then(cluster.reload),
+    })
   const remove = (node: ClusterNode) =>
     confirm({
       title: `Remove node ${node.id}?`,
@@ -64,6 +73,10 @@ export function Nodes() {
       label={`Actions for node ${node.id}`}
       items={[
         admin && node.alive && node.state === 'follower' && { label: 'Make leader', onSelect: () => lead(node) },
+        admin && node.alive && node.state === 'observer' && { label: 'Make voter', onSelect: () => promote(node) },
+        admin &&
+          node.id === status?.node &&
+          status.nodes.length > 1 && { label: 'Drain', danger: true, onSelect: () => setDialog('drain') },
         admin &&
           !node.alive &&
           !isRemoved(node) && { label: 'Replace with a new machine', onSelect: () => setAdopting({ replacing: node.id }) },
@@ -92,6 +105,7 @@ export function Nodes() {
   return (
     <Page title="Nodes" actions={actions}>
       {appliance && <UpdateProgress />}
+      {admin && <UnfinishedRestore />}
       <Load query={cluster}>
         {(data) => (
           <>
@@ -111,6 +125,7 @@ export function Nodes() {
       </Load>
       {dialog === 'add' && status && <AddNode cluster={status} standalone={isStandalone(status)} onClose={close} />}
       {dialog === 'update' && <UpdateDialog onClose={close} />}
+      {dialog === 'drain' && status && <Drain node={status.node} onClose={close} />}
       {dialog === 'join' && <JoinCluster onClose={close} />}
       {dialog === 'backup' && <Backup quorum={status?.quorum !== false} onClose={close} />}
       {adopting && status && <Adopt cluster={status} {...adopting} onClose={() => setAdopting(undefined)} />}

@@ -23,6 +23,8 @@ import {
   toast,
 } from '../../ui'
 import { topicOf, verdict } from './damage'
+import { useFindings } from './findings'
+import { Strays } from './Strays'
 
 /** Sends a request to all nodes, and fails if one has not taken it. */
 async function request(body: ScrubRequest) {
@@ -36,13 +38,15 @@ async function request(body: ScrubRequest) {
 export function Scrub() {
   const status = useQuery('GET /scrub', {}, 2000)
   const [starting, setStarting] = useState(false)
-  const start = useSession().admin && (
+  const { admin } = useSession()
+  const start = admin && (
     <Button kind="primary" icon="play" onClick={() => setStarting(true)}>
       Start scrub
     </Button>
   )
   return (
     <Page title="Scrub" description="A scrub verifies all stored data, and repairs corruption from an intact copy." actions={start}>
+      {admin && <LostWrites />}
       <Load query={status}>
         {({ nodes }) => (
           <>
@@ -51,8 +55,33 @@ export function Scrub() {
           </>
         )}
       </Load>
+      {admin && <Strays />}
       {starting && <Start onStarted={status.reload} onClose={() => setStarting(false)} />}
     </Page>
+  )
+}
+
+function LostWrites() {
+  const { found, reload } = useFindings(/^(raft-log-rolled-back|znode-writes-(lost|unconfirmed))$/)
+  if (found.length === 0) return null
+  const clear = () =>
+    confirm({
+      title: 'Clear the reports of lost znode writes?',
+      body: 'This restores nothing. First check recent changes to topics, users and ACLs, and repeat those that are missing.',
+      action: 'Accept the loss',
+      run: () => request({ accept_loss: true, znodes: true }).finally(reload),
+    })
+  return (
+    <Notice
+      tone="warn"
+      action={
+        <Button small onClick={clear}>
+          Clear reports
+        </Button>
+      }
+    >
+      The overview has {plural(found.length, 'report')} of znode writes that may be lost.
+    </Notice>
   )
 }
 

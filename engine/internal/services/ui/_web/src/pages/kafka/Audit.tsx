@@ -1,9 +1,10 @@
 import { api, save } from '../../api/client'
 import { useAction, useQuery } from '../../api/hooks'
 import type { AuditPartition } from '../../api/schema'
-import { count } from '../../lib/format'
+import { count, plural } from '../../lib/format'
 import { href } from '../../lib/router'
-import { Badge, Button, Card, Code, Empty, ErrorNotice, Load, Notice, Table, Time } from '../../ui'
+import { useSession } from '../../lib/session'
+import { Badge, Button, Card, Code, confirm, Empty, ErrorNotice, Load, Notice, Table, Time, toast } from '../../ui'
 import { refreshMs } from './parts'
 
 function History({ of }: { of: AuditPartition }) {
@@ -21,6 +22,18 @@ export function Audit({ topic }: { topic: string }) {
     save(state.partitions.map((p) => p.checkpoint).join(''), `${topic}.checkpoints`)
     query.reload()
   })
+  const { admin } = useSession()
+  const startOrigins = () =>
+    confirm({
+      title: 'Start new origins for all audited topics?',
+      body: 'Do this after a recovery from quorum loss or a restored disk, before producers resume, so that no origin gets a second history. Each trail keeps its tree.',
+      action: 'Start new origins',
+      run: async () => {
+        const { trails } = await api('POST /audit/origins')
+        toast(`Started a new origin for ${plural(trails, 'audit trail')}`)
+        query.reload()
+      },
+    })
   return (
     <Load query={query}>
       {({ enabled, key, partitions }) =>
@@ -38,9 +51,12 @@ export function Audit({ topic }: { topic: string }) {
               title="Latest checkpoints"
               description="Only a checkpoint that is kept away from the cluster can reveal a rewrite."
               actions={
-                <Button icon="download" busy={download.busy} onClick={() => download.run(enabled)}>
-                  Download checkpoints
-                </Button>
+                <>
+                  {admin && <Button onClick={startOrigins}>Start new origins</Button>}
+                  <Button icon="download" busy={download.busy} onClick={() => download.run(enabled)}>
+                    Download checkpoints
+                  </Button>
+                </>
               }
             >
               <Table

@@ -1,10 +1,10 @@
 import { useState } from 'preact/hooks'
 import { api } from '../../api/client'
 import { useQuery } from '../../api/hooks'
-import type { GroupDetail, GroupPartition } from '../../api/schema'
+import type { GroupDetail, GroupPartition, SettingsChange } from '../../api/schema'
 import { count, plural, unread } from '../../lib/format'
 import { href, navigate, type PageProps } from '../../lib/router'
-import { Button, Card, confirm, Empty, Load, Menu, Notice, Page, Stat, Stats, Table, Text, toast } from '../../ui'
+import { Button, Card, confirm, Empty, Load, Menu, Notice, Page, SettingsTable, Stat, Stats, Table, Text, toast } from '../../ui'
 import { big, ranges, total } from './input'
 import { LagChart } from './LagChart'
 import { amount, none, refreshMs, State, TopicLink } from './parts'
@@ -63,6 +63,7 @@ export function GroupPage({ params }: PageProps) {
             {g.topics.length > 0 && <LagChart group={g} />}
             <Offsets group={g} onChange={query.reload} />
             <Members group={g} />
+            {share && <Settings group={name} />}
           </>
         )}
       </Load>
@@ -81,6 +82,21 @@ function ShareFindings({ name }: { name: string }) {
         <Text value={f.text} />
       </Notice>
     ))
+}
+
+function Settings({ group }: { group: string }) {
+  const query = useQuery('GET /groups/{group}/settings', { path: { group } }, refreshMs)
+  async function change(body: SettingsChange) {
+    await api('PATCH /groups/{group}/settings', { path: { group }, body })
+    query.reload()
+    return true
+  }
+  return (
+    <>
+      <h2 class="section">Settings</h2>
+      <Load query={query}>{({ settings }) => <SettingsTable settings={settings} own="group" onChange={change} />}</Load>
+    </>
+  )
 }
 
 function Offsets({ group, onChange }: { group: GroupDetail; onChange: () => void }) {

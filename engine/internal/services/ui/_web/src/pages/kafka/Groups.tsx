@@ -1,10 +1,12 @@
 import type { ComponentChildren } from 'preact'
+import { useState } from 'preact/hooks'
 import { all } from '../../api/client'
 import { useLoad } from '../../api/hooks'
 import type { Group } from '../../api/schema'
 import { count } from '../../lib/format'
 import { href, setParams, useParam } from '../../lib/router'
-import { Badge, Card, Empty, Load, Page, SearchField, Stat, Stats, Table, Text, Toolbar } from '../../ui'
+import { Badge, Button, Card, Empty, Load, Page, SearchField, Stat, Stats, Table, Text, Toolbar } from '../../ui'
+import { DeleteIdleGroups } from './IdleGroups'
 import { big, total } from './input'
 import { amount, NoneYet, refreshMs, State, TopicLinks } from './parts'
 
@@ -14,9 +16,10 @@ const useGroups = (topic?: string) => useLoad((signal) => all('GET /groups', { q
 export function GroupsPage() {
   const [filter] = useParam('filter')
   const query = useGroups()
+  const [deleting, setDeleting] = useState(false)
   const wanted = filter.trim().toLowerCase()
   return (
-    <Page title="Consumer groups">
+    <Page title="Consumer groups" actions={!!query.data?.length && <Button onClick={() => setDeleting(true)}>Delete idle groups</Button>}>
       <Load query={query}>
         {(groups) => (
           <>
@@ -42,6 +45,7 @@ export function GroupsPage() {
           </>
         )}
       </Load>
+      {deleting && <DeleteIdleGroups onChange={query.reload} onClose={() => setDeleting(false)} />}
     </Page>
   )
 }

@@ -4,6 +4,7 @@ import { useQuery } from '../../api/hooks'
 import type { LeaderlessPartition } from '../../api/schema'
 import { plural } from '../../lib/format'
 import { Button, Checkbox, FormDialog, Notice, TextField, toast } from '../../ui'
+import { useFindings } from '../cluster/findings'
 import { refreshMs } from './parts'
 
 const namesMax = 8
@@ -47,6 +48,7 @@ export function Leaderless({ onChange }: { onChange: () => void }) {
 function Recover({ partitions, onClose }: { partitions: LeaderlessPartition[]; onClose: () => void }) {
   const [empty, setEmpty] = useState(false)
   const [typed, setTyped] = useState('')
+  const waiting = useFindings(/^partitions-waiting$/).found.length > 0
   const behind = partitions.filter((p) => !p.lost)
   const lost = partitions.filter((p) => p.lost && !p.stranded)
   const stranded = partitions.filter((p) => p.stranded)
@@ -67,6 +69,11 @@ function Recover({ partitions, onClose }: { partitions: LeaderlessPartition[]; o
       <Notice tone="warn" title="Acknowledged records may be lost">
         Records that only offline nodes have are lost, even if those nodes return. First start every node that you still have.
       </Notice>
+      {waiting && (
+        <Notice tone="bad" title="Some of these partitions are intact">
+          They only wait for a resource, such as disk space. End the shortage that the overview names first, or their records are lost too.
+        </Notice>
+      )}
       {behind.length > 0 && <p class="wrap">{describe(behind)} will continue from a replica that may lack the latest records.</p>}
       {lost.length > 0 && (
         <Checkbox

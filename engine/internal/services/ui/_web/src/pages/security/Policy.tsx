@@ -6,6 +6,7 @@ import { capitalize, missing } from '../../lib/format'
 import { href } from '../../lib/router'
 import { useSession } from '../../lib/session'
 import { Badge, Button, Card, confirm, Load, Menu, Message, Notice, Page, Table, Text } from '../../ui'
+import { Authority } from './Authority'
 import { EnablePolicy, report } from './EnablePolicy'
 import { openServices, portName, stageOf } from './protection'
 
@@ -28,7 +29,8 @@ export function Policy() {
       action: 'Disable policy',
       run: () => api('DELETE /security/policy').then(report).finally(status.reload),
     })
-  const actions = useSession().admin && status.data && (
+  const { admin } = useSession()
+  const actions = admin && status.data && (
     <>
       <Button kind={stage === 'required' ? undefined : 'primary'} icon="lock" onClick={() => setEnabling(true)}>
         {stages[stage].action}
@@ -44,6 +46,7 @@ export function Policy() {
       actions={actions}
     >
       <Load query={status}>{(data) => <Ports status={data} />}</Load>
+      {admin && status.data && <Authority rotating={status.data.findings.some((f) => f.code === 'ca-rotating')} onChange={status.reload} />}
       {enabling && <EnablePolicy current={status.data?.policy} onChange={status.reload} onClose={() => setEnabling(false)} />}
     </Page>
   )

@@ -4,6 +4,7 @@ import { useLoad, useQuery } from '../../api/hooks'
 import type { Record as KafkaRecord, Transform as Status, TransformProgress } from '../../api/schema'
 import { capitalize, count, missing, unread } from '../../lib/format'
 import { href, navigate, type PageProps } from '../../lib/router'
+import { useSession } from '../../lib/session'
 import { Button, Card, Code, confirm, Facts, Load, Menu, Page, Stat, Stats, Table, Text, Time, toast } from '../../ui'
 import { Findings } from '../connectors/status'
 import { Glimpse } from '../kafka/RecordTable'
@@ -29,6 +30,14 @@ export function Transform({ params: { name = '' } }: PageProps) {
         navigate(href(['transforms']))
       },
     })
+  const { admin } = useSession()
+  const takeOver = () =>
+    confirm({
+      title: `Take over transform ${name}?`,
+      body: "It then reads and writes topics with your rights instead of its creator's.",
+      action: 'Take over',
+      run: () => api('PATCH /transforms/{name}', { path, body: { take_over: true } }).then(query.reload),
+    })
   const verb = transform?.state === 'RUNNING' || transform?.state === 'UNASSIGNED' ? 'pause' : 'resume'
   const actions = transform?.editable && (
     <>
@@ -43,7 +52,10 @@ export function Transform({ params: { name = '' } }: PageProps) {
           <Button icon="edit" onClick={() => setEditing(true)}>
             Edit
           </Button>
-          <Menu label="More actions" items={[{ label: 'Delete', danger: true, onSelect: remove }]} />
+          <Menu
+            label="More actions"
+            items={[admin && { label: 'Take over', onSelect: takeOver }, { label: 'Delete', danger: true, onSelect: remove }]}
+          />
         </>
       )}
     </>

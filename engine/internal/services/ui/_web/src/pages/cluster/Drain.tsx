@@ -1,0 +1,69 @@
+import { useRef, useState } from 'preact/hooks'
+import { api } from '../../api/client'
+import { useAction, useLoad } from '../../api/hooks'
+import type { NodeDrain } from '../../api/schema'
+import { Button, Dialog, ErrorNotice, Notice, toast } from '../../ui'
+
+/** Drains the node that serves the console. Each request takes one step, so the dialog must stay open. */
+export function Drain({ node, onClose }: { node: number; onClose: () => void }) {
+  const [running, setRunning] = useState(false)
+  const [progress, setProgress] = useState<NodeDrain>()
+  const [error, setError] = useState<unknown>()
+  const pending = useRef<Promise<void>>(undefined)
+  async function step() {
+    try {
+      const next = await api('POST /cluster/drain')
+      setProgress(next)
+      if (next.left) setRunning(false)
+    } catch (cause) {
+      setError(cause)
+      setRunning(false)
+    }
+  }
+  useLoad(
+    async () => {
+      if (running) pending.current = step()
+      await pending.current
+    },
+    [running],
+    1000,
+  )
+  function start() {
+    setError(undefined)
+    setRunning(true)
+  }
+  const cancel = useAction(async () => {
+    setRunning(false)
+    await pending.current // a later step would begin a new drain
+    await api('DELETE /cluster/drain')
+    toast(`Node ${node} is not draining`)
+    onClose()
+  })
+  if (progress?.left) {
+    return (
+      <Dialog title={`Node ${node} has left the cluster`} onClose={onClose}>
+        <p>Stop the node now, or power its machine off. Its next start deletes its data, and with a join secret it joins as a new node.</p>
+      </Dialog>
+    )
+  }
+  const footer = (
+    <>
+      <ErrorNotice error={cancel.error ?? error} />
+      <Button busy={cancel.busy} onClick={cancel.run}>
+        Cancel drain
+      </Button>
+      <Button kind="danger" busy={running} onClick={start}>
+        Drain and remove
+      </Button>
+    </>
+  )
+  return (
+    <Dialog title={`Drain node ${node}?`} footer={footer} onClose={onClose}>
+      <p>
+        The node moves its replicas to other nodes, and then leaves the cluster. It drops a replica only after the replacement is in sync.
+      </p>
+      <p>Keep this dialog in view. Otherwise the replicas keep moving, but the node stays until you drain it again or cancel the drain.</p>
+      {running && progress?.waiting && <Notice>Waiting for {progress.waiting}.</Notice>}
+    </Dialog>
+  )
+}
