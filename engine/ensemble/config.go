@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"cairn/engine/ensemble/jute"
 	"cairn/engine/ensemble/quorum"
 	"cairn/engine/ensemble/znode"
 	"cairn/engine/limits"
@@ -186,6 +187,8 @@ type Deps struct {
 	// UpdateKept, if not nil, is closed once this node can no longer roll back to its previous
 	// version. Until then, the tree's rules version is not raised.
 	UpdateKept <-chan struct{}
+	// Advance is repair.Survivor.Advance.
+	Advance func(t *znode.Tree, gap int32) []jute.Op
 }
 
 // Transport sends messages to other nodes asynchronously. Messages may be lost, duplicated or

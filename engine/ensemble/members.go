@@ -23,6 +23,8 @@ var (
 	// ErrRejoin means that the caller must close the ensemble and call Open again. The node then
 	// moves its log out of the way, and rejoins with an empty log as a new raft member.
 	ErrRejoin = membership.ErrRejoin
+	// ErrSuperseded is an error of Deps.Ask.
+	ErrSuperseded = membership.ErrSuperseded
 	// ErrRemoved means that this node was removed from the ensemble.
 	ErrRemoved = membership.ErrRemoved
 	// ErrForgot means that the log lacks entries that this node has acknowledged.

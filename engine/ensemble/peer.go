@@ -58,7 +58,7 @@ func (o *owner) takePeer(nodeID uint64, f *peerFrame) {
 // takeRaft passes a message from another node to raft, which drops messages from unknown senders or
 // old terms.
 func (o *owner) takeRaft(m *message) {
-	if o.members.Limbo() {
+	if o.members.Limbo() || o.members.Fenced() {
 		return
 	}
 	o.heard(m.nodeID)

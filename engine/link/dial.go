@@ -164,11 +164,11 @@ func (l *Link) handshake(c net.Conn, at target, h hello, secure bool) (_ net.Con
 	if _, err = c.Write(h.append(nil)); err == nil {
 		_, err = io.ReadFull(c, answer[:])
 	}
-	if secure { // in TLS 1.3, a rejected client key shows only at the first read
-		err = l.noteRejection(h.to, err)
-	}
 	if err == nil && verdict(answer[0]) != verdictOK {
 		err = verdict(answer[0])
+	}
+	if secure { // in TLS 1.3, a rejected client key shows only at the first read
+		err = l.noteRejection(h.to, err)
 	}
 	return c, err
 }

@@ -135,11 +135,16 @@ const (
 	verdictCluster
 	verdictProtocol
 	verdictUnknown
-	verdictEnsemble // the two nodes have different ensemble ids
-	verdictUnnamed  // one of the two nodes does not know its ensemble id yet
-	verdictKey      // the sender did not authenticate with the key that the cluster lists for it
-	verdictDouble   // another live process uses the same node id and key
+	verdictEnsemble   // the two nodes have different ensemble ids
+	verdictUnnamed    // one of the two nodes does not know its ensemble id yet
+	verdictKey        // the sender did not authenticate with the key that the cluster lists for it
+	verdictDouble     // another live process uses the same node id and key
+	verdictSuperseded // like verdictKey, and the sender's ensemble has been recovered without it
 )
+
+// ErrSuperseded means that the other node rejects this node's key, and has this node's ensemble id
+// among those of SetFormerEnsembles.
+var ErrSuperseded error = verdictSuperseded
 
 // Is makes the refusal of an unknown protocol match errors.ErrUnsupported.
 func (v verdict) Is(target error) bool {
@@ -163,6 +168,8 @@ func (v verdict) Error() string {
 		return "one of the two nodes does not know its ensemble's id yet"
 	case verdictDouble:
 		return "another machine with the same key is already connected: one machine's disk is a copy of the other's"
+	case verdictSuperseded:
+		return "the cluster was recovered without the connecting node, and has removed that node"
 	case verdictKey:
 		return "the cluster authenticates its nodes by key, and the connecting node did not present a key that the cluster knows"
 	}

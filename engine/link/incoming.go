@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -202,6 +203,8 @@ func (l *Link) checkHello(in *incoming, h hello, err error) verdict {
 		return verdictWrongNode
 	case h.cluster != l.cfg.Cluster:
 		return verdictCluster
+	case !l.authenticated(in, h.from) && in.key != nil && slices.Contains(l.former, h.ensemble):
+		return verdictSuperseded
 	case !l.authenticated(in, h.from):
 		return verdictKey
 	case in.key != nil && l.hasDuplicate(h.from, h.process):

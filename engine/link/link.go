@@ -126,6 +126,7 @@ type Link struct {
 	rejectedBy map[uint64]bool      // nodes that have rejected this node's key
 	doubledBy  map[uint64]time.Time // when each node last reported another machine with this node's key
 	ensemble   string               // id of this node's ensemble
+	former     []string             // its ids before each recovery
 	started    bool
 	closed     bool
 }
@@ -155,7 +156,7 @@ func New(cfg Config, deps Deps) (*Link, error) {
 		lastHost: map[uint64]string{}, newestTurn: map[laneID]uint64{}, rejectedBy: map[uint64]bool{}, doubledBy: map[uint64]time.Time{}, refusals: map[refusal]time.Time{}}
 	if cfg.Key != nil {
 		var err error
-		if l.machine, err = identity.NewMachine(*cfg.Key, l.belongs); err != nil {
+		if l.machine, err = identity.NewMachine(*cfg.Key, l.mayGreet); err != nil {
 			return nil, err
 		}
 	}

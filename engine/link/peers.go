@@ -72,6 +72,14 @@ func (l *Link) redial(which func(*lane) bool) {
 	}
 }
 
+// SetFormerEnsembles sets the ids that the ensemble had before its recoveries. A removed node with
+// such an id gets ErrSuperseded.
+func (l *Link) SetFormerEnsembles(ids []string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.former = ids
+}
+
 func (l *Link) ensembleNow() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()

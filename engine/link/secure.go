@@ -116,6 +116,15 @@ func (w *lane) tlsState(k Keys) (secure, holds bool) {
 	return secure, secure && k.holds(w.id.to, u.key)
 }
 
+// mayGreet reports whether a machine with this key may complete the TLS handshake. After a recovery
+// any machine may, because only its hello shows whether it must be fenced. checkHello rejects it.
+func (l *Link) mayGreet(p identity.Public) bool {
+	l.mu.Lock()
+	recovered := len(l.former) > 0
+	l.mu.Unlock()
+	return recovered || l.belongs(p)
+}
+
 // belongs reports whether p is the key of any node.
 func (l *Link) belongs(p identity.Public) bool {
 	l.mu.Lock()
@@ -200,13 +209,17 @@ func (l *Link) startTLS(c net.Conn, at target) (net.Conn, error) {
 // rejection.
 func (l *Link) noteRejection(to uint64, err error) error {
 	cause := remoteAlert(err)
+	v, responded := errors.AsType[verdict](err)
+	if v == verdictKey || v == verdictSuperseded {
+		cause = v
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if cause != nil {
 		l.rejectedBy[to] = true
 		return fmt.Errorf("the other node rejected this machine's key: that node is still bootstrapping, or this node was removed, was evicted, or has reconnected too often: %w", cause)
 	}
-	if err == nil {
+	if err == nil || responded {
 		delete(l.rejectedBy, to)
 	}
 	return err
@@ -278,17 +291,18 @@ func (l *Link) listen(in *incoming) (io.Reader, error) {
 	if err := t.HandshakeContext(ctx); err != nil {
 		return nil, fmt.Errorf("TLS: %w", err)
 	}
-	in.talk = t
-	l.mu.Lock()
-	l.attempts.exempt(in.guest.From)
-	l.mu.Unlock()
-	if identity.Joins(t) {
-		in.joins = true
-		return t, nil
+	in.talk, in.joins = t, identity.Joins(t)
+	if !in.joins {
+		key, err := identity.Shown(t)
+		in.key = &key
+		if err != nil || !l.belongs(key) {
+			return t, err
+		}
 	}
-	key, err := identity.Shown(t)
-	in.key = &key
-	return t, err
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.attempts.exempt(in.guest.From)
+	return t, nil
 }
 
 var errTooMany = errors.New("too many TLS handshakes, from this address or in total")

@@ -51,6 +51,7 @@ func (n *Node) openEnsemble() error {
 		return fmt.Errorf("ensemble: %w", err)
 	}
 	n.ensemble, n.store = e, metastore.New(e)
+	n.onClose("ensemble repair", func() error { return n.cluster.Repair(n.ensembleConfig(), n.ensembleDeps()) })
 	n.onClose("ensemble", e.Close)
 	if n.link != nil {
 		n.onClose("leadership", n.store.Resign)
@@ -82,7 +83,10 @@ func (n *Node) ensembleConfig() ensemble.Config {
 }
 
 func (n *Node) ensembleDeps() ensemble.Deps {
-	return ensemble.Deps{Runtime: n.deps.Runtime, FS: n.deps.FS, Syncer: n.syncer, Observer: n.deps.Observer, Random: n.deps.Random, UpdateKept: n.deps.UpdateKept}
+	return ensemble.Deps{
+		Runtime: n.deps.Runtime, FS: n.deps.FS, Syncer: n.syncer, Observer: n.deps.Observer, Random: n.deps.Random, UpdateKept: n.deps.UpdateKept,
+		Advance: metastore.AdvanceIn,
+	}
 }
 
 // applyServers passes the ensemble's configuration to the cluster manager, and moves this node's

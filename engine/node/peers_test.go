@@ -146,7 +146,7 @@ func (s *servers) open(id uint64) {
 
 // countedLink counts questions.
 type countedLink struct {
-	Link
+	*link.Link
 	asked *atomic.Int64
 }
 

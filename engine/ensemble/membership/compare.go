@@ -52,6 +52,9 @@ type LogState struct {
 	// Attended means that the sender has lost its quorum because connections closed, and not because
 	// they fell silent.
 	Attended bool `json:"attended,omitempty"`
+	// Abstains means that waiting will not make the sender campaign: it is fenced, or its log has lost
+	// entries.
+	Abstains bool `json:"abstains,omitempty"`
 	// Promised has the highest committed index that each of the recipient's raft ids has
 	// acknowledged, as far as the sender knows.
 	Promised map[uint64]uint64 `json:"promised,omitempty"`
@@ -122,6 +125,9 @@ func (c *Comparison) Disregard(server uint64) {
 // has acknowledged. The first call starts the comparison with the other servers' logs.
 func (m *Members) Mute() bool {
 	c := &m.Comparison
+	if m.Fenced() {
+		return true
+	}
 	if c.over || m.deps.Ask == nil || m.Limbo() || m.raft.Alone() {
 		return false
 	}
@@ -262,7 +268,7 @@ func (c *Comparison) logState(recipient uint64) *LogState {
 	}
 	return &LogState{
 		Raft: c.m.raft.ID, Votes: c.m.raft.Votes(), Term: c.m.raft.LastTerm, Index: c.m.raft.Log.Last(),
-		Complete: c.m.promises.indispensable, Promised: c.m.promises.of(recipient),
+		Complete: c.m.promises.indispensable, Promised: c.m.promises.of(recipient), Abstains: c.m.Fenced() || (c.expired && !c.over),
 		Attended: c.closedAt != 0 && c.m.raft.Leaderless != 0 && c.m.raft.Leaderless-c.closedAt < attendedWait,
 	}
 }

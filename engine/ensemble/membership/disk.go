@@ -56,6 +56,8 @@ type Disk struct {
 	Corrupt bool `json:"corrupt,omitempty"`
 	// Incidents are those that this node has detected, and not yet written to the tree.
 	Incidents quorum.Incidents `json:"incidents,omitempty"`
+	// Fence is set once this node knows that its ensemble was recovered without it.
+	Fence Fence `json:"fence,omitzero"`
 
 	in        Directory
 	unwritten bool // some fields have changed since the file was written
@@ -81,7 +83,7 @@ var Protected = smallfile.File{
 
 // ErrRejoin means that this node cannot continue with its log, and has noted that in member.json.
 // When the ensemble is reopened, the node moves the log to AsideDir and rejoins as a new raft
-// member. The wrapping error gives the reason.
+// member, unless a Fence makes it wait for an admin. The wrapping error gives the reason.
 var ErrRejoin = errors.New("this node must rejoin the ensemble")
 
 // ErrRemoved means that this node was removed from the ensemble, or was replaced by a node with the

@@ -76,6 +76,7 @@ func (m *Members) Limbo() bool { return !m.disk.Begun && m.deps.Ask != nil || m.
 // Ask polls the other servers when a poll is due. A node that has already joined polls only if it
 // has had no leader for a while, or does not know its ensemble's id.
 func (m *Members) Ask() Action {
+	m.askAbsent()
 	if m.deps.Ask == nil || m.cfg.Salvaging || !m.Limbo() && !m.outside() && !m.nameless() {
 		m.joining = joining{}
 		return Action{}
@@ -121,7 +122,7 @@ func (m *Members) question(cluster bool) Question {
 // outside reports whether this node is one of several servers and has had no leader for
 // outsideWait.
 func (m *Members) outside() bool {
-	return m.raft.LeaderlessFor(outsideWait) && len(m.cfg.Servers.Servers) > 1
+	return m.raft.LeaderlessFor(outsideWait) && len(m.others()) > 0
 }
 
 // nameless reports whether this node follows a leader but does not know the ensemble's id. Such a
@@ -144,6 +145,12 @@ func (m *Members) others() []uint64 {
 
 // Answered handles a server's response. A malformed response is treated as no response.
 func (m *Members) Answered(server uint64, purpose Purpose, b []byte, err error) Action {
+	if purpose == ForFence {
+		m.fencing.pending--
+	}
+	if act := m.checkFence(server, b, err); act.End != nil || purpose == ForFence {
+		return act
+	}
 	if purpose == ForPromises {
 		m.Comparison.logAnswered(server, b, err)
 		return Action{}
@@ -170,6 +177,7 @@ func (m *Members) Answered(server uint64, purpose Purpose, b []byte, err error) 
 		return act
 	case m.disk.Ensemble == "" && a.Kin:
 		m.setEnsemble(a.Ensemble)
+	case m.disk.Fence.Split:
 	case a.Standing == StandingRemoved && a.Given >= quorum.IncarnationOf(m.disk.Raft) && m.raft.LeaderlessFor(removedWait) && m.trusts(&a):
 		return m.Rejoin(fmt.Errorf("%w (reported by server %d)", ErrRemoved, server))
 	}
@@ -232,7 +240,7 @@ func (m *Members) Waits() string {
 	if m.Limbo() {
 		return "this server does not belong to an ensemble yet: " + m.joining.why(m.cfg.Admit, m.others())
 	}
-	return cmp.Or(m.joining.foreign, m.Comparison.comparing())
+	return cmp.Or(m.disk.Fence.String(), m.joining.foreign, m.Comparison.comparing())
 }
 
 // why explains what a node that has not joined is waiting for.

@@ -109,6 +109,7 @@ type Members struct {
 	peersStale bool          // the servers saved in member.json may be out of date
 
 	joining    joining
+	fencing    fencing
 	promises   promises
 	changes    changes
 	applicants applicants               // non-members that have asked to join

@@ -37,6 +37,8 @@ const (
 	ForStanding Purpose = iota
 	// ForPromises requests, at startup, the responder's LogState.
 	ForPromises
+	// ForFence tells a leader whether an absent server has been recovered.
+	ForFence
 )
 
 // Standing is the requester's membership status, according to the responder.

@@ -1,6 +1,7 @@
 package repair
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -15,6 +16,9 @@ import (
 // RecoveryZxids is what is added to the zxid when an ensemble is recovered from a single server's
 // data. New zxids are then above any zxid that the lost servers may have acknowledged.
 const RecoveryZxids = 1 << 32
+
+// gapMin is the least gap of Survivor.Advance. The gap is random, so that two recoveries differ.
+const gapMin = 1 << 16
 
 // Recovery describes the result of recovering an ensemble from a single server's data.
 type Recovery struct {
@@ -42,6 +46,9 @@ type Survivor struct {
 	Apply  func(*znode.Entry) znode.Outcome
 	// ChunkBytes is the approximate size of each write to the new snapshot.
 	ChunkBytes int
+	// Advance, if not nil, returns the operations that raise the counters in the tree by a gap, so that
+	// no value is used again that the lost servers may have used.
+	Advance func(t *znode.Tree, gap int32) []jute.Op
 }
 
 // Recover makes the node the only voter of its ensemble. Nothing on disk changes until the new
@@ -86,10 +93,14 @@ func (s *Survivor) voteAlone(out *Recovery) (uint64, error) {
 	own, _ := roster.Member(s.Server)
 	roster, _ = roster.Claim(own.Raft, s.Disk.Name)
 	ops := append(membership.RosterOps(roster), membership.IdentityOps(identity, -1)...)
-	for _, entry := range []znode.Entry{
+	advances, err := s.advances()
+	if err != nil {
+		return 0, err
+	}
+	for _, entry := range append([]znode.Entry{
 		{Kind: znode.KindAdvanceZxid, Flags: znode.FlagInternal, Zxid: s.Tree.Zxid() + RecoveryZxids},
 		{Kind: znode.KindReconfig, Flags: znode.FlagInternal, Data: []byte(servers.Lines()), Ops: ops},
-	} {
+	}, advances...) {
 		entry.Rules, entry.TimeMs = s.Tree.Rules(), s.Tree.TimeMs()
 		if got := s.Apply(&entry); got.Err != jute.OK {
 			return 0, fmt.Errorf("apply a recovery entry of kind %d: %w", entry.Kind, got.Err)
@@ -102,6 +113,17 @@ func (s *Survivor) voteAlone(out *Recovery) (uint64, error) {
 	}
 	s.Disk.Raft, s.Disk.Ensemble = own.Raft, identity.ID
 	return own.Raft, nil
+}
+
+func (s *Survivor) advances() (entries []znode.Entry, _ error) {
+	var random uint16
+	if err := binary.Read(s.Random, binary.BigEndian, &random); err != nil || s.Advance == nil {
+		return nil, err
+	}
+	for _, op := range s.Advance(s.Tree, gapMin+int32(random)) {
+		entries = append(entries, znode.Entry{Kind: znode.KindMulti, Flags: znode.FlagInternal, Ops: []jute.Op{op}})
+	}
+	return entries, nil
 }
 
 // alone returns the roster (each server's raft id and data directory) and the configuration for the

@@ -107,7 +107,8 @@ type Manager struct {
 	peers         atomic.Pointer[link.Peers]      // the current members' addresses, unless addresses are tracked
 	lastSecret    atomic.Pointer[identity.Secret] // the latest join secret seen in the tree
 
-	drain drainState
+	drain  drainState
+	repair atomic.Pointer[repair] // nil unless an admin has requested one
 
 	cancel  context.CancelFunc // stops the goroutine; nil if there is none
 	running sync.WaitGroup
@@ -137,6 +138,9 @@ func (m *Manager) Attach(e *ensemble.Ensemble) error {
 		return nil
 	}
 	if _, err := e.Subscribe(keysPath, m.keys.apply); err != nil {
+		return err
+	}
+	if _, err := e.Subscribe(quorum.PathIdentity, m.shareFormerIDs); err != nil {
 		return err
 	}
 	if _, err := e.Subscribe(secretPath, m.cacheSecret); err != nil {

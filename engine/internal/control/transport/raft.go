@@ -73,7 +73,13 @@ func (r *Raft) Request(to uint64, request []byte) ([]byte, error) {
 // RequestAsync implements ensemble.Deps.Ask. The ensemble has at most one request in flight per
 // node.
 func (r *Raft) RequestAsync(to uint64, request []byte, done func([]byte, error)) {
-	r.running.Go(func() { done(r.Request(to, request)) })
+	r.running.Go(func() {
+		response, err := r.Request(to, request)
+		if errors.Is(err, link.ErrSuperseded) {
+			err = ensemble.ErrSuperseded
+		}
+		done(response, err)
+	})
 }
 
 // Wait waits for the goroutines of this transport. Close the link first.

@@ -1,0 +1,99 @@
+package membership
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+)
+
+// A recovery gives the ensemble a new id. The absent members still have the old one, and enough of
+// them could form a second quorum. So a member is fenced as soon as it learns of the recovery: it
+// keeps its data, and takes no part in raft until it rejoins.
+//
+// A member contacts the recovered server when it starts (compare.go), while it has no leader
+// (join.go), and while it leads without that server (askAbsent).
+
+// absentInterval is the time between a leader's requests to a server that it does not hear.
+const absentInterval = 5 * time.Second
+
+// ErrSuperseded is the transport's error for a request to a recovered ensemble that has since
+// removed this node.
+var ErrSuperseded = errors.New("the ensemble was recovered without this node")
+
+// Fence records that the ensemble was recovered without this member.
+type Fence struct {
+	// By is the server that has reported the recovery.
+	By uint64 `json:"by"`
+	// Split means that the member had a leader when it was fenced. Both halves may then have
+	// acknowledged writes, so only an admin can make it rejoin.
+	Split bool `json:"split,omitempty"`
+	// Removed means that the recovered ensemble no longer accepts the member's key.
+	Removed bool `json:"removed,omitempty"`
+}
+
+// String explains the fence to an operator. It returns "" for the zero value.
+func (f Fence) String() string {
+	advice := "it rejoins once the recovered cluster has a leader"
+	switch {
+	case f.By == 0:
+		return ""
+	case f.Removed:
+		advice = "that cluster has removed it, so switch it off, or erase it and add it as a new node"
+	case f.Split:
+		advice = "both may have accepted writes since, so keep or discard its data with `cairn cluster rejoin`"
+	}
+	return fmt.Sprintf("this node is fenced, because node %d belongs to a cluster that was recovered without it; %s", f.By, advice)
+}
+
+// fencing is what a member needs in order to learn of a recovery.
+type fencing struct {
+	ledAt   time.Duration // when this process last had a leader, or 0
+	next    time.Duration // when a leader next asks the absent servers
+	pending int           // its outstanding requests
+}
+
+// Fenced reports whether this node must ignore all raft messages.
+func (m *Members) Fenced() bool { return m.disk.Fence.By != 0 }
+
+func (m *Members) askAbsent() {
+	f, now := &m.fencing, m.raft.Now
+	if m.raft.Lead != 0 {
+		f.ledAt = max(now, 1)
+	}
+	if !m.raft.Leads() {
+		f.next = now + hearMax // a new leader has not heard its followers yet
+	}
+	if m.deps.Ask == nil || now < f.next || f.pending > 0 {
+		return
+	}
+	f.next = now + absentInterval
+	for _, s := range m.servers.Servers {
+		if server := uint64(s.ID); server != m.cfg.Server && !m.Hears(server) {
+			f.pending++
+			m.deps.Ask(server, ForFence, m.Question(false))
+		}
+	}
+}
+
+// supersedes reports whether the responder's ensemble was recovered from the one with the given id.
+func (a *Answer) supersedes(ensemble string) bool {
+	return a.Kin && ensemble != "" && a.Ensemble != "" && a.Ensemble != ensemble
+}
+
+// checkFence fences this node if a response shows a recovery. A node that may be serving restarts.
+func (m *Members) checkFence(server uint64, response []byte, err error) Action {
+	var a Answer
+	removed := errors.Is(err, ErrSuperseded)
+	superseded := removed || (err == nil && json.Unmarshal(response, &a) == nil && a.supersedes(m.disk.Ensemble))
+	if !superseded || m.Limbo() || m.disk.Fence.Removed || (m.Fenced() && !removed) {
+		return Action{}
+	}
+	served := m.raft.Lead != 0 || (m.fencing.ledAt != 0 && m.raft.Now-m.fencing.ledAt < removedWait)
+	m.disk.Fence = Fence{By: server, Split: served || m.disk.Fence.Split, Removed: removed}
+	m.deps.Log.Warn(m.disk.Fence.String())
+	if err := m.disk.Write(); err != nil || !served {
+		return Action{End: err}
+	}
+	return Action{End: errors.Join(ErrRejoin, ErrSuperseded)}
+}
