@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net"
 	"reflect"
 	"slices"
 	"strings"
@@ -26,7 +27,7 @@ type applianceSettings struct {
 }
 
 // secretKeys are the settings of a machine whose values no error may show.
-var secretKeys = []string{"secret", "admin.password", "encryption.recovery-key"}
+var secretKeys = []string{"secret", "admin.password", "admin.password-hash", "encryption.recovery-key"}
 
 // unsupportedOnAppliance lists the settings that are not allowed on a machine that runs the cairn
 // image. Each value is the advice to show the user.
@@ -99,7 +100,8 @@ func forMachine(file []byte, check func(*Config) error) (s settings.Settings, er
 	if s.Node, err = toml.Marshal(node); err != nil {
 		return s, err
 	}
-	return s, errors.Join(s.Check(), checkNode(&s, check))
+	err = errors.Join(s.Check(), checkNode(&s, check))
+	return s, err
 }
 
 // checkNode validates the settings in cairn.toml that configure the node, as opposed to the
@@ -122,16 +124,35 @@ func checkNode(s *settings.Settings, check func(*Config) error) error {
 	if err := c.Finish(); err != nil {
 		return err
 	}
-	if err := c.checkStart(); err != nil {
+	listeners, err := c.listenAddresses()
+	if err == nil {
+		err = DistinctPorts(listeners)
+	}
+	if err != nil {
 		return err
 	}
+	s.ConsolePort = redirectTarget(listeners)
 	return check(&c)
 }
 
-// checkStart validates the [kafka] table and the listen ports in the same way as a starting node.
+// redirectTarget implements settings.Settings.ConsolePort.
+func redirectTarget(listeners map[string]string) string {
+	for _, address := range listeners {
+		if strings.HasSuffix(address, ":80") {
+			return ""
+		}
+	}
+	host, port, _ := net.SplitHostPort(listeners["http-listen"]) // an empty address has no port
+	if host != "" && !net.ParseIP(host).IsUnspecified() {
+		return ""
+	}
+	return port
+}
+
+// listenAddresses returns the addresses by setting, and validates [kafka] as a starting node does.
 // It always rejects unsupported settings. A node tolerates such settings only if cairn's first
 // release created its data directory, which is never the case on a machine with the cairn image.
-func (c *Config) checkStart() error {
+func (c *Config) listenAddresses() (map[string]string, error) {
 	listeners := map[string]string{"http-listen": c.HTTPListen, "schema-registry-listen": c.SchemaRegistryListen}
 	if c.HasRole(RoleZooKeeper) {
 		listeners["zookeeper-listen"] = c.ZooKeeperListen
@@ -142,12 +163,12 @@ func (c *Config) checkStart() error {
 	if c.ServesKafka() {
 		startup, err := c.KafkaStartup()
 		if err != nil {
-			return err
+			return nil, err
 		}
 		startup.Strict = true
 		resolved, err := startup.Resolve()
 		if err != nil {
-			return err
+			return nil, err
 		}
 		for _, l := range resolved.Listeners {
 			listeners["Kafka listener "+l.Name] = l.Listen
@@ -156,7 +177,7 @@ func (c *Config) checkStart() error {
 	for i, address := range c.MQTTListen {
 		listeners[fmt.Sprint("entry ", i+1, " of mqtt-listen")] = address
 	}
-	return DistinctPorts(listeners)
+	return listeners, nil
 }
 
 // keysOf lists the TOML keys of a type, with dots between table names.

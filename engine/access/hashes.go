@@ -1,7 +1,10 @@
 package access
 
 import (
+	"context"
 	"crypto/sha256"
+	"encoding/base64"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -31,4 +34,35 @@ func (u User) WithPasswordHashes(hashes map[string]string) User {
 // PasswordID changes whenever a password is set. Protect it like the hashes.
 func (u User) PasswordID() string {
 	return fmt.Sprintf("%.6x", sha256.Sum256(fmt.Append(nil, u.PasswordHashes()))) // fmt sorts the keys
+}
+
+// HashPassword returns a user's password hashes, including ZooKeeper's, as one word. Protect it like
+// the hashes.
+func HashPassword(name, password string) (string, error) {
+	u, err := User{Name: name}.WithZooKeeper(password).WithPassword(password)
+	if err != nil {
+		return "", err
+	}
+	text, err := u.marshal()
+	return base64.RawURLEncoding.EncodeToString(text), err
+}
+
+// WithHash returns a copy of the user with a result of HashPassword for the same name.
+func (u User) WithHash(hash string) (User, error) {
+	text, badWord := base64.RawURLEncoding.DecodeString(hash)
+	hashed, err := parseUser(u.Name, text)
+	if badWord != nil || err != nil || len(hashed.Mechanisms()) == 0 {
+		return u, errors.New("the password hash is malformed: give the password instead")
+	}
+	return u.WithPasswordHashes(hashed.PasswordHashes()), nil
+}
+
+// CreateHashed is like Create, with a result of HashPassword.
+func (u *Users) CreateHashed(ctx context.Context, name, hash string, role Role) error {
+	return u.Alter(ctx, name, func(now User) (User, error) {
+		if now.Exists() {
+			return now, ErrExists
+		}
+		return now.WithRole(role).WithHash(hash)
+	})
 }

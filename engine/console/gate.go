@@ -18,6 +18,7 @@ type Router interface{ Handler(Gate) http.Handler }
 type Claim struct {
 	Name, Password string         // from a login form; if set, they replace Basic authentication
 	Session        *access.Client // the user of a valid session cookie, or nil
+	Rescue         bool           // Session has proved the join secret, and is an admin although it is no user
 	Proxied        bool           // the client is not local, even if the connection uses loopback
 }
 

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cairn/platform/appliance/status"
 	"context"
 	"io"
 	"slices"
@@ -129,10 +130,22 @@ func (n *Node) guardReset() {
 	if machine == nil || machine.OnReset == nil {
 		return
 	}
-	machine.OnReset(func() error {
+	machine.OnReset(func() status.Membership {
 		ctx, cancel := context.WithTimeout(context.Background(), metastore.RequestTimeout)
 		defer cancel()
-		return n.restartLock().CheckErasable(ctx)
+		m := status.Membership{Needed: n.restartLock().CheckErasable(ctx), Secured: n.policy.Get().Active()}
+		if c, err := n.store.Servers(); err == nil {
+			if _, member := c.Server(int64(n.id.Number)); member {
+				m.Members = len(c.Servers)
+			}
+		}
+		if m.Members == 1 {
+			m.Needed = nil // removed members stay in the status for a while
+		}
+		if secret, ok := n.cluster.LastSecret(); ok && m.Members > 0 {
+			m.Secret = secret.Text()
+		}
+		return m
 	})
 	n.onClose("reset check", func() error { machine.OnReset(nil); return nil })
 }

@@ -28,7 +28,11 @@ func IsListedMember(fs vfs.FS, data string) bool {
 func (n *Node) openSecurity() (err error) {
 	n.listeners = n.newListeners()
 	own := n.securitySettings()
-	n.security, err = security.Open(security.Config{NodeID: n.id.Number, Settings: security.Describe(own.Settings), ZooCfg: n.cfg.zooCfg() != nil}, security.Deps{
+	cfg := security.Config{NodeID: n.id.Number, Settings: security.Describe(own.Settings), ZooCfg: n.cfg.zooCfg() != nil}
+	if machine := n.appliance(); machine != nil {
+		cfg.Provisional = machine.Secure
+	}
+	n.security, err = security.Open(cfg, security.Deps{
 		Live: &n.policy, Disk: own.Disk, Ensemble: n.ensemble, Cluster: n.cluster, Accounts: n.accounts, Log: n.deps.Observer.Log, Request: n.raft.Request,
 		Listeners: n.listeners, Features: n.features.Nodes, UpdateKept: n.deps.UpdateKept,
 	})

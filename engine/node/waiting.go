@@ -50,7 +50,7 @@ func (n *Node) addRescue(cfg *console.Config, trouble func() error) {
 		return
 	}
 	name, password := machine.Admin()
-	users, err := rescue.Users(*n.cfg.Secret, name, password)
+	users, err := rescue.Users(*n.cfg.Secret, name, password, machine.AdminHash)
 	if err != nil {
 		log.Warn("the admin of the settings cannot log in", "error", err)
 	}

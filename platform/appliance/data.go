@@ -9,7 +9,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"cairn/platform/appliance/gpt"
 	"cairn/platform/host"
 )
 
@@ -50,34 +49,8 @@ func findOwnDisk() (disk, error) {
 	return selectBootDisk(found, booted)
 }
 
-// openData finds the data partition, which may be on a data disk. It grows the partition to fill its
-// disk, unlocks it and mounts it. It returns the size to which the file system can grow.
-func (m *machine) openData() (size int64, _ error) {
-	if err := m.arrangeSystemDisk(); err != nil {
-		return 0, err
-	}
-	// always found: the disks function skips disks without a data partition
-	if err := m.eraseIfWanted(m.disk.number(gpt.DataName)); err != nil {
-		return 0, err
-	}
-	found, err := m.locateData()
-	if err != nil {
-		return 0, err
-	}
-	m.moves.dataDisk = found.Name
-	d := diskOf(found)
-	if d.name != m.disk.name {
-		m.log.Info("the data are on a data disk", "disk", found.String())
-		if err := d.repartition(d.filled(found.Number)); err != nil {
-			m.log.Warn("cannot grow the data partition", "error", err)
-		}
-	}
-	warnOf(m.log, "partition", d.unusedSpace(found.Number))
-	found.Table = d.table
-	device, size, err := m.crypt.decrypt(found)
-	if err != nil {
-		return 0, err
-	}
+// openData mounts the data file system.
+func (m *machine) openData(device string) error {
 	if repaired, err := repairSuperblock(device); err != nil {
 		m.log.Error("cannot repair the data file system", "error", err)
 	} else if repaired {
@@ -87,9 +60,9 @@ func (m *machine) openData() (size int64, _ error) {
 		m.log.Warn("cannot give the data file system a unique UUID", "error", err)
 	}
 	if err := mountData(device); err != nil {
-		return 0, err
+		return err
 	}
-	return size, m.data.check()
+	return m.data.check()
 }
 
 func mountData(device string) error {

@@ -10,21 +10,14 @@
 //     later (hardware.go, modem.go), with the owner's options (kerneloptions.go).
 //  3. It arms a watchdog, which reboots the machine if the boot or the node hangs (guard.go,
 //     watchdog.go).
-//  4. It finds the boot disk (disk.go). If a power failure interrupted a system update, it
-//     completes that update or rolls it back (boot.go, versions.go).
-//  5. It grows the data partition to fill the disk, and erases that partition if a factory reset
-//     was requested (partitions.go, data.go). If the data are on a data disk, it waits for that disk
-//     (locate.go). If they are encrypted, it waits until a TPM, a peer or the owner unlocks them
-//     (encrypted.go, locked.go). It encrypts a partition by formatting it (encrypt.go, remains.go).
-//  6. It loads the settings. If an operator has copied a cairn.toml to the boot partition, that
-//     file replaces the stored settings (settings.go). It then finishes a move of the system or
-//     the data to another disk (moves.go).
-//  7. It tunes the kernel (tuning.go), configures the network (connect.go) and synchronises the
-//     clock (clock.go).
-//  8. If the machine has neither settings nor data, it waits until an owner claims the machine in a
-//     browser (setup.go).
-//  9. It runs the node, and receives the node's sd_notify messages in place of systemd (run.go,
-//     service.go). It adds routes for managing the machine to the node's HTTP port (pages.go).
+//  4. It finds the boot disk (disk.go, boot.go).
+//  5. It takes the steps that package internal/boot chooses (bootsteps.go). They finish an update
+//     (versions.go), a factory reset (reset.go) or a move (moves.go), unlock or encrypt the data
+//     (encrypted.go, encrypt.go), load the settings (settings.go), start the network (connect.go), and
+//     wait for the owner of a new machine (setup.go).
+//  6. It runs the node, and receives the node's sd_notify messages in place of systemd (run.go,
+//     service.go). It adds routes for managing the machine to the node's HTTP port (pages.go), and
+//     redirects port 80 there (browsers.go).
 //
 // While the node runs, a supervising goroutine (node.go) creates the cluster's first admin user. It
 // also watches changes that are on trial, meaning that they can still be rolled back: a newly

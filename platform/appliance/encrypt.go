@@ -36,6 +36,8 @@ const (
 	predecessorFile = dataDir + "/predecessor"
 )
 
+var errSettingsOnTrial = errors.New("the settings are on trial: confirm them first")
+
 func orderEncryption(files map[string][]byte) error {
 	text, err := json.Marshal(files)
 	if err != nil {
@@ -47,7 +49,7 @@ func orderEncryption(files map[string][]byte) error {
 // convert implements status.Encryption.Convert.
 func (c *encryption) convert(q status.Conversion) (commit func() error, _ error) {
 	if c.settings().left() > 0 {
-		return nil, errors.New("the settings are on trial: confirm them first")
+		return nil, errSettingsOnTrial
 	}
 	file, err := c.settings().file()
 	_, badKey := settings.ParseRecoveryKey(q.RecoveryKey)
@@ -90,49 +92,37 @@ func predecessor() int32 {
 }
 
 // resetEncrypted erases the data by changing the volume key, and keeps the settings off the card.
-func (c *encryption) resetEncrypted() error {
+func (c *encryption) resetEncrypted(file []byte) error {
 	if c.moves.order() != nil {
 		return errMoving
 	}
-	file, err := os.ReadFile(keptSettings)
-	if err == nil {
-		err = orderEncryption(map[string][]byte{keptSettings: file})
-	}
+	err := orderEncryption(map[string][]byte{keptSettings: file})
 	if err == nil {
 		c.ending.whenSafe(restartNode)
 	}
 	return err
 }
 
-// encryptIfWanted does not return after a format.
-func (c *encryption) encryptIfWanted() error {
+// encryptAsWanted follows the order, or else the cairn.toml on the card.
+func (c *encryption) encryptAsWanted() (err error) {
 	var s settings.Settings
 	files := map[string][]byte{}
-	order, err := os.ReadFile(orderFile)
-	switch {
-	case err == nil:
-		if err = errors.Join(os.Remove(orderFile), json.Unmarshal(order, &files)); err == nil {
-			s, err = c.program.Settings(files[keptSettings])
-		}
-	case c.on() || !absent(nodeDir):
-		return nil
-	default:
-		var found bool
-		if s, found = c.cardSettings(); !found {
-			return nil
-		}
+	if absent(orderFile) {
+		s, _ = c.cardSettings() // vault.Format refuses settings without a key
 		if !absent(keptSettings) || !absent(filepath.Join(dataDir, siteFileDir)) {
 			files[overwriteFile] = nil
 		}
 		err = c.mayMove()
+	} else {
+		order, unreadable := os.ReadFile(orderFile)
+		if err = errors.Join(unreadable, os.Remove(orderFile), json.Unmarshal(order, &files)); err == nil {
+			s, err = c.program.Settings(files[keptSettings])
+		}
 	}
-	if err == nil {
-		err = c.encrypt(s, files)
+	if err != nil {
+		return err
 	}
-	if err == nil {
-		c.restartProcess()
-	}
-	return err
+	return c.encrypt(s, files)
 }
 
 // absent reports whether a file certainly does not exist.
@@ -143,12 +133,13 @@ func absent(name string) bool {
 
 func (c *encryption) encrypt(s settings.Settings, files map[string][]byte) error {
 	files[discardFile] = nil
+	_, plain := files[overwriteFile]
 	for _, name := range []string{movesFile, filepath.Join(dataDir, leasesFile)} {
 		if content, err := os.ReadFile(name); err == nil {
 			files[name] = content
 		}
 	}
-	_ = c.moves.load() // for the machine's ID; finishMoves reports an error
+	_ = c.moves.load() // for the machine's ID; loadMoves reports an error
 	if err := errors.Join(unmount(dataDir), dataMapping.close()); err != nil {
 		return fmt.Errorf("release the data partition to encrypt it: %w", err)
 	}
@@ -162,9 +153,9 @@ func (c *encryption) encrypt(s settings.Settings, files map[string][]byte) error
 	c.log.Warn("encryption: formatting the data partition", "cipher", cipher)
 	return withPartition(partitionOf(c.disk), func(f *os.File) error {
 		v, err := vault.Format(f, vault.Formatting{
-			ID: d.ID, Cipher: cipher, RecoveryKey: s.Encryption.Key(), Note: files[setupCredentials],
+			ID: d.ID, Cipher: cipher, RecoveryKey: s.Encryption.Key(), Note: files[setupCredentials], HadPlainData: plain,
 			Fill: func(v *vault.Vault) error {
-				if _, wanted := files[overwriteFile]; wanted { // eraseRemains overwrites the rest
+				if plain { // eraseRemains overwrites the rest
 					if err := c.overwrite(f, luks.DataOffset, remainsAt); err != nil {
 						return err
 					}

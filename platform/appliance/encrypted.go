@@ -47,7 +47,6 @@ type encryptionDeps struct {
 	mayMove        func() error
 	expectProgress func(time.Duration)
 	reportOnce     func(why string)
-	restartProcess func()
 	startNetwork   func(cards settings.Network, leases, id string, changed, linkUp chan<- struct{})
 }
 
@@ -56,7 +55,7 @@ func (m *machine) encryptionDeps() encryptionDeps {
 		program: &m.program, log: m.log, hardware: m.hardware, system: &m.disk, boot: m.boot, versions: m.versions,
 		moves: &m.moves, ending: m.ending, lights: m.lights, settings: func() *settingsStore { return m.settingsStore },
 		hostName: m.hostName, mayMove: m.mayMove, expectProgress: m.expectProgress, reportOnce: m.reportOnce,
-		restartProcess: m.restartProcess, startNetwork: m.startNetwork,
+		startNetwork: m.startNetwork,
 	}
 }
 
@@ -66,6 +65,12 @@ type encryption struct {
 	keys  unlockKeys
 	disk  move.Disk    // has the data partition
 	vault *vault.Vault // nil unless that partition is encrypted
+	// state and hadPlainData are what the boot has found there.
+	state        vault.State
+	hadPlainData bool
+	// device holds the data file system, which can grow to size.
+	device string
+	size   int64
 	// waited means that this process has started the network of a locked machine.
 	waited bool
 	// note is the setup's credentials, saved by a format that was interrupted.
@@ -85,36 +90,39 @@ func withPartition(device string, f func(*os.File) error) error {
 	return errors.Join(f(file), file.Sync(), file.Close())
 }
 
-// decrypt returns the device that holds a disk's data file system, and its size. It blocks while the
-// machine is locked.
-func (c *encryption) decrypt(d move.Disk) (device string, size int64, _ error) {
-	c.disk = d
-	device, size = partitionOf(d), d.Partition().Size()
-	f, err := os.OpenFile(device, os.O_RDWR, 0) // a vault keeps it open
+// probe reads what the data partition of a disk holds.
+func (c *encryption) probe(d move.Disk) error {
+	c.disk, c.device, c.size = d, partitionOf(d), d.Partition().Size()
+	f, err := os.OpenFile(c.device, os.O_RDWR, 0) // a vault keeps it open
 	if err != nil {
-		return "", 0, err
+		return err
 	}
-	state, _, err := vault.Probe(f)
-	if state == vault.Unfinished {
-		c.log.Warn("encryption: the format was interrupted, so the data partition is empty")
-		c.note, err = vault.Abandon(f, ext4.Identity{UUID: d.ID, HashSeed: randomGUID()})
+	if c.state, _, err = vault.Probe(f); c.state == vault.Unfinished {
+		c.hadPlainData, err = vault.HadPlainData(f)
 	}
-	if err != nil || state != vault.Encrypted {
-		return device, size, errors.Join(err, f.Close())
+	if err != nil || c.state != vault.Encrypted {
+		return errors.Join(err, f.Close())
 	}
-	if c.vault, err = vault.Open(f); err == nil {
-		err = c.unlock()
-	}
-	if err != nil {
-		return "", 0, err
-	}
-	c.moves.vault = c.vault
+	c.vault, err = vault.Open(f)
+	return err
+}
+
+func (c *encryption) abandonFormat() error {
+	c.log.Warn("encryption: the format was interrupted, so the data partition is empty")
+	return withPartition(c.device, func(f *os.File) (err error) {
+		c.note, err = vault.Abandon(f, ext4.Identity{UUID: c.disk.ID, HashSeed: randomGUID()})
+		return err
+	})
+}
+
+func (c *encryption) mapUnlocked() (err error) {
+	c.moves.vault, c.size = c.vault, c.size-luks.DataOffset
 	if mounted(dataDir) {
-		device, err = dataMapping.device()
+		c.device, err = dataMapping.device()
 	} else {
-		device, err = c.mapData(c.vault)
+		c.device, err = c.mapData(c.vault)
 	}
-	return device, size - luks.DataOffset, err
+	return err
 }
 
 func (c *encryption) mapData(v *vault.Vault) (string, error) {
@@ -196,22 +204,13 @@ func (c *encryption) cardSettings() (_ settings.Settings, found bool) {
 	return settings.Settings{}, false
 }
 
-// settle runs once the data partition is mounted, and before anything has a file open on it.
-// It does not return after a format, or after a wait for the key.
-func (c *encryption) settle() error {
-	if c.waited {
-		if leases, err := os.ReadFile(lockedLeasesFile); err == nil {
-			_ = writeFiles(map[string][]byte{filepath.Join(dataDir, leasesFile): leases}) // or DHCP is asked again
-		}
-		c.restartProcess()
+// storeEarlyFiles saves what the process has learnt before the data partition was mounted.
+func (c *encryption) storeEarlyFiles() error {
+	if leases, err := os.ReadFile(lockedLeasesFile); err == nil && c.waited {
+		_ = writeFiles(map[string][]byte{filepath.Join(dataDir, leasesFile): leases}) // or DHCP is asked again
 	}
-	if len(c.note) > 0 {
-		if err := writeFiles(map[string][]byte{setupCredentials: c.note}); err != nil {
-			return err
-		}
+	if len(c.note) == 0 {
+		return nil
 	}
-	if err := c.encryptIfWanted(); err != nil || !c.on() {
-		return err
-	}
-	return c.eraseRemains()
+	return writeFiles(map[string][]byte{setupCredentials: c.note})
 }

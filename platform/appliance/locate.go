@@ -1,6 +1,7 @@
 package appliance
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -16,21 +17,34 @@ const (
 	drivePoll = 500 * time.Millisecond
 )
 
-// locateData returns the disk with the node's data. On a disk from which cairn was installed, it
-// does not return.
-func (m *machine) locateData() (move.Disk, error) {
+// locateData finds the data partition, which may be on a data disk, and grows it to fill its disk.
+func (m *machine) locateData() error {
 	var l move.Location
 	err := m.awaitDisk(func() (err error) {
 		l, err = move.Resolve(&m.moves, m.disk.name)
 		return err
 	})
 	if err == nil && l.Action == move.Retire {
-		m.retire(l)
+		m.installedOn = cmp.Or(l.From.Forward.Disk, "another disk")
+		return nil
 	}
 	if err := ownFirmware.handedOver(); err != nil {
 		m.log.Warn("cannot remove a UEFI variable", "error", err)
 	}
-	return l.Disk, err
+	if err != nil {
+		return err
+	}
+	found, d := l.Disk, diskOf(l.Disk)
+	m.moves.dataDisk = found.Name
+	if d.name != m.disk.name {
+		m.log.Info("the data are on a data disk", "disk", found.String())
+		if err := d.repartition(d.filled(found.Number)); err != nil {
+			m.log.Warn("cannot grow the data partition", "error", err)
+		}
+	}
+	warnOf(m.log, "partition", d.unusedSpace(found.Number))
+	found.Table = d.table
+	return m.crypt.probe(found)
 }
 
 // awaitDisk retries find for as long as the user must connect or disconnect a disk. The node must not
@@ -79,10 +93,9 @@ func (m *machine) awaitTarget() (l move.Location, err error) {
 }
 
 // retire runs on a disk from which cairn was installed. It asks the firmware to boot the installed
-// disk. Where that is impossible, it tells the user, and reboots once this disk is removed. It does
-// not return.
-func (m *machine) retire(l move.Location) {
-	target := l.From.Forward.Disk
+// disk. Where that is impossible, it tells the user, and waits until this disk is removed.
+func (m *machine) retire() error {
+	target := m.installedOn
 	m.log.Warn("this disk no longer starts a node: cairn was installed on " + target)
 	l, err := m.awaitTarget()
 	if err == nil && l.Disk.Name == "" {
@@ -105,8 +118,7 @@ func (m *machine) retire(l move.Location) {
 			}
 		}
 	}
-	m.expectProgress(stopMax)
-	shutDown(max(m.ending.get(), reboot), []string{bootDir}, m.log)
+	return nil
 }
 
 // eraseDataDisk is the part of a factory reset that concerns the data disk. An installed disk is

@@ -59,6 +59,7 @@ func (c *encryption) awaitUnlock() (by string, _ error) {
 		return "", err
 	}
 	defer closePage()
+	defer redirectBrowsers("https", fmt.Sprint(rescuePort), c.log)()
 	for v.Locked() {
 		c.expectProgress(stopMax)
 		node, reasons := c.keys.client.Try(ctx)

@@ -1,6 +1,7 @@
 package appliance
 
 import (
+	"cairn/platform/appliance/internal/boot"
 	"context"
 	"encoding/json"
 	"errors"
@@ -51,9 +52,11 @@ type copied struct {
 // mover holds the state of moves to other disks, and is their move.Host.
 type mover struct {
 	drives
-	dataDisk string         // device name
-	vault    *vault.Vault   // nil unless the data are encrypted
-	wanted   settings.Disks // the table [disks] of the settings in effect
+	dataDisk  string         // device name
+	vault     *vault.Vault   // nil unless the data are encrypted
+	wanted    settings.Disks // the table [disks] of the settings in effect
+	first     copied         // from the previous process
+	committed boot.Move      // what this process has moved
 
 	mu     sync.Mutex // protects what follows; held while a request is checked
 	state  moveState

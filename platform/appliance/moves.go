@@ -10,8 +10,7 @@ import (
 	"slices"
 	"time"
 
-	"golang.org/x/sys/unix"
-
+	"cairn/platform/appliance/internal/boot"
 	"cairn/platform/appliance/internal/move"
 	"cairn/platform/appliance/status"
 )
@@ -237,49 +236,54 @@ func (m *machine) conclude(o move.Order, cause error) {
 	}
 }
 
-// finishMoves runs before the network and the node start. It finishes an order whose first pass is
-// complete. Before the node's first start it also follows the settings, because there is little to
-// copy and nothing to serve. After a commit it does not return.
-func (m *machine) finishMoves() error {
+// loadMoves reads the order, and the result of its first pass.
+func (m *machine) loadMoves() {
 	v := &m.moves
 	v.wanted = m.settingsStore.settings.Disks
 	if err := v.load(); err != nil {
 		m.log.Error("cannot read the record of moves to other disks", "error", err)
 	}
-	var first copied
 	text, _ := os.ReadFile(copiedFile) // it exists only after a first pass
 	_ = os.Remove(copiedFile)
-	if json.Unmarshal(text, &first) != nil {
-		first = copied{}
+	if json.Unmarshal(text, &v.first) != nil {
+		v.first = copied{}
 	}
-	if o := v.order(); o != nil {
-		s, err := m.snapshot()
-		if err != nil {
-			return err
-		}
-		if o.Done(s) {
-			m.conclude(*o, nil)
-		}
+}
+
+func (m *machine) moveProgress() (boot.Move, error) {
+	o := m.moves.order()
+	if o == nil || m.moves.committed != boot.NoMove {
+		return m.moves.committed, nil
 	}
-	_, err := os.Stat(nodeDir)
-	fresh := errors.Is(err, os.ErrNotExist)
-	if fresh && v.order() == nil {
-		if err := m.followSettingsFirst(); err != nil {
-			return err
-		}
+	switch s, err := m.snapshot(); {
+	case err != nil:
+		return boot.NoMove, err
+	case o.Done(s):
+		return boot.MoveArrived, nil
+	case m.moves.first.Order == o.ID:
+		return boot.MoveCopied, nil
 	}
-	if o := v.order(); o != nil && (fresh || first.Order == o.ID) {
-		v.ctx, v.files, v.alive = m.ending.ctx, first.Files, func() { m.expectProgress(stopMax) }
-		v.alive()
-		if err := m.lastPass(*o, first.Order == o.ID); m.ending.ctx.Err() == nil {
-			m.conclude(*o, err)
-		}
-		v.files = nil
-	}
+	return boot.MoveOrdered, nil
+}
+
+func (m *machine) concludeMove() error {
+	m.conclude(*m.moves.order(), nil)
 	return nil
 }
 
-// lastPass completes an order while no node runs. It returns only if the order was not committed.
+// completeMove lets the boot continue from the old disk if the move fails.
+func (m *machine) completeMove() error {
+	v, o := &m.moves, *m.moves.order()
+	v.ctx, v.files, v.alive = m.ending.ctx, v.first.Files, func() { m.expectProgress(stopMax) }
+	v.alive()
+	if err := m.lastPass(o, v.first.Order == o.ID); err != nil && m.ending.ctx.Err() == nil {
+		m.conclude(o, err)
+	}
+	v.files, v.first = nil, copied{}
+	return nil
+}
+
+// lastPass completes an order while no node runs. An error means that the order was not committed.
 func (m *machine) lastPass(o move.Order, resumed bool) (err error) {
 	endBoot(m.log) // the copy must not look like the disk of a machine that lost power
 	var s move.Machine
@@ -299,6 +303,7 @@ func (m *machine) lastPass(o move.Order, resumed bool) (err error) {
 		return err
 	}
 	m.expectProgress(stopMax)
+	m.moves.committed = boot.SystemMoved
 	var l move.Location
 	if err == nil {
 		m.log.Info("move: the copy is verified and committed")
@@ -308,21 +313,12 @@ func (m *machine) lastPass(o move.Order, resumed bool) (err error) {
 	case err != nil:
 		m.log.Error("move: rebooting to finish", "error", err)
 	case l.Action == move.Mount:
-		m.restartProcess()
+		m.moves.committed = boot.DataMoved
 	case l.Disk.Name != "":
 		if err := ownFirmware.prefer(l.Disk.Table.Partitions[0]); err != nil && bootedFrom("/sys") != "" {
 			m.log.Warn("cannot change the firmware's boot order", "error", err)
 		}
 		m.log.Info("move: cairn is installed, and the machine reboots. Remove the USB stick or SD card", "disk", o.Disk)
 	}
-	shutDown(max(m.ending.get(), reboot), []string{bootDir}, m.log)
 	return nil
-}
-
-// restartProcess starts the boot steps again. It does not return.
-func (m *machine) restartProcess() {
-	if how := m.ending.get(); how >= reboot {
-		shutDown(how, []string{dataDir, bootDir}, m.log)
-	}
-	panic(unix.Exec("/init", []string{"/init"}, os.Environ()))
 }

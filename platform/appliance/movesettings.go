@@ -1,6 +1,7 @@
 package appliance
 
 import (
+	"cairn/platform/appliance/internal/boot"
 	"errors"
 	"fmt"
 	"os"
@@ -59,7 +60,7 @@ func (m *machine) followSettingsFirst() error {
 	var refusal error
 	err := m.awaitDisk(func() error {
 		m.settle()
-		if err := m.adopt(r); err != nil {
+		if err := m.adopt(r); err != nil || m.moves.committed != boot.NoMove {
 			return err
 		}
 		if refusal = m.accept(r); r.Purpose == status.PurposeData && errors.Is(refusal, move.ErrMissing) {
@@ -73,8 +74,7 @@ func (m *machine) followSettingsFirst() error {
 	return err
 }
 
-// adopt continues with the data on the disk that a request names, if it has any. It then does not
-// return.
+// adopt continues with the data on the disk that a request names, if it has any.
 func (m *machine) adopt(r move.Request) error {
 	s, err := m.snapshot()
 	if err != nil {
@@ -101,7 +101,7 @@ func (m *machine) adopt(r move.Request) error {
 	if err := m.crypt.switchTo(d); err != nil {
 		m.log.Warn("encryption: cannot change over to the data disk's keys", "error", err)
 	}
-	m.restartProcess()
+	m.moves.committed = boot.DataMoved
 	return nil
 }
 

@@ -11,11 +11,9 @@ import (
 	"net"
 	"net/http"
 	"os"
-	"slices"
 	"sync"
 	"time"
 
-	"cairn/platform/appliance/internal/setup"
 	"cairn/platform/appliance/settings"
 	"cairn/platform/appliance/slot"
 	"cairn/platform/unixsocket"
@@ -209,40 +207,6 @@ func (m *machine) supervise() {
 			return
 		}
 	}
-}
-
-// makeAdmin creates the admin that the settings name, unless the cluster already has an admin.
-// Every machine that was given these settings calls it, even a machine that is added years later.
-func (m *machine) makeAdmin() error {
-	// If settings on trial have let the cluster form, the admin must log in to confirm them.
-	onTrial := m.settingsStore.left() > 0
-	var users []user
-	if err := m.node.ask("/users", struct{}{}, &users); err != nil {
-		return err
-	}
-	if !slices.ContainsFunc(users, func(u user) bool { return u.Role == "admin" }) {
-		admin := m.settingsStore.settings.Admin
-		err := m.node.ask("/users/create", map[string]any{"name": admin.Name, "password": admin.Password, "role": "admin", "zookeeper": true}, nil)
-		if err != nil {
-			return err // another machine was first, or the name or password is invalid
-		}
-		m.log.Info("created the first admin", "name", admin.Name)
-	}
-	if m.settingsStore.settings.Admin.Secure {
-		if err := setup.Secure(m.ending.ctx, m.node.call); err != nil {
-			return fmt.Errorf("enable the security policy: %w", err)
-		}
-	}
-	if onTrial {
-		return nil
-	}
-	return m.settingsStore.forgetAdmin()
-}
-
-// user is an entry in the node's response to /users.
-type user struct {
-	Name string `json:"name"`
-	Role string `json:"role"`
 }
 
 // report writes the tail of the log to the boot partition, so that an operator can read it by

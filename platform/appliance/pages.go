@@ -2,19 +2,15 @@ package appliance
 
 import (
 	"encoding/json"
-	"fmt"
 	"io"
 	"mime"
 	"net/http"
 	"os"
-	"path/filepath"
 	"time"
 
 	"cairn/platform/appliance/internal/secureboot"
-	"cairn/platform/appliance/slot"
 	"cairn/platform/appliance/status"
 	"cairn/platform/plaintext"
-	"cairn/platform/vfs"
 )
 
 // Page is an endpoint that the appliance adds to the node's HTTP server.
@@ -30,13 +26,15 @@ type Page struct {
 
 // operations returns what an admin can do with the machine.
 func (m *machine) operations() status.Operations {
+	admin := m.settingsStore.settings.Admin
 	return status.Operations{
 		Status: m.describe, Log: machineLog, Update: m.installUpdate, Time: m.setTime, Reset: m.reset, Disks: m.listDisks, Move: m.requestMove,
 		Settings: m.settingsStore.file, TrySettings: m.trySettings, Confirm: m.confirmSettings, Network: m.addressing, TryNetwork: m.tryAddressing,
 		Restart: func() { m.ending.whenSafe(reboot) }, Off: func() { m.ending.whenSafe(powerOff) },
 		AddPeer: m.addPeer, Peers: m.peers.all, Admin: m.settingsStore.admin, SharedSettings: m.sharedSettings,
 		Encryption: m.crypt.operations(), SetClock: m.setClockTo, OnTime: func(confirm func() error) { m.clock.confirm.Store(&confirm) },
-		OnReset: func(check func() error) { m.resetCheck.Store(&check) },
+		OnReset:   func(describe func() status.Membership) { m.membership.Store(&describe) },
+		AdminHash: admin.PasswordHash, Secure: admin.Setup && admin.Secure,
 	}
 }
 
@@ -77,36 +75,6 @@ func (m *machine) trySettings(file []byte) error {
 	err := m.settingsStore.try(file)
 	if err == nil {
 		m.ending.whenSafe(restartNode)
-	}
-	return err
-}
-
-// reset schedules a factory reset for the next boot. If the request asks to keep the settings,
-// reset copies them to the boot partition, from which the next boot imports them again.
-func (m *machine) reset(q status.Erasing) error {
-	if m.versions.owner == nil {
-		return errNoUpdates
-	}
-	if check := m.resetCheck.Load(); check != nil && *check != nil && !q.Force {
-		if err := (*check)(); err != nil {
-			return fmt.Errorf("%w. A forced reset (--force) skips this check", err)
-		}
-	}
-	if q.KeepSettings && m.crypt.on() {
-		return m.crypt.resetEncrypted()
-	}
-	if q.KeepSettings {
-		text, err := m.settingsStore.file()
-		if err == nil && len(text) > 0 {
-			err = m.boot.change(func() error { return vfs.WriteFile(vfs.OS(), filepath.Join(bootDir, settingsName), text) })
-		}
-		if err != nil {
-			return err
-		}
-	}
-	err := m.versions.note(func(meta *slot.Meta) { meta.Reset = true })
-	if err == nil {
-		m.ending.whenSafe(reboot)
 	}
 	return err
 }

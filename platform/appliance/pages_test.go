@@ -140,9 +140,9 @@ func TestMessageLine(t *testing.T) {
 }
 
 func TestThePagesOfferEveryOperation(t *testing.T) {
-	operations := reflect.ValueOf(new(machine).pages()[0].Handler.(status.MachineHandler).Operations)
+	operations := reflect.ValueOf((&machine{settingsStore: new(settingsStore)}).pages()[0].Handler.(status.MachineHandler).Operations)
 	for i := range operations.NumField() {
-		if operations.Field(i).IsNil() {
+		if f := operations.Field(i); (f.Kind() == reflect.Func || f.Kind() == reflect.Pointer) && f.IsNil() {
 			t.Errorf("%s is missing", operations.Type().Field(i).Name)
 		}
 	}

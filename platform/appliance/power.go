@@ -141,7 +141,7 @@ func shutDown(how exitAction, dirs []string, log *slog.Logger) {
 		showCrashes() // closes the crash file, which would keep the data partition busy
 		unix.Sync()
 		for _, dir := range dirs {
-			if err := unmount(dir); err != nil && !errors.Is(err, unix.EINVAL) { // EINVAL: not mounted
+			if err := unmount(dir); err != nil && !errors.Is(err, unix.EINVAL) && !errors.Is(err, unix.ENOENT) { // not mounted
 				// Continue anyway: journal replay repairs the file system at the next boot.
 				log.Warn("cannot unmount a file system", "directory", dir, "error", err)
 			}

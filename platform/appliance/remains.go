@@ -25,31 +25,43 @@ const (
 
 // eraseRemains starts over after a power cut.
 func (c *encryption) eraseRemains() error {
-	if absent(discardFile) {
-		return nil
-	}
 	var s unix.Statfs_t
-	err := unix.Statfs(dataDir, &s)
-	if err == nil && s.Blocks*uint64(s.Bsize) <= ext4.Size { // the owner may have grown it in another computer
-		err = c.eraseRange(partitionOf(c.disk), remainsAt, c.disk.Partition().Size())
+	if err := unix.Statfs(dataDir, &s); err != nil {
+		return err
 	}
+	from := int64(remainsAt)
+	if s.Blocks*uint64(s.Bsize) > ext4.Size { // the owner has grown it in another computer
+		from = c.disk.Partition().Size()
+	}
+	if err := c.eraseOldData(from, !absent(overwriteFile)); err != nil {
+		return err
+	}
+	return errors.Join(os.RemoveAll(overwriteFile), os.Remove(discardFile), vfs.OS().SyncDir(dataDir))
+}
+
+// overwritePlain spares the first block, whose mark makes it start over after a power cut.
+func (c *encryption) overwritePlain() error { return c.eraseOldData(pageSize, true) }
+
+// eraseOldData erases the data partition from a position on, and the copies on the card.
+func (c *encryption) eraseOldData(from int64, overwrite bool) error {
+	err := c.eraseRange(partitionOf(c.disk), from, c.disk.Partition().Size(), overwrite)
 	if err == nil && c.disk.Name != c.system.name { // the files from before the move, behind the forward record
 		number := c.system.number(gpt.DataName)
-		err = c.eraseRange(c.system.device(number), pageSize, c.system.table.Partitions[number-1].Size())
+		err = c.eraseRange(c.system.device(number), pageSize, c.system.table.Partitions[number-1].Size(), overwrite)
 	}
 	if err != nil {
 		return fmt.Errorf("erase the plain data from before the encryption: %w", err)
 	}
 	c.wipeReports()
-	return errors.Join(os.RemoveAll(overwriteFile), os.Remove(discardFile), vfs.OS().SyncDir(dataDir))
+	return nil
 }
 
-func (c *encryption) eraseRange(device string, from, to int64) error {
+func (c *encryption) eraseRange(device string, from, to int64, overwrite bool) error {
 	// Some cards discard whole erase blocks, so the range must not share one with data in use.
 	const grain = partitionGrain * gpt.SectorSize
 	aligned := (from + grain - 1) / grain * grain
 	_ = discardRange(device, aligned, to-aligned, func() { c.expectProgress(stopMax) }) // many devices cannot
-	if absent(overwriteFile) {
+	if !overwrite {
 		return nil
 	}
 	c.log.Info("encryption: overwriting the plain data", "device", device)

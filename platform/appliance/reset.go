@@ -1,38 +1,100 @@
 package appliance
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
 
 	"cairn/platform/appliance/ext4"
+	"cairn/platform/appliance/gpt"
+	"cairn/platform/appliance/settings"
 	"cairn/platform/appliance/slot"
+	"cairn/platform/appliance/status"
+	"cairn/platform/vfs"
 )
 
-// eraseIfWanted performs a factory reset if an admin has requested one, or if a FAT partition
-// has a factory-reset file. After a power failure the reset starts over.
-func (m *machine) eraseIfWanted(number int) error {
-	// An admin's request for a reset is stored in the META partition. If that partition is
-	// unreadable, assume that there is no request.
-	if meta, _ := m.versions.meta(); !meta.Reset && m.boot.holding(resetNames...) == nil {
-		return nil
+// reset schedules a factory reset for the next boot. Settings that are kept go to the boot partition,
+// from which that boot imports them again.
+func (m *machine) reset(q status.Erasing) error {
+	if m.versions.owner == nil {
+		return errNoUpdates
 	}
-	if err := m.eraseDataDisk(); err != nil {
-		return fmt.Errorf("factory reset: %w", err)
+	// A node that does not run may have had a policy.
+	node := status.Membership{Secured: !absent(filepath.Join(nodeDir, "security.json"))}
+	if describe := m.membership.Load(); describe != nil && *describe != nil {
+		node = (*describe)()
 	}
+	if node.Needed != nil && !q.Force {
+		return fmt.Errorf("%w. A forced reset (--force) skips this check", node.Needed)
+	}
+	if q.KeepSettings {
+		file, err := m.settingsAfterReset(node)
+		if err == nil && m.crypt.on() {
+			return m.crypt.resetEncrypted(file)
+		}
+		if err == nil && len(file) > 0 {
+			err = m.boot.change(func() error { return vfs.WriteFile(vfs.OS(), filepath.Join(bootDir, settingsName), file) })
+		}
+		if err != nil {
+			return err
+		}
+	}
+	err := m.versions.note(func(meta *slot.Meta) { meta.Reset = true })
+	if err == nil {
+		m.ending.whenSafe(reboot)
+	}
+	return err
+}
+
+// settingsAfterReset returns settings with which the owner, and only the owner, can use the machine
+// even if no other node has the users and the security policy.
+func (m *machine) settingsAfterReset(node status.Membership) ([]byte, error) {
+	if m.crypt.on() && m.settingsStore.left() > 0 {
+		return nil, errSettingsOnTrial
+	}
+	file, err := m.settingsStore.file()
+	if err != nil || m.program.AfterReset == nil {
+		return file, err
+	}
+	s, err := m.program.Settings(file)
+	switch {
+	case err != nil:
+		return nil, err
+	case s.Admin.Name != "" && (s.Admin.Secure || !node.Secured), s.Secret == "" && (!node.Secured || node.Members > 1):
+		return file, nil
+	case s.Secret == "":
+		return nil, errors.New("these settings have no join secret, so no admin could log in under the security policy: " +
+			"add a secret, or reset the machine without its settings")
+	case m.versions.waits.Load() != nil:
+		return nil, errors.New("this version is on trial, and the previous one may reject the kept settings: retry after the trial")
+	}
+	text, err := m.program.AfterReset(file, settings.Reset{Secret: cmp.Or(node.Secret, s.Secret), Alone: node.Members == 1, Secure: node.Secured || s.Admin.Secure})
+	if err == nil {
+		_, err = m.program.Settings([]byte(text))
+	}
+	return []byte(text), err
+}
+
+// resetRequested looks for an admin's request in the META partition, and for a file on the card.
+func (m *machine) resetRequested() bool {
+	meta, _ := m.versions.meta() // an unreadable partition requests nothing
+	return meta.Reset || m.boot.holding(resetNames...) != nil
+}
+
+func (m *machine) eraseSystemDisk() error {
+	number := m.disk.number(gpt.DataName) // the disks function skips disks without a data partition
 	m.log.Warn("factory reset: erasing the data partition")
 	device := m.disk.device(number)
 	m.discard(device, 0, m.disk.table.Partitions[number-1].Size())
-	f, err := os.OpenFile(device, os.O_RDWR, 0)
-	if err != nil {
-		return err
-	}
-	if err := errors.Join(ext4.Write(f), f.Sync(), f.Close()); err != nil {
-		return fmt.Errorf("factory reset: %w", err)
-	}
+	return withPartition(device, func(f *os.File) error { return ext4.Write(f) })
+}
+
+func (m *machine) endReset() error {
 	if err := m.boot.removeAll(reportName); err != nil {
 		m.log.Warn("factory reset: cannot delete "+reportName, "error", err)
 	}

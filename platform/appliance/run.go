@@ -3,7 +3,6 @@ package appliance
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"log/slog"
 	"net/http"
@@ -18,9 +17,10 @@ import (
 	"golang.org/x/sys/unix"
 
 	"cairn/platform/appliance/firstboot"
+	"cairn/platform/appliance/internal/boot"
+	"cairn/platform/appliance/internal/setup"
 	"cairn/platform/appliance/network"
 	"cairn/platform/appliance/settings"
-	"cairn/platform/appliance/slot"
 	"cairn/platform/appliance/status"
 	"cairn/platform/identity"
 )
@@ -45,6 +45,12 @@ type Program struct {
 	SharedSettings func(file []byte) (string, error)
 	// WithoutMembership returns the part of a cairn.toml that stays when the machine joins as a new node.
 	WithoutMembership func(file []byte) (string, error)
+	// AfterReset returns the cairn.toml that a factory reset keeps. If it is nil, the file is unchanged.
+	AfterReset func(file []byte, r settings.Reset) (string, error)
+	// HashPassword returns a password-hash for [admin], and WithAdminHash replaces the password of a
+	// cairn.toml with one. The setup in a browser requires both.
+	HashPassword  func(name, password string) (string, error)
+	WithAdminHash func(file []byte, hash string) (string, error)
 	// OnTrial, if not nil, is called before Run if the machine may still return to the other A/B
 	// slot, as when the running version is newly installed. The channel is closed once the version is
 	// permanent.
@@ -78,6 +84,10 @@ type machine struct {
 	settingsStore *settingsStore
 	moves         mover
 	crypt         encryption
+	screen        io.Writer
+	setup         atomic.Pointer[setup.Server] // nil unless a setup has started
+	installedOn   string                       // describes the disk to which the system has moved, or is ""
+	reconfigured  bool                         // see boot.Facts
 	began         time.Time
 	crash         string // stack trace of the crash that ended the previous boot, or ""
 	reported      string // uptime at which an earlier process last wrote a failure report, or ""
@@ -89,7 +99,7 @@ type machine struct {
 	node       *local
 	network    atomic.Pointer[network.State] // nil until the first interface appears
 	clock      wallClock
-	resetCheck atomic.Pointer[func() error] // see status.Operations.OnReset
+	membership atomic.Pointer[func() status.Membership] // see status.Operations.OnReset
 	lights     lights
 	peers      peerList
 }
@@ -106,7 +116,7 @@ func Run(program Program) {
 		panic(errors.Join(mounted, err)) // the kernel prints the panic and reboots
 	}
 	m := &machine{program: program, log: slog.New(slog.NewTextHandler(out, nil)), began: time.Now(), reported: os.Getenv(reportedVariable), ending: newEnding(), lights: lights{"/sys/class/leds"}, node: newLocal()}
-	m.data, m.moves.drives = dataVolume, ownDrives
+	m.data, m.moves.drives, m.screen = dataVolume, ownDrives, out
 	showCrashes()
 	if mounted != nil {
 		m.log.Error("cannot mount some of the kernel's virtual file systems", "error", mounted)
@@ -116,45 +126,53 @@ func Run(program Program) {
 		<-keys
 		m.ending.now(reboot)
 	}()
-	if err := m.prepare(); err != nil {
+	end, err := m.prepare()
+	switch {
+	case err != nil:
 		m.log.Error("the machine cannot start", "error", err)
 		m.fail(err)
-	}
-	if m.versions.kept != nil && program.OnTrial != nil {
-		program.OnTrial(m.versions.kept)
-	}
-	stopSetup := m.awaitOwner(out)
-	code := -1
-	if m.ending.ctx.Err() == nil {
-		start := m.settingsStore.commandLine(m.log)
-		code = m.program.Run(m.ending.ctx, m.pages(), start, out, out)
-		m.expectProgress(stopMax)
-		m.handOver(start, out)
+	case end == boot.RunNode:
+		m.runNode()
+	case end == boot.Reboot:
+		m.ending.set(reboot)
 	}
 	m.expectProgress(stopMax)
-	stopSetup()
-	m.moves.stop()
-	m.afterExit(code)
+	m.closeSetup()
 	m.ending.stop() // background tasks must not mistake the unmounting below for a failed disk
-	// Read the exit action only now, because the power button may have been pressed while afterExit
-	// was waiting.
 	if how := m.ending.get(); how >= reboot {
 		shutDown(how, []string{dataDir, bootDir}, m.log)
 	}
-	// Restart the node by re-executing PID 1, so that no state of the old node survives. The file
-	// systems stay mounted.
-	err = unix.Exec("/init", []string{"/init"}, os.Environ())
-	panic(err)
+	// Re-execute PID 1, so that no state of the old node survives. The file systems stay mounted.
+	panic(unix.Exec("/init", []string{"/init"}, os.Environ()))
 }
 
-// prepare makes the machine ready for the node.
-func (m *machine) prepare() (err error) {
+// runNode returns once the node has exited, and m.ending says what follows.
+func (m *machine) runNode() {
+	if m.versions.kept != nil && m.program.OnTrial != nil {
+		m.program.OnTrial(m.versions.kept)
+	}
+	code := -1
+	if m.ending.ctx.Err() == nil {
+		go m.serveBrowsers(m.settingsStore.settings)
+		start := m.settingsStore.commandLine(m.log)
+		code = m.program.Run(m.ending.ctx, m.pages(), start, m.screen, m.screen)
+		m.expectProgress(stopMax)
+		m.handOver(start, m.screen)
+	}
+	m.expectProgress(stopMax)
+	m.closeSetup()
+	m.moves.stop()
+	m.afterExit(code)
+}
+
+// prepare starts the hardware, finds the boot disk, and takes the steps of package boot.
+func (m *machine) prepare() (end boot.Step, err error) {
 	if m.hardware, err = newHardware(m.log); err != nil {
-		return err
+		return end, err
 	}
 	devices, err := listenForDevices()
 	if err != nil {
-		return err
+		return end, err
 	}
 	m.hardware.want(essentialModules...)
 	m.hardware.scan("/sys")
@@ -168,62 +186,20 @@ func (m *machine) prepare() (err error) {
 	guessed := m.setClock(false)
 	if mounted(dataDir) { // still mounted from before PID 1 re-executed itself
 		if err := m.data.attached(); err != nil {
-			return err
+			return end, err
 		}
 	}
 	if m.disk, err = m.ownDisk(); err != nil {
-		return err
+		return end, err
 	}
 	if m.boot, err = openBoot(m.disk); err != nil {
 		m.log.Error("cannot read the boot partition: settings placed there are ignored, and updates are disabled", "error", err)
 	}
-	if m.versions = m.openVersions(); m.versions.lost {
-		return errors.New("this version is on trial, but cannot find the boot partition or the A/B slot that it booted from")
-	}
-	if m.boot != nil {
-		loader, booted := bootLoader("/sys", "/proc")
-		m.versions.noteFallback(slot.Partition{Root: bootDir}, loader, booted)
-	}
-	m.crypt.encryptionDeps = m.encryptionDeps()
-	dataSize, err := m.openData()
-	if err != nil && m.crypt.on() && m.crypt.vault.Locked() {
-		return fmt.Errorf("%w. Nothing on the data partition was changed, and the recovery key opens it", err)
-	}
-	if err != nil {
-		return fmt.Errorf("%w. Nothing on the data partition was changed; a factory reset erases it", err)
-	}
-	m.setClock(guessed) // check the clock again, now that the time saved on the data partition is readable
-	if err := m.crypt.settle(); err != nil {
-		return err
-	}
-	m.data.warnOfErrors(m.log)
-	dropStaleCopies(nodeDir, m.log)
-	m.settingsStore = m.openSettings()
-	m.takeSiteFile()
-	if err := m.finishMoves(); err != nil {
-		return err
-	}
-	m.recordCrashes()
-	m.recordBoot()
-	m.saveKernelOptions()
-	m.growData(dataSize)
-	m.tune()
-	m.connect()
-	m.crypt.startKeys()
-	if err := m.manage(); err != nil {
-		return err
-	}
-	go m.watchMoves(m.settingsStore.settings.Disks)
-	go m.supervise()
-	m.expectProgress(0) // clear the watchdog deadline: the node may take arbitrarily long to open its data
-	go m.watchData()
-	go m.trimPeriodically()
-	return nil
+	return boot.Run(booting{m, guessed})
 }
 
 // fail handles a failed boot. If the running version is newly installed and still on trial, it is
-// rolled back. Otherwise the machine displays the error and reboots after brokenPause. fail does
-// not return.
+// rolled back. Otherwise the machine displays the error and reboots after brokenPause.
 func (m *machine) fail(err error) {
 	m.lights.show(broken)
 	if m.versions != nil {
@@ -236,8 +212,7 @@ func (m *machine) fail(err error) {
 		m.report(err.Error())
 		m.ending.wait(brokenPause)
 	}
-	m.expectProgress(stopMax)
-	shutDown(max(m.ending.get(), reboot), []string{dataDir, bootDir}, m.log)
+	m.ending.set(reboot)
 }
 
 // watchDevices loads the modules for hotplugged devices, and watches input devices for the power

@@ -36,8 +36,10 @@ type settingsStore struct {
 	read  func(file []byte) (settings.Settings, error)
 	// admit, if not nil, can refuse valid settings. onCard tells whether they are from the boot partition.
 	admit func(s settings.Settings, onCard bool) error
-	now   func() time.Duration // time since boot, the same in every process
-	log   *slog.Logger
+	// conceal, if not nil, changes valid settings before they are stored.
+	conceal func(file []byte) ([]byte, error)
+	now     func() time.Duration // time since boot, the same in every process
+	log     *slog.Logger
 
 	imported bool // this process has taken the settings from the boot partition
 
@@ -60,7 +62,7 @@ var settingsNames = []string{settingsName, settingsName + ".txt"}
 func (m *machine) openSettings() *settingsStore {
 	w := &settingsStore{
 		kept: filepath.Join(dataDir, settingsName), tried: "/run/cairn-trial", run: "/run/cairn-settings", read: m.program.Settings, now: uptime, log: m.log,
-		admit: m.crypt.admitSettings,
+		admit: m.crypt.admitSettings, conceal: m.withoutPassword,
 	}
 	for _, b := range m.boot.all() {
 		if taken, err := w.take(b.dir, b.change); err != nil {
@@ -111,21 +113,26 @@ func (w *settingsStore) take(boot string, change func(func() error) error) (bool
 	if len(bytes.TrimSpace(file)) == 0 {
 		return false, fmt.Errorf("%s is empty: copy it again, and eject the SD card before removing it", filepath.Base(from))
 	}
-	if err := w.check(file, true); err != nil {
+	stored, err := w.check(file, true)
+	if err != nil {
 		return false, fmt.Errorf("%s: %w", filepath.Base(from), err)
 	}
-	if err := vfs.WriteFile(vfs.OS(), w.kept, file); err != nil {
+	if err := vfs.WriteFile(vfs.OS(), w.kept, stored); err != nil {
 		return false, fmt.Errorf("save the settings: %w", err)
 	}
 	return true, change(func() error { return wipe(from, len(file)) })
 }
 
-func (w *settingsStore) check(file []byte, onCard bool) error {
+// check returns valid settings in the form in which they are stored.
+func (w *settingsStore) check(file []byte, onCard bool) ([]byte, error) {
 	s, err := w.read(file)
 	if err == nil && w.admit != nil {
 		err = w.admit(s, onCard)
 	}
-	return err
+	if err == nil && w.conceal != nil {
+		return w.conceal(file)
+	}
+	return file, err
 }
 
 // wipe overwrites a file and then deletes it, because deleting alone leaves the content on the SD
@@ -176,7 +183,8 @@ func (w *settingsStore) open() error {
 func (w *settingsStore) try(file []byte) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if err := w.check(file, false); err != nil {
+	file, err := w.check(file, false)
+	if err != nil {
 		return err
 	}
 	w.shown = false
@@ -249,8 +257,7 @@ func (w *settingsStore) admin() (name, password string) {
 	return w.settings.Admin.Name, w.settings.Admin.Password
 }
 
-// forgetAdmin removes the first admin's name and plaintext password from the stored settings. It is
-// called once the cluster has an admin; the cluster stores only a hash of the password.
+// forgetAdmin removes [admin] from the stored settings, once the cluster has an admin.
 func (w *settingsStore) forgetAdmin() error {
 	w.settings.Admin = settings.Admin{}
 	return vfs.WriteFile(vfs.OS(), w.kept, w.settings.WithoutAdmin)

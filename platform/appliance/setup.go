@@ -29,11 +29,15 @@ import (
 // blinkTime is how long a machine identifies itself.
 const blinkTime = 15 * time.Second
 
-// awaitOwner blocks while the machine is unclaimed. It returns the function that stops the setup.
-func (m *machine) awaitOwner(screen io.Writer) (stop func()) {
-	server := m.openSetup(screen)
-	if server == nil {
-		return func() {}
+// awaitOwner blocks while the machine is unclaimed.
+func (m *machine) awaitOwner() error {
+	server, err := m.openSetup()
+	if err != nil { // a node would create data, and the machine could never be claimed
+		return fmt.Errorf("start the setup: %w", err)
+	}
+	m.setup.Store(server)
+	if server == nil || m.settingsStore.settings.Secret != "" { // a setup that resumes has its settings in effect
+		return nil
 	}
 	select {
 	case <-m.ending.ctx.Done():
@@ -41,52 +45,54 @@ func (m *machine) awaitOwner(screen io.Writer) (stop func()) {
 		if !server.Coordinates() {
 			server.Close()
 		}
-		if !absent(orderFile) || m.settingsStore.open() != nil || changesMachine(m.settingsStore.settings) {
-			m.ending.now(restartNode)
-		}
+		m.reconfigured = m.settingsStore.open() != nil || changesMachine(m.settingsStore.settings)
 	}
-	return server.Close
+	return nil
+}
+
+func (m *machine) closeSetup() {
+	if server := m.setup.Swap(nil); server != nil {
+		server.Close()
+	}
 }
 
 // changesMachine reports whether settings have more than the node's part, as those of an adoption may.
 func changesMachine(s settings.Settings) bool {
 	s.Secret, s.Admin, s.Node, s.WithoutAdmin = "", settings.Admin{}, nil, nil
-	s.Encryption = settings.Encryption{} // it is in effect once the settings are stored, as when a setup resumes
+	s.Encryption, s.ConsolePort = settings.Encryption{}, ""
 	return !reflect.ValueOf(s).IsZero()
 }
 
 // openSetup returns nil if the machine is not claimable, and has no setup to finish.
-func (m *machine) openSetup(screen io.Writer) *setup.Server {
-	mode := setupMode(os.DirFS("/"))
+func (m *machine) openSetup() (server *setup.Server, err error) {
 	if m.program.Assets == nil || m.ending.ctx.Err() != nil {
-		return nil
+		return server, nil
 	}
-	cfg := setup.Config{
-		Dir: filepath.Join(dataDir, "setup"), SettingsFile: m.settingsStore.kept,
-		Version: m.versions.release.Version, Board: m.versions.release.Board, NeedsCode: mode == bundle.SetupCode,
-	}
-	why := whyNotClaimable(mode, dataDir, m.cardDirs())
+	why := whyNotClaimable(setupMode(os.DirFS("/")), dataDir, m.cardDirs())
 	if why == "" {
-		var server *setup.Server
-		err := m.checkOtherDisks()
-		if err == nil {
-			server, err = setup.Open(cfg, m.setupDeps(screen))
+		if err := m.checkOtherDisks(); err != nil {
+			return nil, err
 		}
-		if err != nil { // a node would create data, and the machine could never be claimed
-			m.log.Error("cannot start the setup", "error", err)
-			m.fail(err)
-		}
-		return server
+		return setup.Open(m.setupConfig(), m.setupDeps())
 	}
 	if len(bytes.TrimSpace(m.settingsStore.settings.Node)) == 0 {
 		m.log.Warn("this machine cannot be set up in a browser, because " + why)
 	}
-	server, err := setup.Resume(cfg, m.setupDeps(screen), m.settingsStore.settings.Secret)
+	server, err = setup.Resume(m.setupConfig(), m.setupDeps(), m.settingsStore.settings.Secret)
 	if err != nil {
 		m.log.Error("cannot finish the setup: check the security policy in the console", "error", err)
 	}
-	return server
+	return server, nil
 }
+
+func (m *machine) setupConfig() setup.Config {
+	return setup.Config{
+		Dir: filepath.Join(dataDir, "setup"), SettingsFile: m.settingsStore.kept,
+		Version: m.versions.release.Version, Board: m.versions.release.Board, NeedsCode: setupMode(os.DirFS("/")) == bundle.SetupCode,
+	}
+}
+
+func allowsSetup(mode string) bool { return mode == bundle.SetupOpen || mode == bundle.SetupCode }
 
 // checkOtherDisks fails if a disk has the data of an earlier system, which a new owner could erase.
 func (m *machine) checkOtherDisks() error {
@@ -121,7 +127,7 @@ func setupMode(root fs.FS) string {
 // whyNotClaimable returns "" only if the machine certainly has nothing of an owner's. Files count even
 // if they are invalid.
 func whyNotClaimable(mode, data string, cardDirs []string) string {
-	if mode != bundle.SetupOpen && mode != bundle.SetupCode {
+	if !allowsSetup(mode) {
 		return "its image was built without the setup"
 	}
 	if len(cardDirs) == 0 {
@@ -141,13 +147,13 @@ func whyNotClaimable(mode, data string, cardDirs []string) string {
 	return ""
 }
 
-func (m *machine) setupDeps(screen io.Writer) setup.Deps {
-	display := &setup.Display{Screen: screen, Log: m.log}
+func (m *machine) setupDeps() setup.Deps {
+	display := &setup.Display{Screen: m.screen, Log: m.log}
 	var blinking atomic.Bool
 	return setup.Deps{
 		FS: vfs.OS(), Log: m.log, Uptime: uptime, Listen: net.Listen, Peers: claim.LAN(), Show: display.Show,
 		Assets: m.program.Assets, Settings: m.program.Settings, SiteFile: m.program.SiteFile,
-		Name: m.hostName, ProbeTPM: probeTPM,
+		Name: m.hostName, ProbeTPM: probeTPM, HashPassword: m.program.HashPassword, WithoutPassword: m.withoutPassword,
 		Encrypt: func(files map[string][]byte) error {
 			if err := m.crypt.mayEncrypt(); err != nil {
 				return err
@@ -158,7 +164,7 @@ func (m *machine) setupDeps(screen io.Writer) setup.Deps {
 			if blinking.Swap(true) {
 				return
 			}
-			_, _ = io.WriteString(screen, "******** This is "+m.hostName()+" ********\n") // the LED shows it too
+			_, _ = io.WriteString(m.screen, "******** This is "+m.hostName()+" ********\n") // the LED shows it too
 			m.lights.show(identifying)
 			time.AfterFunc(blinkTime, func() {
 				m.lights.show(map[bool]ledState{true: serving, false: starting}[m.health().Joined])

@@ -30,6 +30,8 @@ type versions struct {
 	// cannot record whether it has passed. The machine must then reboot, so that the boot loader
 	// falls back to the previous version.
 	lost bool
+	// leaving means that the recovery of an update needs a reboot.
+	leaving bool
 	// kept is closed when the running version passes its trial. It is nil if the version was
 	// permanent at boot, and is never closed if the other slot boots next (see noteFallback).
 	kept chan struct{}
@@ -87,7 +89,9 @@ func (m *machine) openVersions() *versions {
 		m.log.Error("cannot recover from the interrupted update", "error", err)
 	}
 	if plan.Restart {
-		shutDown(restartOf(plan), []string{bootDir}, m.log)
+		v.leaving = true
+		m.ending.set(restartOf(plan))
+		return v
 	}
 	now, _ := v.owner.Meta()
 	if f := now.Failure; f.Version != "" || f.Why != "" {

@@ -49,7 +49,7 @@ func Open(list []service.Entry, cfg service.Config, env service.Env, listeners *
 		NodeID: cfg.NodeID, ClusterID: cfg.ClusterID, Appliance: env.Appliance != nil, DataForAll: dataForAll(&cfg, &env), Routes: s.addRoutes,
 	}, api.Deps{
 		Host: env.Host, Users: env.Accounts.Users, Log: env.Observer.Log, Now: func() time.Duration { return env.Clock.Now().Mono },
-		AwaitElection: metastore.NewGate(env.Ensemble.Status).Admit,
+		AwaitElection: metastore.NewGate(env.Ensemble.Status).Admit, JoinSecret: env.Cluster.LastSecret,
 	})
 	env.Kinds = s.kinds
 	env.Offers = append(env.Offers, Offers(list)...)

@@ -59,6 +59,9 @@ type Request struct {
 	ID       string `json:"id"`
 	Code     string `json:"code,omitempty"`
 	Settings string `json:"settings,omitempty"` // a cairn.toml with a join secret
+	// Admin is the table [admin] of those settings. It is separate, because older releases would reject
+	// its password-hash.
+	Admin string `json:"admin,omitempty"`
 	// TimeMs is the owner's time in a reservation, in Unix milliseconds. The commit sets the clock by it.
 	TimeMs int64 `json:"time_ms,omitempty"`
 	// TPM makes a reservation fail on a machine without a working TPM.

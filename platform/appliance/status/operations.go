@@ -31,14 +31,30 @@ type Operations struct {
 	// Network returns the addresses and time servers. TryNetwork changes them, as TrySettings does.
 	Network    func() Network
 	TryNetwork func(Network) error
+	// AdminHash, if not empty, replaces the password of Admin.
+	AdminHash string
+	// Secure means that the node must enforce the security policy even before its cluster has one.
+	Secure bool
 	// SharedSettings returns the part of the settings that suits a further machine.
 	SharedSettings func() (string, error)
 	// SetClock only sets the clock. Time then also calls the function that was last given to OnTime,
 	// unless that is nil.
 	SetClock func(time.Time) error
 	OnTime   func(confirm func() error)
-	// OnReset sets the check that Reset must pass, or removes it with nil.
-	OnReset func(check func() error)
+	// OnReset sets the function that describes the node to Reset, or removes it with nil.
+	OnReset func(describe func() Membership)
+}
+
+// Membership is what a factory reset must know about the machine's node.
+type Membership struct {
+	// Needed says why other members cannot do without the node, or is nil.
+	Needed error
+	// Members is the size of the cluster, or 0 if that is unknown.
+	Members int
+	// Secured means that the node enforces a security policy.
+	Secured bool
+	// Secret is the cluster's current join secret, or "".
+	Secret string
 }
 
 // MachineHandler is the handler of the endpoint Machine. A node that is given this handler offers

@@ -18,7 +18,7 @@ const ownerPassword = `pass "word" \ of $the owner`
 
 func init() {
 	const script = `
-for tool in chromium:chromium kcat:kcat mosquitto_pub:mosquitto-clients nft:nftables; do
+for tool in chromium:chromium curl:curl kcat:kcat mosquitto_pub:mosquitto-clients nft:nftables; do
 	test/check/need "${tool%:*}" "${tool#*:}"
 done
 [ -d engine/internal/services/ui/_web/node_modules ] || test/check/console types # installs the packages
@@ -27,7 +27,7 @@ root=$PWD
 python_env kazoo-sasl
 ln -sfn "$venv" "$1/kazoo"
 `
-	for _, test := range []string{"TestSetupByName", "TestSetupByAddresses", "TestSetupRescue"} {
+	for _, test := range []string{"TestSetupByName", "TestSetupByAddresses", "TestSetupRescue", "TestSetupAfterReset", "TestAfterSetup"} {
 		ownPreparations[test] = script
 	}
 }

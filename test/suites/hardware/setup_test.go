@@ -71,11 +71,10 @@ func wantClosed(o owner, machines []*vm) {
 		t.Errorf("%v still answers cairn.local", found)
 	}
 	for _, v := range machines {
-		for _, port := range []string{"80", "443"} {
-			if c, err := net.DialTimeout("tcp", net.JoinHostPort(v.Address, port), time.Minute); err == nil {
-				t.Errorf("%s is still open", c.RemoteAddr())
-			}
+		if c, err := net.DialTimeout("tcp", v.Address+":443", time.Minute); err == nil {
+			t.Errorf("%s is still open", c.RemoteAddr())
 		}
+		wantMatch(t, run(t, "curl", "-sI", "--noproxy", "*", "http://"+v.Address), "Location: https://"+v.Address+":9600/ui/")
 	}
 	wantMatch(t, o.admin(machines[0]).run("security", "status", "--json"), `"acls": ?"required"`)
 	_, err := try(t, "mosquitto_pub", "-h", machines[0].Address, "-t", "a", "-m", "anonymous")

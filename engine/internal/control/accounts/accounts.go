@@ -112,6 +112,8 @@ type UserChange struct {
 	// has never had a security policy. Otherwise the error has the text of access.ErrSecured. With a
 	// node that is too old for this, the error matches errors.ErrUnsupported.
 	Initial bool `json:"-"`
+	// PasswordHash, a result of access.HashPassword, replaces Password and ZooKeeper.
+	PasswordHash string `json:"password_hash,omitempty"`
 }
 
 // CreateUser creates a user with the request's name, password and role.
@@ -120,11 +122,22 @@ func (a *Accounts) CreateUser(ctx context.Context, q UserChange) error {
 	if err != nil {
 		return err
 	}
+	if q.PasswordHash != "" {
+		return a.Users.CreateHashed(ctx, q.Name, q.PasswordHash, role)
+	}
 	return a.Users.Create(ctx, q.Name, q.Password, role, q.ZooKeeper)
 }
 
 // SetPassword changes a user's password to the request's password.
 func (a *Accounts) SetPassword(ctx context.Context, q UserChange) error {
+	if q.PasswordHash != "" {
+		return a.Users.Alter(ctx, q.Name, func(current access.User) (access.User, error) {
+			if !current.Exists() {
+				return current, access.ErrUnknown
+			}
+			return current.WithHash(q.PasswordHash)
+		})
+	}
 	if q.ZooKeeper || q.NoZooKeeper {
 		return a.Users.SetPasswordAndZooKeeper(ctx, q.Name, q.Password, !q.NoZooKeeper)
 	}

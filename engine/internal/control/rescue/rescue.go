@@ -18,14 +18,18 @@ import (
 	"cairn/platform/identity"
 )
 
-// User logs in with the join secret as its password, on a machine that has no cluster.
+// User logs in with the join secret as its password, on a machine with the cairn image.
 const User = "rescue"
 
 // Users returns the admins of a machine without a cluster: User, and that of its settings, if any.
-func Users(secret identity.Secret, name, password string) (*access.Users, error) {
+func Users(secret identity.Secret, name, password, hash string) (*access.Users, error) {
 	users := access.New(new(access.Memory))
 	err := users.Create(context.Background(), User, secret.Text(), access.Admin, false)
-	if name != "" && name != User {
+	switch {
+	case name == "" || name == User:
+	case hash != "":
+		err = errors.Join(err, users.CreateHashed(context.Background(), name, hash, access.Admin))
+	default:
 		err = errors.Join(err, users.Create(context.Background(), name, password, access.Admin, false))
 	}
 	return users, err
@@ -80,7 +84,7 @@ func AcceptSecret(cfg *console.Config, secret func() (identity.Secret, bool)) {
 	}}
 	cfg.TLS = func() *tls.Config { return selector }
 	cfg.AdminByKey = func(c *tls.Conn, path string) bool {
-		if !identity.Joins(c) || !isMachineRoute(path) {
+		if !identity.Joins(c) || !IsMachineRoute(path) {
 			return false
 		}
 		current, err := join() // the secret may have been replaced since the handshake
@@ -88,8 +92,9 @@ func AcceptSecret(cfg *console.Config, secret func() (identity.Secret, bool)) {
 	}
 }
 
-func isMachineRoute(path string) bool {
-	return slices.ContainsFunc([]string{"/machine/", "/api/v1/appliance/"}, func(prefix string) bool {
+// IsMachineRoute reports whether a path manages one machine, and so works without a quorum.
+func IsMachineRoute(path string) bool {
+	return slices.ContainsFunc([]string{"/machine/", "/api/v1/appliance/", "/api/v1/cluster/recovery/", "/api/v1/cluster/rejoin/"}, func(prefix string) bool {
 		return strings.HasPrefix(path+"/", prefix)
 	})
 }

@@ -47,6 +47,8 @@ type Config struct {
 	Settings policy.Node
 	// ZooCfg means that a zoo.cfg defines the members.
 	ZooCfg bool
+	// Provisional makes the node enforce the strictest policy until the cluster has one.
+	Provisional bool
 }
 
 // Deps are the dependencies of a Service.
@@ -75,6 +77,7 @@ type Service struct {
 	deps  Deps
 	store *metastore.Store
 
+	stored   policy.Live                   // Deps.Live without the effect of Config.Provisional
 	servers  atomic.Pointer[servers]       // never nil
 	caughtUp atomic.Bool                   // the tree has been up to date once since the start
 	applied  atomic.Pointer[policy.Policy] // the policy that is both enforced and saved on disk
@@ -116,7 +119,8 @@ func Open(cfg Config, deps Deps) (*Service, error) {
 	s.joined = s.saved.Joined != nil
 	s.servers.Store(&servers{})
 	s.applied.Store(new(s.initial))
-	deps.Live.Set(s.initial)
+	s.stored.Set(s.initial)
+	deps.Live.Set(s.enforced())
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	if _, err := deps.Ensemble.Subscribe(policy.Path, s.follow); err != nil {
 		s.cancel()
@@ -192,14 +196,22 @@ func (s *Service) enforce(always bool) {
 	if !s.caughtUp.Load() {
 		p = p.Union(s.initial) // either one may be outdated
 	}
-	changed := p != s.deps.Live.Get()
+	changed := p != s.stored.Get()
 	if changed {
-		s.deps.Live.Set(p)
+		s.stored.Set(p)
+		s.deps.Live.Set(s.enforced())
 		s.deps.Log.Info("security policy changed", "authentication", p.Authentication, "tls", p.TLS, "acls", p.ACLs)
 	}
 	if (changed || always) && !s.closed {
 		s.running.Go(s.apply)
 	}
+}
+
+func (s *Service) enforced() policy.Policy {
+	if p := s.stored.Get(); p.Exists() || !s.cfg.Provisional {
+		return p
+	}
+	return policy.Strictest()
 }
 
 // retryInterval is the delay before apply retries a step that has failed.
@@ -238,7 +250,7 @@ func (s *Service) closeForbidden() {
 func (s *Service) save() error {
 	s.applying.Lock()
 	defer s.applying.Unlock()
-	p := s.deps.Live.Get()
+	p := s.stored.Get()
 	if p != s.saved.policy() || s.saved.Joined != nil {
 		next := savedOf(p)
 		if err := s.deps.Disk.save(next); err != nil {

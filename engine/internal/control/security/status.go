@@ -218,7 +218,7 @@ func (s *Service) online(r report) Node {
 // this node.
 func (s *Service) Status(ctx context.Context) Status {
 	facts, nodes, err := s.facts(ctx)
-	status := Status{Policy: savedOf(facts.Policy).Policy, NodePort: facts.NodePort, Nodes: nodes, Findings: facts.Findings()}
+	status := Status{Policy: savedOf(s.stored.Get()).Policy, NodePort: facts.NodePort, Nodes: nodes, Findings: facts.Findings()}
 	if err != nil {
 		status.Findings = append([]doctor.Finding{{Grade: doctor.Bad, Code: codeSecurityUnknown, Subject: "cluster", Text: err.Error()}}, status.Findings...)
 	}

@@ -62,7 +62,7 @@ func offline(nodes []Node) (ids []uint64) {
 
 // mayRollBack reports whether this node may return to a release that does not support the policy.
 // If a policy is active already, the node's previous version has enforced it too.
-func (s *Service) mayRollBack() bool { return s.onTrial() && !s.deps.Live.Get().Active() }
+func (s *Service) mayRollBack() bool { return s.onTrial() && !s.stored.Get().Active() }
 
 // support returns a node's input to the feature check. For an online node, the survey is the probe.
 func (s *Service) support(n Node) feature.Node {

@@ -18,7 +18,6 @@ import (
 
 	"cairn/engine/access"
 	"cairn/engine/console"
-	"cairn/engine/internal/servicekit/host"
 	"cairn/engine/limits"
 	"cairn/internal/timetest"
 	"cairn/platform/observe"
@@ -98,7 +97,7 @@ func TestCountValuesNeverCountsTooFew(t *testing.T) {
 func TestSessionsExpireAndAreLimited(t *testing.T) {
 	var s sessions
 	add := func(name string, now time.Duration) string {
-		return tokenOf(s.add(access.Vouched(name), host.Stamp{}, now))
+		return tokenOf(s.add(session{user: access.Vouched(name)}, now))
 	}
 	valid := func(token string, now time.Duration) bool { _, ok := s.use(token, now); return ok }
 	idle, busy := add("idle", 0), add("busy", 0)

@@ -33,6 +33,7 @@ type call struct {
 	gate    console.Gate
 	caller  Caller
 	token   string      // of the session with which the caller has authenticated, or ""
+	rescue  bool        // that session is a rescue session
 	ticket  *ticket     // the ticket that stands for this request, or nil
 	lease   *host.Lease // nil unless the route uses Kafka or ZooKeeper
 }
@@ -95,7 +96,10 @@ func (a *API) identify(c *call, rule Access, claim console.Claim) error {
 	claim.Proxied = isProxied(r)
 	token := ""
 	if _, _, basic := r.BasicAuth(); !basic && claim.Name == "" {
-		token, claim.Session = a.findSession(r)
+		token = a.claimSession(r, &claim)
+	}
+	if claim.Rescue && rule != Public && !rescueMay(r) {
+		return errRescueOnly
 	}
 	login, no := c.gate(rule.section(), r, claim)
 	if no != nil {
@@ -110,7 +114,7 @@ func (a *API) identify(c *call, rule Access, claim console.Claim) error {
 	if at, ok := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr); ok {
 		p.Via = at.AddrPort().Addr().Unmap()
 	}
-	c.caller, c.token = Caller{p, login.Role}, token
+	c.caller, c.token, c.rescue = Caller{p, login.Role}, token, claim.Rescue
 	return nil
 }
 

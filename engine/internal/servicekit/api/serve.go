@@ -12,8 +12,10 @@ import (
 
 	"cairn/engine/access"
 	"cairn/engine/console"
+	"cairn/engine/internal/control/rescue"
 	"cairn/engine/internal/servicekit/host"
 	"cairn/engine/limits"
+	"cairn/platform/identity"
 	"cairn/platform/observe"
 )
 
@@ -42,6 +44,8 @@ type Deps struct {
 	Now func() time.Duration
 	// AwaitElection, if set, is metastore.Gate.Admit.
 	AwaitElection func(context.Context) context.Context
+	// JoinSecret, if set, returns the password of rescue.User. It must work without a quorum.
+	JoinSecret func() (identity.Secret, bool)
 }
 
 // API serves /api/v1.
@@ -196,7 +200,7 @@ func (a *API) run(op *operation, c *call) error {
 // needsLeader reports whether the route waits for the end of an election. The others report a state or
 // manage this machine, and must work without a quorum.
 func (op *operation) needsLeader() bool {
-	local := op.Method == http.MethodGet || strings.HasPrefix(op.Path, "/appliance/") || op.Path == "/scrub" || strings.HasSuffix(op.Path, "/test")
+	local := op.Method == http.MethodGet || rescue.IsMachineRoute(Prefix+op.Path) || op.Path == "/scrub" || strings.HasSuffix(op.Path, "/test")
 	return op.Access == ZooKeeper || (op.Access == Admins && !local)
 }
 
@@ -240,7 +244,7 @@ func (a *API) lease(op *operation, c *call) (*host.Lease, error) {
 		q.Protocol = host.ZooKeeper
 	}
 	if c.token != "" {
-		q.Valid = func() bool { return a.sessionUser(c.token) != nil }
+		q.Valid = func() bool { return a.validSession(c.token) != nil }
 	}
 	return a.deps.Host.Begin(c.request.Context(), q)
 }

@@ -12,6 +12,7 @@ import (
 
 	"cairn/engine/access"
 	"cairn/engine/console"
+	"cairn/engine/internal/control/rescue"
 	"cairn/engine/internal/servicekit/host"
 	"cairn/engine/limits"
 )
@@ -32,20 +33,22 @@ type sessions struct {
 type session struct {
 	user        access.Client
 	stamp       host.Stamp // of the password at login
+	joinSecret  string     // set instead of stamp in a rescue session
 	began, used time.Duration
 }
 
 // add starts a session and returns the halves of its token.
-func (s *sessions) add(user access.Client, stamp host.Stamp, now time.Duration) (cookie, secret string) {
+func (s *sessions) add(login session, now time.Duration) (cookie, secret string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.open == nil {
 		s.open = map[[sha256.Size]byte]*session{}
 	}
-	s.evict(limits.APISessionsPerUserMax, func(o *session) bool { return o.user.Name == user.Name })
+	s.evict(limits.APISessionsPerUserMax, func(o *session) bool { return o.user.Name == login.user.Name })
 	s.evict(limits.APISessionsMax, func(*session) bool { return true })
 	cookie, secret = rand.Text(), rand.Text()
-	s.open[sha256.Sum256([]byte(tokenOf(cookie, secret)))] = &session{user, stamp, now, now}
+	login.began, login.used = now, now
+	s.open[sha256.Sum256([]byte(tokenOf(cookie, secret)))] = &login
 	return cookie, secret
 }
 
@@ -86,25 +89,33 @@ func (s *sessions) remove(token string) {
 	delete(s.open, sha256.Sum256([]byte(token)))
 }
 
-// sessionUser returns the user of a session, or nil if the session has ended, the user was deleted or
-// the password has changed.
-func (a *API) sessionUser(token string) *access.Client {
+// validSession returns nil if the session has ended, the user was deleted, or the password or the join
+// secret has changed.
+func (a *API) validSession(token string) *session {
 	s, ok := a.sessions.use(token, a.deps.Now())
-	if !ok || !a.deps.Users.Is(s.user) || a.deps.Host.StampOf(s.user.Name, false) != s.stamp {
+	switch {
+	case !ok:
+	case s.joinSecret != "":
+		ok = a.isJoinSecret(s.joinSecret)
+	default:
+		ok = a.deps.Users.Is(s.user) && a.deps.Host.StampOf(s.user.Name, false) == s.stamp
+	}
+	if !ok {
 		return nil
 	}
-	return &s.user
+	return &s
 }
 
-// findSession returns the request's valid session, or "" and nil.
-func (a *API) findSession(r *http.Request) (token string, user *access.Client) {
+// claimSession adds the request's valid session to a claim, and returns its token or "".
+func (a *API) claimSession(r *http.Request, claim *console.Claim) string {
 	for _, cookie := range r.CookiesNamed(a.cookieName(r)) {
 		token := tokenOf(cookie.Value, r.Header.Get(SecretHeader))
-		if user := a.sessionUser(token); user != nil {
-			return token, user
+		if s := a.validSession(token); s != nil {
+			claim.Session, claim.Rescue = &s.user, s.joinSecret != ""
+			return token
 		}
 	}
-	return "", nil
+	return ""
 }
 
 // cookieName differs between nodes, because browsers share cookies among the ports of a host. The
@@ -135,6 +146,7 @@ type Session struct {
 	Local     bool   `json:"local" doc:"Whether the caller counts as running on the node's machine."`
 	Node      int32  `json:"node" doc:"The ID of the node that serves the request."`
 	Appliance bool   `json:"appliance,omitempty" doc:"Whether that node runs the cairn image."`
+	Rescue    bool   `json:"rescue,omitempty" doc:"Whether the caller has logged in with the join secret."`
 	Secret    string `json:"secret,omitempty" doc:"Only in the response to a login. The cookie is valid only with this value in the header X-Cairn-Session."`
 }
 
@@ -171,6 +183,7 @@ type LoginState struct {
 	LoginRequired bool     `json:"login_required"`
 	Session       *Session `json:"session,omitempty"`
 	Error         *Problem `json:"error,omitempty" doc:"The error of GET /session. Status 403 means that this connection accepts no login."`
+	Appliance     bool     `json:"appliance,omitempty" doc:"Whether the user rescue can log in with the join secret."`
 	Waiting       string   `json:"waiting,omitempty" doc:"Why a machine with the cairn image has no cluster yet. It then serves only /session and /appliance."`
 }
 
@@ -184,7 +197,7 @@ func (a *API) loginState(ctx context.Context, _ *struct{}) (LoginState, error) {
 		if p.Status != http.StatusUnauthorized && p.Status != http.StatusForbidden {
 			return LoginState{}, err
 		}
-		return LoginState{LoginRequired: true, Error: p, Waiting: waiting}, nil
+		return LoginState{LoginRequired: true, Error: p, Waiting: waiting, Appliance: a.cfg.Appliance}, nil
 	}
 	return LoginState{Session: new(a.describeSession(c)), Waiting: waiting}, nil
 }
@@ -193,15 +206,20 @@ func (a *API) logIn(ctx context.Context, in *struct{ Body Login }) (Session, err
 	c := callOf(ctx)
 	previous := c.token
 	// Take the stamp first, so that a concurrent password change ends the new session.
-	stamp := a.deps.Host.StampOf(in.Body.User, false)
-	if err := a.identify(c, Users, console.Claim{Name: in.Body.User, Password: in.Body.Password}); err != nil {
+	login := session{stamp: a.deps.Host.StampOf(in.Body.User, false)}
+	claim := console.Claim{Name: in.Body.User, Password: in.Body.Password}
+	if claim.Name == rescue.User && a.isJoinSecret(claim.Password) {
+		login.joinSecret, claim.Session, claim.Rescue = claim.Password, new(access.Vouched(rescue.User)), true
+	}
+	if err := a.identify(c, Users, claim); err != nil {
 		return Session{}, err
 	}
 	if c.caller.User == nil {
 		return Session{}, Errorf(http.StatusConflict, "no_login_needed", "this connection needs no login: the cluster has no users, or the request uses the Unix socket")
 	}
 	a.sessions.remove(previous)
-	cookie, secret := a.sessions.add(*c.caller.User, stamp, a.deps.Now())
+	login.user = *c.caller.User
+	cookie, secret := a.sessions.add(login, a.deps.Now())
 	c.token = tokenOf(cookie, secret)
 	a.setCookie(c, cookie)
 	s := a.describeSession(c)
@@ -211,7 +229,7 @@ func (a *API) logIn(ctx context.Context, in *struct{ Body Login }) (Session, err
 
 func (a *API) describeSession(c *call) Session {
 	p := &c.caller
-	s := Session{User: p.Name(), Role: string(p.Role), Method: "password", Local: p.Local(), Node: a.cfg.NodeID, Appliance: a.cfg.Appliance}
+	s := Session{User: p.Name(), Role: string(p.Role), Method: "password", Local: p.Local(), Node: a.cfg.NodeID, Appliance: a.cfg.Appliance, Rescue: c.rescue}
 	switch {
 	case p.Owner:
 		s.Method = "socket"

@@ -42,6 +42,7 @@ func (n *routes) add(t *api.Table) {
 	AddApplianceRoutes(t, n.Appliance, n.Clock)
 	n.addClientRoutes(t)
 	n.addMemberRoutes(t)
+	n.addRecoveryRoutes(t)
 	n.addRebalanceRoutes(t)
 	n.addTrimRoutes(t)
 	n.addUserRoutes(t)

@@ -59,9 +59,12 @@ func (s *Server) coordinate(ctx context.Context, o *order, id string) error {
 	if err != nil {
 		return err
 	}
+	if s.kept != nil {
+		return s.commitKept(p, browser)
+	}
 	reserved, err := s.reserveAll(o.Machines, claim.Request{ID: id, TPM: o.Encryption != nil && o.Encryption.TPM}, browser)
 	if err == nil {
-		err = s.commit(claim.Request{ID: id, Code: code, Settings: p.Settings}, p)
+		err = s.commit(claim.Request{ID: id, Code: code, Settings: p.Settings, Admin: p.Admin}, p)
 	}
 	if err != nil {
 		for _, m := range reserved {
@@ -124,9 +127,15 @@ func (s *Server) commit(q claim.Request, p *plan) error {
 	if err := next.take(q, s.deps.Uptime()); err != nil || s.stored {
 		return err
 	}
+	q.Settings += q.Admin
 	if err := s.checkSettings(q.Settings); err != nil {
 		return err
 	}
+	text, err := s.deps.WithoutPassword([]byte(q.Settings)) // an older coordinator sends the password
+	if err != nil {
+		return err
+	}
+	q.Settings = string(text)
 	if s.gate.holder == next.holder {
 		s.setClock()
 	}

@@ -10,6 +10,8 @@
 //  4. It sends the settings to the other machines, and configures the cluster (finish.go). Until the
 //     owner leaves, its page shows the progress to the browser that has the order's token.
 //
+// After a reset that keeps the settings, only step 4 remains (kept.go).
+//
 // # Power cuts
 //
 // A machine is claimed exactly if it has a cairn.toml, which one rename creates. Reservations are only

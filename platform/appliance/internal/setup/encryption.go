@@ -56,7 +56,7 @@ func (s *Server) awaitCluster(p *plan, overdue bool) error {
 		s.relocate(p.Encrypting)
 	}
 	for _, m := range p.Encrypting {
-		_ = s.deps.Peers.Send(s.ctx, m, claim.PathCommit, claim.Request{ID: p.ID, Settings: p.Settings}) // a claimed one refuses
+		_ = s.deps.Peers.Send(s.ctx, m, claim.PathCommit, p.claim()) // a claimed one refuses
 	}
 	return err
 }

@@ -32,6 +32,7 @@ type step string
 const (
 	stepClaim    step = "claim"
 	stepCluster  step = "cluster"
+	stepAdmin    step = "admin"
 	stepSecure   step = "secure"
 	stepSiteFile step = "site-file"
 	stepRestore  step = "restore"
@@ -58,7 +59,8 @@ func (s *Server) finish() {
 		}
 		p.Done++
 		if p.Done == len(p.Steps) {
-			p.Pending, p.Settings, p.Password, p.Files = nil, "", "", nil
+			p.Pending, p.Files = nil, nil
+			p.Settings, p.Admin, p.Password, p.PasswordHash = "", "", "", ""
 		}
 		if !s.retry(func() error { return s.save(p) }) {
 			return
@@ -120,13 +122,22 @@ func (s *Server) attempt(p *plan, overdue bool) error {
 	case stepRestore:
 		return s.restore(p)
 	case stepPassword: // a backup or a site file may have its own password and role for the admin
-		admin := map[string]any{"name": adminName, "password": p.Password, "zookeeper": true, "role": "admin"}
-		return errors.Join(s.call(http.MethodPost, "/users/passwd", admin, nil),
-			s.call(http.MethodPost, "/users/role", admin, nil))
+		return s.setAdmin(p)
+	case stepAdmin:
+		_ = s.call(http.MethodPost, "/users/create", p.admin(), nil) // an earlier attempt may have succeeded
+		return s.setAdmin(p)
 	case stepName:
 		return s.call(http.MethodPut, "/api/v1/site", map[string]string{"name": p.Site}, nil)
 	}
 	return fmt.Errorf("this version does not know the step %q", p.Steps[p.Done])
+}
+
+func (p *plan) admin() map[string]any {
+	return map[string]any{"name": adminName, "password": p.Password, "password_hash": p.PasswordHash, "zookeeper": true, "role": "admin"}
+}
+
+func (s *Server) setAdmin(p *plan) error {
+	return errors.Join(s.call(http.MethodPost, "/users/passwd", p.admin(), nil), s.call(http.MethodPost, "/users/role", p.admin(), nil))
 }
 
 func (s *Server) call(method, path string, request, response any) error {
@@ -142,7 +153,7 @@ func (s *Server) ready() error { return s.call(http.MethodGet, "/readyz", nil, n
 func (s *Server) claimOthers(p *plan, overdue bool) (err error) {
 	var left []claim.Target
 	for _, m := range p.Pending {
-		failed := s.deps.Peers.Send(s.ctx, m, claim.PathCommit, claim.Request{ID: p.ID, Settings: p.Settings})
+		failed := s.deps.Peers.Send(s.ctx, m, claim.PathCommit, p.claim())
 		if failed != nil {
 			left, err = append(left, m), errors.Join(err, failed)
 		}

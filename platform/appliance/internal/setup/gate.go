@@ -30,6 +30,7 @@ var (
 	errReserved = refuse(http.StatusConflict, "another setup is claiming it: retry in a minute")
 	errLate     = refuse(http.StatusGone, "its time for the setup has expired: switch it off and on again")
 	errCode     = refuse(http.StatusForbidden, "the setup code is wrong: enter the code on its screen")
+	errKept     = refuse(http.StatusConflict, "it has kept its settings: set it up on its own page, or reset it without them")
 	errID       = refuse(http.StatusBadRequest, "an id needs %d to %d characters", idLengthMin, idLengthMax)
 )
 
@@ -38,6 +39,7 @@ type gate struct {
 	code    string        // empty if none is required
 	holder  string        // the ID of the claim that has reserved or taken the machine
 	until   time.Duration // the end of the reservation
+	kept    bool          // the machine has kept its settings: it refuses all claims, and has no Window
 	claimed bool          // once this is set, holder never changes
 }
 
@@ -46,7 +48,7 @@ func (g *gate) open(now time.Duration) error {
 	switch {
 	case g.claimed:
 		return errClaimed
-	case now >= Window:
+	case now >= Window && !g.kept:
 		return errLate
 	}
 	return nil
@@ -58,6 +60,8 @@ func (g *gate) reserve(q claim.Request, now time.Duration) error {
 	switch {
 	case len(q.ID) < idLengthMin || len(q.ID) > idLengthMax:
 		return errID
+	case g.kept:
+		return errKept
 	case held && equal(q.ID, g.holder):
 		return nil
 	case g.open(now) != nil:

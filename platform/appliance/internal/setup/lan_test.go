@@ -14,6 +14,7 @@ import (
 	"net/netip"
 	"os"
 	"regexp"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -106,8 +107,10 @@ func (m *machine) boot() {
 		Name:   func() string { return "cairn-" + m.target.Address[8:] },
 		Peers:  claim.Client{Networks: func() []netip.Prefix { return networks }, Dial: l.dialer(""), Browse: l.browse},
 		Show:   func(p Presence) { m.shown.Store(&p) }, Blink: func() { m.blinks.Add(1) },
-		SetClock: func(at time.Time) error { m.clock.Store(at.UnixMilli()); return nil },
-		Settings: parseSettings, SiteFile: l.loadSite,
+		SetClock:        func(at time.Time) error { m.clock.Store(at.UnixMilli()); return nil },
+		HashPassword:    func(_, password string) (string, error) { return strings.ToUpper(password), nil },
+		WithoutPassword: func(file []byte) ([]byte, error) { return file, nil },
+		Settings:        parseSettings, SiteFile: l.loadSite,
 		ProbeTPM: func() error { return os.ErrNotExist },
 		Encrypt:  func(files map[string][]byte) error { m.handed.Store(&files); return nil },
 		Node:     Node{Call: l.call, Restore: m.restoreFile, FindCluster: findCluster},
@@ -115,6 +118,9 @@ func (m *machine) boot() {
 	var err error
 	if own, _ := parseSettings([]byte(m.settings())); own.Secret != "" {
 		m.Server, err = Resume(cfg, deps, own.Secret)
+		if m.Server == nil && strings.Contains(m.settings(), "setup = true") {
+			m.Server, err = Reopen(cfg, deps, own)
+		}
 	} else {
 		m.Server, err = Open(cfg, deps)
 	}

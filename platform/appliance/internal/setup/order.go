@@ -27,7 +27,7 @@ const (
 	linkPort      = "9601"
 	mqttSettings  = "mqtt-listen = \":1883\"\n"
 	// With secure, the other machines enable the policy even if the coordinator fails for good.
-	clusterSettings = "expect = %d\n\n[admin]\nname = %q\npassword = %q\nsecure = true\n"
+	adminSettings = "\n[admin]\nname = %q\npassword-hash = %q\nsecure = true\n"
 )
 
 // order is what the owner has entered on the page.
@@ -37,6 +37,10 @@ type order struct {
 	Encryption *encryptionChoice `json:"encryption"`
 	// TimeMs is the browser's time in Unix milliseconds, or 0.
 	TimeMs int64 `json:"time_ms"`
+	// Names has the machines' host names, for the recovery file.
+	Names []string `json:"names"`
+	// Secret is the join secret of a machine that has kept its settings.
+	Secret string `json:"secret"`
 	// Join names an existing cluster. The fields after it describe a new one.
 	Join     *existingCluster `json:"join"`
 	Site     string           `json:"site"`
@@ -68,6 +72,14 @@ func (s *Server) planFor(ctx context.Context, o *order, id string) (p *plan, err
 		}
 		p.Machines = append(p.Machines, at.String())
 	}
+	for _, name := range o.Names[:min(len(o.Names), len(o.Machines))] {
+		if settings.IsDomain(name) {
+			p.Names = append(p.Names, name)
+		}
+	}
+	if s.kept != nil {
+		return p, s.planKept(p, o)
+	}
 	if o.MQTT {
 		p.Settings = mqttSettings
 	}
@@ -79,7 +91,7 @@ func (s *Server) planFor(ctx context.Context, o *order, id string) (p *plan, err
 	if err = errors.Join(err, p.encrypt(o.Encryption)); err != nil {
 		return nil, err
 	}
-	return p, s.checkSettings(p.Settings)
+	return p, s.checkSettings(p.Settings + p.Admin)
 }
 
 // planJoin tries the secret first, because a wrong one would leave the machines waiting forever.
@@ -101,15 +113,27 @@ func (s *Server) planJoin(ctx context.Context, p *plan, o *order) error {
 }
 
 func (s *Server) planCluster(p *plan, o *order) error {
-	p.Site, p.Password, p.Files = strings.TrimSpace(o.Site), o.Password, o.Files
-	admin := settings.Settings{Admin: settings.Admin{Name: adminName, Password: o.Password}}
 	secret, err := identity.NewSecret(rand.Reader)
-	if err = errors.Join(err, checkSite(p.Site), admin.Check()); err != nil {
+	if err = errors.Join(err, s.planContent(p, o)); err != nil {
 		return err
 	}
 	p.Secret = secret.Text()
-	// Go and TOML quote the characters of a valid password alike.
-	p.Settings += p.joinSettings() + fmt.Sprintf(clusterSettings, len(p.Machines), adminName, o.Password)
+	p.Settings += p.joinSettings() + fmt.Sprintf("expect = %d\n", len(p.Machines))
+	p.Admin = fmt.Sprintf(adminSettings, adminName, p.PasswordHash)
+	return nil
+}
+
+// planContent adds the steps that configure a new cluster.
+func (s *Server) planContent(p *plan, o *order) error {
+	p.Site, p.Files = strings.TrimSpace(o.Site), o.Files
+	admin := settings.Settings{Admin: settings.Admin{Name: adminName, Password: o.Password}}
+	err := errors.Join(checkSite(p.Site), admin.Check())
+	if err == nil {
+		p.PasswordHash, err = s.deps.HashPassword(adminName, o.Password)
+	}
+	if err != nil {
+		return err
+	}
 	p.Steps = append(p.Steps, stepSecure)
 	switch {
 	case o.Restore && len(o.Files) > 0:

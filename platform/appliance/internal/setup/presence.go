@@ -20,6 +20,7 @@ type Presence struct {
 	Networks          []netip.Prefix
 	Fingerprint, Code string
 	Unclaimed         bool
+	Kept              bool // other machines cannot claim it
 }
 
 // banner returns the instructions for the screen, or "" if there are none.
@@ -57,7 +58,10 @@ func (d *Display) Show(p Presence) {
 	page := discovery.Service{Kind: "_https._tcp", Instance: p.Name, Port: claim.Port}
 	shared := ""
 	if p.Unclaimed && p.Name != "" {
-		page.Kind, shared = claim.Service, sharedName
+		shared = sharedName
+	}
+	if shared != "" && !p.Kept {
+		page.Kind = claim.Service
 	}
 	d.own.set(p.Name, page, d.Log)
 	d.shared.set(shared, discovery.Service{Kind: "_http._tcp", Instance: p.Name, Port: 80}, d.Log)

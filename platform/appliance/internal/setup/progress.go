@@ -19,6 +19,7 @@ type progress struct {
 	Notes    []string `json:"notes,omitempty"`
 	Site     string   `json:"site"`
 	Machines []string `json:"machines"`
+	Names    []string `json:"names,omitempty"`
 	Console  string   `json:"console"`
 	// Recovery is a cairn.toml with which a further machine joins the cluster.
 	Recovery string `json:"recovery"`
@@ -42,7 +43,7 @@ func (s *Server) progress(r *http.Request) (any, error) {
 	p, now := s.plan, s.activity
 	s.mu.Unlock()
 	out := &progress{
-		activity: now, Steps: p.Steps, Done: p.Done, Notes: p.Notes, Site: p.Site, Machines: p.Machines,
+		activity: now, Steps: p.Steps, Done: p.Done, Notes: p.Notes, Site: p.Site, Machines: p.Machines, Names: p.Names,
 		Console: "https://" + urlHost(s.ownAddress(r)) + ":9600/ui/", Recovery: p.joinSettings(),
 	}
 	if p.MQTT {

@@ -85,12 +85,18 @@ func (s *Server) welcome(w http.ResponseWriter, r *http.Request) {
 	_, _ = io.WriteString(w, page) // fails only if the client has disconnected
 }
 
+// ownMachine describes this machine to its page.
+type ownMachine struct {
+	claim.Machine
+	Kept bool `json:"kept,omitempty"` // see Reopen
+}
+
 func (s *Server) describe(r *http.Request) (any, error) {
-	return claim.Machine{
+	return ownMachine{Kept: s.kept != nil, Machine: claim.Machine{
 		Name: s.deps.Name(), Address: s.ownAddress(r).String(), Fingerprint: s.fingerprint,
 		Version: s.cfg.Version, Board: s.cfg.Board, NeedsCode: s.cfg.NeedsCode,
 		SecondsLeft: int32((Window - s.deps.Uptime()) / time.Second),
-	}, nil
+	}}, nil
 }
 
 // search lists the machine at an address, or else those that mDNS finds. Requests share a recent result.

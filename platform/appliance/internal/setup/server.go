@@ -58,6 +58,9 @@ type Deps struct {
 	Encrypt func(files map[string][]byte) error
 	// ProbeTPM fails unless the machine can seal a key.
 	ProbeTPM func() error
+	// HashPassword returns a password-hash for [admin], and WithoutPassword puts one into a cairn.toml.
+	HashPassword    func(name, password string) (string, error)
+	WithoutPassword func(file []byte) ([]byte, error)
 }
 
 // Server serves the setup on ports 80 and 443.
@@ -65,6 +68,7 @@ type Server struct {
 	cfg         Config
 	deps        Deps
 	store       store
+	kept        *settings.Settings // nil unless the Server is from Reopen
 	fingerprint string
 	listeners   []*http.Server
 	ctx         context.Context
@@ -135,6 +139,9 @@ func newServer(cfg Config, deps Deps) *Server {
 // Claimed returns a channel that is closed once the machine's settings are stored.
 func (s *Server) Claimed() <-chan struct{} { return s.claimed }
 
+// Ended returns a channel that is closed once the Server has closed its ports.
+func (s *Server) Ended() <-chan struct{} { return s.portsClosed }
+
 // Coordinates reports whether the Server must keep running beside the node.
 func (s *Server) Coordinates() bool { return s.currentPlan() != nil }
 
@@ -196,11 +203,11 @@ func (s *Server) presence() (p Presence, open bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := s.deps.Uptime()
-	p = Presence{s.deps.Name(), s.deps.Peers.Networks(), s.fingerprint, s.gate.code, s.gate.open(now) == nil}
+	p = Presence{s.deps.Name(), s.deps.Peers.Networks(), s.fingerprint, s.gate.code, s.gate.open(now) == nil, s.gate.kept}
 	if s.plan != nil {
 		return p, now < s.closesAt
 	}
-	return p, now < max(Window, s.gate.until)
+	return p, s.gate.kept || now < max(Window, s.gate.until)
 }
 
 func (s *Server) closePorts() {

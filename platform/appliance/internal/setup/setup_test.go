@@ -25,7 +25,7 @@ func (l *lan) wantOwner(owner string) {
 	for _, m := range l.machines {
 		text := m.settings()
 		if text != l.machines[0].settings() || (text != "") != (owner != "") ||
-			(owner != "" && !strings.Contains(text, "password of "+owner)) {
+			(owner != "" && !strings.Contains(text, strings.ToUpper("password of "+owner))) {
 			l.t.Fatalf("%s has the settings %q, want those of %q", m.target.Address, text, owner)
 		}
 	}
@@ -47,7 +47,7 @@ func TestThreeMachinesBecomeACluster(t *testing.T) {
 	if l.called("site file") != "hush" || other.blinks.Load() != 1 || m.blinks.Load() != 0 {
 		t.Errorf("site file %q, blinks %d", l.called("site file"), other.blinks.Load())
 	}
-	if got := l.called("POST /users/passwd"); !strings.Contains(got, "password of anna") {
+	if got := l.called("POST /users/passwd"); !strings.Contains(got, "password: password_hash:PASSWORD OF ANNA") {
 		t.Errorf("the password after the site file: %q", got)
 	}
 	anna.want(m, "progress", nil, 200, `"recovery":"secret = .*join = .*127.0.0.12:9601`)
@@ -188,7 +188,7 @@ func TestBackupAfterAWrongPassphraseAndAPowerCut(t *testing.T) {
 	anna.want(m, "restore", RestoreOptions{Passphrase: "right"}, 200, "")
 	anna.await(m, "restored 12345.*"+complete)
 	anna.want(m, "backup", 1, 409, "not waiting")
-	if got := l.called("POST /users/passwd"); !strings.Contains(got, "password of anna") {
+	if got := l.called("POST /users/passwd"); !strings.Contains(got, "password: password_hash:PASSWORD OF ANNA") {
 		t.Errorf("the password after the restore: %q", got)
 	}
 }

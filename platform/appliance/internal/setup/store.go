@@ -31,6 +31,7 @@ type plan struct {
 	ID       string   `json:"id"`
 	Secret   string   `json:"secret"`
 	Machines []string `json:"machines"` // the addresses of all selected machines
+	Names    []string `json:"names"`
 	Site     string   `json:"site"`
 	MQTT     bool     `json:"mqtt"`
 	Steps    []step   `json:"steps"`
@@ -44,10 +45,17 @@ type plan struct {
 	Encrypting []claim.Target `json:"encrypting,omitempty"`
 
 	// These are dropped after the last step.
-	Pending  []claim.Target    `json:"pending"` // the machines that have not confirmed their settings
-	Settings string            `json:"settings"`
-	Password string            `json:"password"`
-	Files    map[string][]byte `json:"files"`
+	Pending      []claim.Target    `json:"pending"` // the machines that have not confirmed their settings
+	Settings     string            `json:"settings"`
+	Admin        string            `json:"admin"` // see claim.Request
+	PasswordHash string            `json:"password_hash"`
+	Password     string            `json:"password"` // only in the plan of an older release
+	Files        map[string][]byte `json:"files"`
+}
+
+// claim returns the request that gives a machine the plan's settings.
+func (p *plan) claim() claim.Request {
+	return claim.Request{ID: p.ID, Settings: p.Settings, Admin: p.Admin}
 }
 
 // store holds the setup's files.

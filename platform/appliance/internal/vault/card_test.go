@@ -117,7 +117,7 @@ func must[T any](value T, err error) T {
 // format writes the volume key as the content, so that a test can tell whether the two belong together.
 func format(c *card) error {
 	_, err := Format(c, Formatting{
-		ID: [16]byte{7}, Cipher: luks.Adiantum, RecoveryKey: ownerKey, Note: []byte("note"),
+		ID: [16]byte{7}, Cipher: luks.Adiantum, RecoveryKey: ownerKey, Note: []byte("note"), HadPlainData: true,
 		Fill: func(v *Vault) error { return luks.WriteDurably(c, v.Key(), luks.DataOffset) },
 	})
 	return err

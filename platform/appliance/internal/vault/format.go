@@ -17,6 +17,7 @@ import (
 const (
 	markMagic = "cairn is formatting this partition\n"
 	markAt    = 1024
+	plainAt   = len(markMagic) + 16 // in the mark, behind the ID: 1 for Formatting.HadPlainData
 	noteAt    = 2048
 	blockSize = 4096
 
@@ -59,6 +60,8 @@ type Formatting struct {
 	RecoveryKey settings.RecoveryKey
 	// Note is a text of up to 2 KiB that Abandon returns. It is not encrypted.
 	Note []byte
+	// HadPlainData is kept while the partition is Unfinished.
+	HadPlainData bool
 	// Fill durably writes the partition's first content.
 	Fill func(*Vault) error
 }
@@ -75,6 +78,9 @@ func Format(d luks.Device, f Formatting) (*Vault, error) {
 	note, mark := make([]byte, blockSize-noteAt), make([]byte, luks.SectorSize)
 	copy(note, f.Note)
 	copy(mark[copy(mark, markMagic):], f.ID[:])
+	if f.HadPlainData {
+		mark[plainAt] = 1
+	}
 	for _, step := range []func() error{
 		func() error { return luks.WriteDurably(d, note, noteAt) },
 		func() error { return luks.WriteDurably(d, mark, markAt) },
@@ -93,6 +99,14 @@ func Format(d luks.Device, f Formatting) (*Vault, error) {
 		}
 	}
 	return v, nil
+}
+
+// HadPlainData returns Formatting.HadPlainData of an Unfinished partition. If so, the caller must
+// overwrite all but the first block before it calls Abandon.
+func HadPlainData(r io.ReaderAt) (bool, error) {
+	var flag [1]byte
+	_, err := r.ReadAt(flag[:], markAt+int64(plainAt))
+	return flag[0] == 1, err
 }
 
 // Abandon gives an Unfinished partition an empty plain file system, and returns the note.

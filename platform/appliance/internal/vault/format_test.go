@@ -127,3 +127,11 @@ func FuzzRecord(f *testing.F) {
 		}
 	})
 }
+
+func TestUnfinishedFormatRemembersPlainData(t *testing.T) {
+	atEachCut(t, newCard(), format, func(c *card, _ bool) {
+		if state, _, _ := Probe(c); state == Unfinished && !must(HadPlainData(c)) {
+			t.Error("the next boot would leave the old data")
+		}
+	})
+}

@@ -208,14 +208,12 @@ func clusterTransfer() *cobra.Command {
 // recoverWarning explains the risks and the procedure of a recovery.
 const recoverWarning = `Make one node the only voter of its ensemble, using the data on its own disk. This is a last resort
 for when a majority of the voters is permanently lost. Acknowledged writes that this disk does not
-have are silently lost. If the other voters are still running, or return with their data, the
-ensemble splits in two and clients can see both halves.
+have are lost. Other voters that still run are fenced only once they reach this node, so until then
+clients can see two clusters. For a running node, use the console or cairn machine recover.
 
 1. Stop every node. Choose the node with the newest data (the highest zxid).
 2. Run this command on that node, then start the node.
-3. Start the other nodes one at a time. Wait until cairn cluster status shows each as a follower
-   before you start the next. Each node archives its old log and rejoins. Two nodes started
-   together may form a majority of the old ensemble and revive it.
+3. Start the other nodes one at a time. Each node archives its old log and rejoins.
 
 To proceed, add --i-know-that-data-may-be-lost.`
 

@@ -31,7 +31,7 @@ func Command() *cobra.Command {
 		machineAction("confirm", "Confirm the settings applied with `cairn machine settings`, so that they are not rolled back", status.Confirm, "the settings are confirmed"),
 		rebooting(machineAction("restart", "Restart the machine as soon as the cluster can keep working without this machine", status.Restart, "the machine will restart as soon as the cluster can tolerate it")),
 		rebooting(machineAction("off", "Power off the machine as soon as the cluster can keep working without this machine", status.Off, "the machine will power off as soon as the cluster can tolerate it")),
-		machineReset(), machineReach(), machineAddPeer(), machineEncrypt(), machineUnlock())
+		machineReset(), machineRecover(), machineRejoin(), machineReach(), machineAddPeer(), machineEncrypt(), machineUnlock())
 	for _, sub := range c.Commands() {
 		run := sub.RunE
 		sub.RunE = func(c *cobra.Command, args []string) error {
@@ -187,8 +187,8 @@ func machineReset() *cobra.Command {
 		Use: "reset", Short: "Erase all of the machine's data and settings, and restart it", Args: cobra.NoArgs,
 		Long: "Erase all of the machine's data and settings, and restart it. It then behaves like a freshly\n" +
 			"flashed SD card without a cairn.toml. Remove the node from its cluster first, or evict it\n" +
-			"afterwards. If it is the only node, the users and the security policy are erased even with\n" +
-			"--keep-settings.",
+			"afterwards. If it is the only node, the users are erased even with --keep-settings. The\n" +
+			"security policy then stays in force, and a new admin needs the join secret.",
 		Example: "  cairn machine reset --i-know-that-data-are-lost",
 	}
 	keep := c.Flags().Bool("keep-settings", false, "erase only the data; the machine keeps its settings and rejoins the cluster as a new node")
@@ -196,8 +196,8 @@ func machineReset() *cobra.Command {
 	sure := c.Flags().Bool("i-know-that-data-are-lost", false, "confirm that the data will be erased")
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		if !*sure && *keep {
-			return cli.Usage("this command erases all of the machine's data. If it is the only node, it restarts without users and " +
-				"without the security policy. To proceed, add --i-know-that-data-are-lost")
+			return cli.Usage("this command erases all of the machine's data. If it is the only node, it restarts without users, and " +
+				"a new admin needs the join secret. To proceed, add --i-know-that-data-are-lost")
 		}
 		if !*sure {
 			return cli.Usage("this command erases all of the machine's data and settings. To proceed, add --i-know-that-data-are-lost")
@@ -207,8 +207,8 @@ func machineReset() *cobra.Command {
 			cli.NewPrinter(c).Line("the machine is restarting and will erase its data")
 		}
 		if err == nil && *keep {
-			cli.NewPrinter(c).Line("if it is the only node, that includes the users and the security policy: run " +
-				"`cairn user create NAME --role admin --secret-file FILE`, and then `cairn security enable`")
+			cli.NewPrinter(c).Line("if it is the only node, that includes the users: set it up in a browser, or run " +
+				"`cairn user create NAME --role admin --secret-file FILE`")
 		}
 		return err
 	}

@@ -14,6 +14,7 @@ import (
 
 	"cairn/cmd/cairn/internal/joining"
 	"cairn/configs"
+	"cairn/engine/access"
 	"cairn/engine/console"
 	"cairn/engine/node"
 	"cairn/platform/appliance"
@@ -36,6 +37,9 @@ func RunAsInit(run func(ctx context.Context, args []string, in io.Reader, out, e
 		Assets:   node.ConsoleFiles().Handler, FindCluster: findCluster, SharedSettings: configs.SharedSettings,
 		WithoutMembership: configs.WithoutMembership,
 		WithNetwork:       configs.WithNetwork,
+		AfterReset:        configs.AfterReset,
+		HashPassword:      access.HashPassword,
+		WithAdminHash:     configs.WithAdminHash,
 		OnTrial:           func(kept <-chan struct{}) { machineUpdateKept = kept },
 		Run: func(ctx context.Context, pages []appliance.Page, args []string, out, errs io.Writer) int {
 			for _, p := range pages {

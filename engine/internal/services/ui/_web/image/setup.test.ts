@@ -52,8 +52,52 @@ async function passWarning() {
   await page.locator('#proceed-link').click()
 }
 
+/** Opens port 80, which redirects to the console, and retries while the node starts. */
+async function open(url: string) {
+  let result = ''
+  for (let attempt = 0; attempt < 300; attempt++) {
+    result = await page.goto(url, { timeout: 20_000 }).then(String, String)
+    if (result.includes('ERR_CERT')) return passWarning()
+    await page.waitForTimeout(2000)
+  }
+  throw new Error(result)
+}
+
+const follow = (name: string) => page.getByRole('link', { name, exact: true }).first().click()
+
+async function choose(menu: string, item: string) {
+  await click(menu)
+  await page.getByRole('menuitem', { name: item, exact: true }).click()
+}
+
+async function confirm(name: string, typed?: string) {
+  if (typed) await fill(/to confirm/, typed)
+  await page.getByRole('dialog').getByRole('button', { name, exact: true }).click()
+  await page.getByRole('dialog').waitFor({ state: 'detached' })
+}
+
+async function forgetPassword() {
+  await page.getByText('Forgot the password?').click()
+  await shot('forgotten')
+  await page.getByLabel('Recovery file').setInputFiles(`${task.dir}/cairn-recovery.toml`)
+  await see('Set a new password')
+}
+
+async function setPassword(password: string) {
+  await fill('New password', password)
+  await fill('Repeat the password', password)
+  await fill('User', 'admin')
+  await shot('password')
+  await click('Set password and log in')
+  await follow('Overview')
+}
+
 async function logIn(user: string, password?: string) {
   await passWarning()
+  await enter(user, password)
+}
+
+async function enter(user: string, password?: string) {
   await fill('User', user)
   await fill('Password', password)
   await shot('login')
@@ -151,6 +195,101 @@ const tasks = {
     await see('Node 1 unlocks with node 2')
     await see('Node 2 unlocks with node 1')
     await shot('nodes')
+  },
+
+  async maintain() {
+    await open(task.url)
+    await enter('admin', task.password)
+    await follow('This machine')
+    await choose('More actions', 'Reboot')
+    await confirm('Reboot')
+    await see('Your session has ended') // without a reload, or a new warning
+    await enter('admin', task.password)
+    await follow('Network')
+    await page.getByLabel('Use DHCP').uncheck()
+    await fill('Static address', `${task.peer}/24`)
+    await shot('network')
+    await click('Apply')
+    await confirm('Apply and restart')
+    await open(`http://${task.peer}`)
+    await enter('admin', task.password)
+    await see('are rolled back in')
+    await shot('trial')
+    await click('Keep settings')
+    await page.getByText('are rolled back in').waitFor({ state: 'detached' })
+    await see('3 of 3')
+    await click('Log out')
+    await forgetPassword()
+    await setPassword('soon forgotten too')
+  },
+
+  async recover() {
+    await open(task.url)
+    await forgetPassword()
+    await see('is switched off')
+    for (const box of await page.getByLabel(/is switched off/).all()) await box.check()
+    await shot('plan')
+    const lost = (await page.getByText(/is switched off/).allInnerTexts()).map((text) => /\d+/.exec(text)?.[0])
+    assert.equal(lost.length, 2)
+    await click('Recover')
+    await confirm('Recover and restart', 'recover')
+    await forgetPassword()
+    await setPassword(task.password)
+    await see(/need.? attention/)
+    await shot('overview')
+    await page.evaluate("location.hash = '#/recovery'")
+    await see('The cluster has a quorum')
+    await shot('next')
+    await follow('Nodes')
+    for (const node of lost) {
+      await choose(`Actions for node ${node}`, 'Remove')
+      await confirm('Remove node', node)
+    }
+    await follow('Topics')
+    await see('orders')
+    await shot('topics')
+  },
+
+  async grow() {
+    await open(task.url)
+    await enter('admin', task.password)
+    await follow('Nodes')
+    for (const { name } of task.machines ?? []) {
+      await click('Adopt a machine')
+      await page.getByRole('checkbox', { name }).check()
+      await confirm('Adopt')
+    }
+    await page.getByText('Follower', { exact: true }).nth(1).waitFor()
+    await shot('nodes')
+    await follow('Overview')
+    await see('3 of 3')
+    await shot('overview')
+  },
+
+  async reset() {
+    await open(task.url)
+    await enter('admin', task.password)
+    await follow('This machine')
+    await choose('More actions', 'Factory reset')
+    await shot('dialog')
+    await confirm('Erase and reboot', 'erase')
+  },
+
+  async again() {
+    await page.goto(task.url)
+    await page.getByRole('link', { name: 'Continue with HTTPS' }).click()
+    await passWarning()
+    await page.getByLabel('Recovery file').setInputFiles(`${task.dir}/cairn-recovery.toml`)
+    await fill('Site name', 'Second life')
+    await fill('Password', task.password)
+    await fill('Repeat the password', task.password)
+    await shot('form')
+    await click('Set up')
+    await see('Second life is ready')
+    await saveResults()
+    await click(/^Close the setup/)
+    await logIn('admin', task.password)
+    await see('Second life')
   },
 
   async unlock() {

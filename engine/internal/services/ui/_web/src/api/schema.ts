@@ -95,7 +95,7 @@ export type LogEntry = { app?: string; fields?: { [key: string]: string }; host?
 export type LogPage = { incomplete?: string; items: Array<LogEntry>; next?: string; remaining: string; scanned_records: string; tail?: string; warnings?: Array<string> }
 export type LogTailEvent = { entries: Array<LogEntry>; incomplete?: string; next: string }
 export type Login = { password: string; user: string }
-export type LoginState = { error?: Problem; login_required: boolean; session?: Session; waiting?: string }
+export type LoginState = { appliance?: boolean; error?: Problem; login_required: boolean; session?: Session; waiting?: string }
 export type LossPreview = { topics: Array<TopicLoss> }
 export type MQTTACL = { filter: string; mosquitto?: "topic" | "pattern"; operation: "read" | "write"; permission: "allow" | "deny"; user: string }
 export type MQTTACLs = { acls: Array<MQTTACL>; enforced: boolean }
@@ -181,6 +181,9 @@ export type RecordBatch = { records: Array<NewRecord> }
 export type RecordHeader = { key: Bytes; value?: Bytes }
 export type RecordPage = { incomplete?: string; items: Array<Record>; jq_failures?: FilterFailures; jq_warnings?: FilterWarnings; next?: string; remaining: string; scanned_bytes: string; scanned_records: string }
 export type RecordSchema = { error?: string; guid?: string; id?: number; type?: string }
+export type RecoveryNode = { host: string; node: number }
+export type RecoveryPlan = { absent: Array<RecoveryNode>; ensemble: string; fence?: string; losses: Array<string>; newest?: RecoveryNode; node: number; quorum: boolean; recovery_refusal?: string; rejoin_refusal?: string; rivals: Array<RecoveryNode> }
+export type RecoveryRequest = { off: Array<number> }
 export type RefusedClient = { address: string; client_id?: string; connections: number; idle_seconds?: number; node: number; reason: string; service: string; user?: string }
 export type Remedy = { action?: string; command?: string; page?: string; path?: string }
 export type ReplicaChange = { from: Array<number>; partition: number; to: Array<number> }
@@ -210,6 +213,8 @@ export type SeriesLine = { interval_ms: string; key?: Bytes; points: Array<Serie
 export type SeriesPoint = { count: string; max: number; mean: number; min: number; timestamp_ms: string }
 export type Session = { appliance?: boolean; local: boolean; method: "anonymous" | "password" | "certificate" | "cookie" | "socket"; node: number; role?: "viewer" | "admin"; secret?: string; user?: string }
 export type Setting = { doc?: string; has_effect: boolean; inherited?: string; name: string; read_only: boolean; sensitive: boolean; source: "topic" | "group" | "node" | "cluster" | "file" | "default"; type: string; value?: string }
+export type Session = { appliance?: boolean; local: boolean; method: "anonymous" | "password" | "certificate" | "cookie" | "socket"; node: number; rescue?: boolean; role?: "viewer" | "admin"; secret?: string; user?: string }
+export type Setting = { doc?: string; has_effect: boolean; inherited?: string; name: string; read_only: boolean; sensitive: boolean; source: "topic" | "node" | "cluster" | "file" | "default"; type: string; value?: string }
 export type Settings = { node?: number; settings: Array<Setting> }
 export type SettingsChange = { dry_run?: boolean; set?: { [key: string]: string }; unset?: Array<string> }
 export type Site = { name: string }
@@ -316,6 +321,9 @@ export interface Routes {
   "POST /cluster/nodes/{id}/eviction": { args: { path: { id: number | string } }; result: NodeEviction }
   "POST /cluster/nodes/{id}/promotion": { args: { path: { id: number | string } }; result: undefined }
   "POST /cluster/secret/rotation": { args: {  }; result: JoinSecret }
+  "GET /cluster/recovery": { args: {  }; result: RecoveryPlan }
+  "POST /cluster/recovery": { args: { body: RecoveryRequest }; result: undefined }
+  "POST /cluster/rejoin": { args: {  }; result: undefined }
   "GET /cluster/time": { args: {  }; result: ClusterTime }
   "PUT /cluster/time": { args: { body: TimeConfirmation }; result: ClusterTime }
   "POST /cluster/time/confirm": { args: { body: TimeConfirmation }; result: ClusterTime }

@@ -4,6 +4,7 @@ import { BrokerSettings } from './cluster/BrokerSettings'
 import { Node } from './cluster/Node'
 import { Nodes } from './cluster/Nodes'
 import { Overview } from './cluster/Overview'
+import { Recovery } from './cluster/Recovery'
 import { Scrub } from './cluster/Scrub'
 import { Connector } from './connectors/Connector'
 import { Connectors } from './connectors/Connectors'
@@ -30,6 +31,7 @@ export const routes: Route[] = [
   { path: '/', page: Overview, nav: { group: 'Cluster', label: 'Overview', icon: 'overview' } },
   { path: '/nodes', page: Nodes, nav: { group: 'Cluster', label: 'Nodes', icon: 'nodes', shown: (caller) => caller.viewer } },
   { path: '/nodes/:node/:tab?', page: Node },
+  { path: '/recovery', page: Recovery },
   { path: '/scrub', page: Scrub, nav: { group: 'Cluster', label: 'Scrub', icon: 'ok', shown: (caller) => caller.viewer } },
   {
     path: '/machine/:tab?',

@@ -1,6 +1,7 @@
 import { useState } from 'preact/hooks'
 import { useAction } from '../api/hooks'
 import { bytes, plural } from '../lib/format'
+import { joinSecretIn } from '../lib/recoveryFile'
 import { Button, Checkbox, ErrorNotice, FileField, Notice, Segmented, Select, Spacer, TextField } from '../ui'
 import { type EncryptionChoice, encode, type Order, setup } from './client'
 import { Encryption } from './Encryption'
@@ -56,7 +57,7 @@ export function ClusterForm({ shown, machines, onBack, onClaimed }: ClusterFormP
   const set: FieldsProps['set'] = (change) => setForm((old) => ({ ...old, ...change }))
   const claim = useAction(async () => {
     const cluster = mode === 'join' ? { join: { secret: form.secret, address: form.address } } : await newCluster(form)
-    await setup.order({ machines: machines.map(targetOf), mqtt, encryption, ...cluster })
+    await setup.order({ machines: machines.map(targetOf), names: machines.map((m) => m.name), mqtt, encryption, ...cluster })
     onClaimed()
   })
   function submit(event: Event) {
@@ -83,6 +84,37 @@ export function ClusterForm({ shown, machines, onBack, onClaimed }: ClusterFormP
           Set up {plural(machines.length, 'machine')}
         </Button>
       </div>
+    </form>
+  )
+}
+
+/** The form of a machine that has kept its settings in a factory reset. */
+export function KeptForm({ own, onClaimed }: { own: Choice; onClaimed: () => void }) {
+  const [form, setForm] = useState(blank)
+  const [code, setCode] = useState('')
+  const set: FieldsProps['set'] = (change) => setForm((old) => ({ ...old, ...change }))
+  const read = useAction(async (file?: File) => file && set({ secret: await joinSecretIn(file) }))
+  const claim = useAction(async () => {
+    const cluster = await newCluster(form)
+    await setup.order({ machines: [targetOf({ ...own, code })], names: [own.name], mqtt: false, secret: form.secret, ...cluster })
+    onClaimed()
+  })
+  function submit(event: Event) {
+    event.preventDefault()
+    claim.run()
+  }
+  return (
+    <form class="stack" onInput={claim.forget} onSubmit={submit}>
+      <p>The machine has kept its settings, but has no users and no data. The join secret proves that it is yours.</p>
+      <FileField label="Recovery file" hint="Select it, or enter the secret below." onChange={read.run} />
+      <ErrorNotice error={read.error} />
+      <TextField label="Join secret" required mono value={form.secret} onInput={(secret) => set({ secret })} />
+      {own.needs_code && <TextField label="Setup code on its screen" required mono value={code} onInput={setCode} />}
+      <CreateFields form={form} set={set} />
+      <ErrorNotice error={claim.error} />
+      <Button type="submit" kind="primary" busy={claim.busy}>
+        Set up
+      </Button>
     </form>
   )
 }

@@ -10,6 +10,7 @@ import { Restore } from './Restore'
 const labels: Record<string, string> = {
   claim: 'Send the settings to the machines',
   cluster: 'Connect the nodes',
+  admin: 'Create the admin',
   secure: 'Require logins, TLS and ACLs',
   'site-file': 'Apply the site file',
   restore: 'Restore the backup',
@@ -72,18 +73,20 @@ function Steps({ onDone }: { onDone: (result: Progress) => void }) {
   )
 }
 
-function recoveryFile({ site, console, machines, recovery, ca }: Progress): string {
+function recoveryFile({ site, console, machines, names = [], recovery, ca }: Progress): string {
   const comments = [
     `Recovery details of ${site || 'a cairn cluster'}. Keep this file as safe as a password.`,
     '',
-    `Console: ${console}`,
+    ...names.map((name) => `Console: https://${name}.local:9600/ui/`),
+    `Console by address: ${console}`,
     `Machines: ${machines.join(', ')}`,
+    'DHCP may change these addresses, but not the names. A fixed address is set under This machine.',
     '',
     'To add a machine, enter the secret in its setup, or copy this file to its card as cairn.toml.',
-    'To replace a lost password: cairn user passwd admin --secret-file cairn-recovery.toml',
+    'To replace a lost password, select this file under "Forgot the password?" on the login page.',
     'On a machine that waits for its cluster, log in as rescue, with the secret as the password.',
     ...(ca ? ['To fetch ca.pem again: cairn cluster ca --secret-file cairn-recovery.toml'] : []),
-    `Where the network drops multicast, add --node ${machines[0]} to these commands.`,
+    `Where the network drops multicast, add --node ${machines[0]} to commands with --secret-file.`,
   ]
   return `${comments.map((line) => `# ${line}`.trim()).join('\n')}\n\n${recovery}`
 }

@@ -6,13 +6,13 @@ import type { NewMachine } from '../api/schema'
 import { plural } from '../lib/format'
 import { Gate } from '../shell/Login'
 import { Button, ErrorNotice, Notice, Toasts } from '../ui'
-import { ClusterForm } from './ClusterForm'
-import { setup, token } from './client'
+import { ClusterForm, KeptForm } from './ClusterForm'
+import { type OwnMachine, setup, token } from './client'
 import { Finish } from './Finish'
 import { type Choice, Machines } from './Machines'
 
 /** Returns null if this browser has already claimed the machine. */
-async function ownMachine(): Promise<NewMachine | null> {
+async function ownMachine(): Promise<OwnMachine | null> {
   try {
     return await setup.machine()
   } catch (error) {
@@ -28,6 +28,10 @@ export function Setup() {
     <>
       {claimed || own.data === null ? (
         <Finish />
+      ) : own.data?.kept ? (
+        <Gate wide title="Set up this machine again">
+          <KeptForm own={own.data} onClaimed={() => setClaimed(true)} />
+        </Gate>
       ) : own.data ? (
         <Questions own={own.data} onClaimed={() => setClaimed(true)} />
       ) : (

@@ -18,7 +18,12 @@ export interface Order {
   password?: string
   files?: Record<string, string>
   restore?: boolean
+  names?: string[]
+  secret?: string
 }
+
+/** With kept, the machine has kept its settings in a factory reset. */
+export type OwnMachine = NewMachine & { kept?: boolean }
 
 export interface Progress {
   steps: string[]
@@ -28,6 +33,7 @@ export interface Progress {
   notes?: string[]
   site: string
   machines: string[]
+  names?: string[]
   console: string
   recovery: string
   ca?: string
@@ -57,7 +63,7 @@ function call<T>(path: string, body?: object, onProgress?: (ratio: number) => vo
 }
 
 export const setup = {
-  machine: () => call<NewMachine>('machine'),
+  machine: () => call<OwnMachine>('machine'),
   search: (address: string) => call<NewMachine[]>(`machines?${new URLSearchParams({ address })}`),
   blink: (machine: SelectedMachine) => call('machines/blink', machine),
   recoveryKey: () => call<EncryptionChoice>('recovery-key'),

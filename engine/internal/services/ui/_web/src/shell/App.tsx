@@ -5,6 +5,7 @@ import { callerOf, SessionContext } from '../lib/session'
 import { useStore } from '../lib/store'
 import { ErrorNotice, Toasts } from '../ui'
 import { Gate, Login } from './Login'
+import { NewPassword } from './NewPassword'
 import { Rescue } from './Rescue'
 import { Shell } from './Shell'
 
@@ -45,6 +46,8 @@ export function App() {
         <SessionContext.Provider value={callerOf(session)}>
           {state.data?.waiting ? (
             <Rescue waiting={state.data.waiting} silent={state.error !== undefined} onLogOut={logOut} />
+          ) : session.rescue ? (
+            <NewPassword onDone={state.reload} onLogOut={logOut} />
           ) : (
             <Shell key={session.user} onLogOut={logOut} />
           )}

@@ -1,10 +1,11 @@
 import type { ComponentChildren } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
-import { ApiError, api, secret } from '../api/client'
+import { ApiError, api, hasStatus, secret } from '../api/client'
 import { useAction } from '../api/hooks'
 import type { LoginState } from '../api/schema'
 import { capitalize } from '../lib/format'
-import { Button, ErrorNotice, Message, Notice, TextField } from '../ui'
+import { joinSecretIn } from '../lib/recoveryFile'
+import { Button, ErrorNotice, FileField, Message, Notice, TextField } from '../ui'
 
 /** The frame of what is shown before there is a session. */
 export function Gate({ title, wide, children }: { title: string; wide?: boolean; children: ComponentChildren }) {
@@ -23,16 +24,41 @@ export function Gate({ title, wide, children }: { title: string; wide?: boolean;
   )
 }
 
+export async function logIn(user: string, password: string) {
+  const session = await api('POST /session', { body: { user, password } })
+  secret.set(session.secret ?? '')
+  if ((await api('GET /session/state')).login_required) {
+    throw new Error('the browser did not keep the session cookie: allow cookies for this site, and use HTTPS behind a proxy')
+  }
+}
+
+function ForgottenPassword({ onDone }: { onDone: () => void }) {
+  const rescue = useAction(async (file?: File) => {
+    if (!file) return
+    try {
+      await logIn('rescue', await joinSecretIn(file))
+    } catch (error) {
+      throw hasStatus(error, 401) ? new Error('the file is from another cluster, or an eviction has replaced its join secret since') : error
+    }
+    onDone()
+  })
+  return (
+    <details>
+      <summary>Forgot the password?</summary>
+      <div class="stack">
+        <FileField label="Recovery file" hint="Select cairn-recovery.toml, or the cairn.toml that you flashed." onChange={rescue.run} />
+        <ErrorNotice error={rescue.error} />
+      </div>
+    </details>
+  )
+}
+
 export function Login({ expired, state, onDone }: { expired: boolean; state: LoginState; onDone: () => void }) {
   const { error: refusal, waiting } = state
   const [user, setUser] = useState('')
   const [password, setPassword] = useState('')
   const login = useAction(async () => {
-    const session = await api('POST /session', { body: { user: user.trim(), password } })
-    secret.set(session.secret ?? '')
-    if ((await api('GET /session/state')).login_required) {
-      throw new Error('the browser did not keep the session cookie: allow cookies for this site, and use HTTPS behind a proxy')
-    }
+    await logIn(user.trim(), password)
     onDone()
   })
   if (refusal?.status === 403) {
@@ -78,6 +104,7 @@ export function Login({ expired, state, onDone }: { expired: boolean; state: Log
           Log in
         </Button>
       </form>
+      {state.appliance && <ForgottenPassword onDone={onDone} />}
     </Gate>
   )
 }

@@ -252,7 +252,10 @@ function Reset({ onClose }: { onClose: () => void }) {
       <p>This erases all of the machine's records, znodes, users and keys.</p>
       <Checkbox label="Keep cairn.toml" checked={keep} onChange={setKeep} />
       {keep && (
-        <p class="hint">If this is the only node, its users and security policy are erased too. A new admin needs the join secret.</p>
+        <p class="hint">
+          If this is the only node, you set it up again afterwards, with the current join secret. Add node on the Nodes page shows that
+          secret.
+        </p>
       )}
       <Checkbox label="Force the reset, even if other nodes need this one" checked={force} onChange={setForce} />
       <TextField label="Type erase to confirm" mono value={typed} onInput={setTyped} />
