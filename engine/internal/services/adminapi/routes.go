@@ -28,7 +28,6 @@ func Open(_ service.Config, env *service.Env) (service.Service, error) {
 func (n routes) add(t *api.Table) {
 	n.addSecurityRoutes(t)
 	n.addScrubRoutes(t)
-	n.addStrayRoutes(t)
 	n.addTimeRoutes(t)
 	n.addBackupRoutes(t)
 }

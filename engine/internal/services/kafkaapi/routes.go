@@ -52,6 +52,7 @@ func open(cfg service.Config, env *service.Env) (service.Service, error) {
 	routes := func(t *api.Table) {
 		s.jq = offer.Find[records.JQ](env.Offers)
 		s.addRoutes(t)
+		strayRoutes{env.Scrubber.Strays}.add(t)
 	}
 	return service.Service{Routes: routes, Close: s.lag.Close}, nil
 }

@@ -42,7 +42,7 @@ func machineRecover() *cobra.Command {
 		if err := networkRoutes.Send(c, http.MethodPost, "/cluster/recovery", request, nil); err != nil {
 			return err
 		}
-		return cli.NewPrinter(c).Result(describeRecovery(plan)+recoveredNext, plan)
+		return cli.NewPrinter(c).Result(describeRecovery(plan)+recoveredNext, map[string]any{"ok": true, "plan": plan})
 	}
 	return c
 }

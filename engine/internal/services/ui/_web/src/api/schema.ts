@@ -211,10 +211,8 @@ export type SelectedMachine = { address: string; code?: string; fingerprint: str
 export type Series = { incomplete?: string; interval_ms: string; jq_failures?: FilterFailures; lines?: Array<SeriesLine>; more_fields?: Array<FieldSeries>; omitted_keys?: Array<Bytes>; omitted_values?: string; points: Array<SeriesPoint>; sampled: boolean; scanned_records: string; skipped_records: string }
 export type SeriesLine = { interval_ms: string; key?: Bytes; points: Array<SeriesPoint> }
 export type SeriesPoint = { count: string; max: number; mean: number; min: number; timestamp_ms: string }
-export type Session = { appliance?: boolean; local: boolean; method: "anonymous" | "password" | "certificate" | "cookie" | "socket"; node: number; role?: "viewer" | "admin"; secret?: string; user?: string }
-export type Setting = { doc?: string; has_effect: boolean; inherited?: string; name: string; read_only: boolean; sensitive: boolean; source: "topic" | "group" | "node" | "cluster" | "file" | "default"; type: string; value?: string }
 export type Session = { appliance?: boolean; local: boolean; method: "anonymous" | "password" | "certificate" | "cookie" | "socket"; node: number; rescue?: boolean; role?: "viewer" | "admin"; secret?: string; user?: string }
-export type Setting = { doc?: string; has_effect: boolean; inherited?: string; name: string; read_only: boolean; sensitive: boolean; source: "topic" | "node" | "cluster" | "file" | "default"; type: string; value?: string }
+export type Setting = { doc?: string; has_effect: boolean; inherited?: string; name: string; read_only: boolean; sensitive: boolean; source: "topic" | "group" | "node" | "cluster" | "file" | "default"; type: string; value?: string }
 export type Settings = { node?: number; settings: Array<Setting> }
 export type SettingsChange = { dry_run?: boolean; set?: { [key: string]: string }; unset?: Array<string> }
 export type Site = { name: string }
@@ -320,10 +318,10 @@ export interface Routes {
   "DELETE /cluster/nodes/{id}": { args: { path: { id: number | string } }; result: undefined }
   "POST /cluster/nodes/{id}/eviction": { args: { path: { id: number | string } }; result: NodeEviction }
   "POST /cluster/nodes/{id}/promotion": { args: { path: { id: number | string } }; result: undefined }
-  "POST /cluster/secret/rotation": { args: {  }; result: JoinSecret }
   "GET /cluster/recovery": { args: {  }; result: RecoveryPlan }
   "POST /cluster/recovery": { args: { body: RecoveryRequest }; result: undefined }
   "POST /cluster/rejoin": { args: {  }; result: undefined }
+  "POST /cluster/secret/rotation": { args: {  }; result: JoinSecret }
   "GET /cluster/time": { args: {  }; result: ClusterTime }
   "PUT /cluster/time": { args: { body: TimeConfirmation }; result: ClusterTime }
   "POST /cluster/time/confirm": { args: { body: TimeConfirmation }; result: ClusterTime }

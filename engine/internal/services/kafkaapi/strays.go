@@ -1,4 +1,4 @@
-package adminapi
+package kafkaapi
 
 import (
 	"context"
@@ -15,7 +15,10 @@ import (
 	"cairn/engine/internal/servicekit/records"
 )
 
-func (n routes) addStrayRoutes(t *api.Table) {
+// strayRoutes serves the logs that this node has set aside.
+type strayRoutes struct{ list func() []seglog.Stray }
+
+func (n strayRoutes) add(t *api.Table) {
 	route := api.Route{Path: "/stray-logs", Tag: "Nodes", Access: api.Admins}.With
 	api.Handle(t, route("listStrayLogs", http.MethodGet, "", "List the partition logs that this node has set aside", "No client can read them."), n.listStrays)
 	api.HandleDownload(t, route("exportStrayLog", http.MethodGet, "/{name}/records", "Export the records of a log that was set aside, as JSON Lines",
@@ -36,16 +39,16 @@ type strayInput struct {
 	Name string `path:"name" maxLength:"255"`
 }
 
-func (n routes) listStrays(_ context.Context, in *struct{ api.PageRequest }) (api.Page[StrayLog], error) {
-	all := api.Convert(n.Scrubber.Strays(), func(s seglog.Stray) StrayLog {
+func (n strayRoutes) listStrays(_ context.Context, in *struct{ api.PageRequest }) (api.Page[StrayLog], error) {
+	all := api.Convert(n.list(), func(s seglog.Stray) StrayLog {
 		return StrayLog{s.Name, s.Topic, s.Partition, s.Reason, api.Int64(s.Bytes)}
 	})
 	return api.Paginate(in.PageRequest, all, func(s StrayLog) string { return s.Name })
 }
 
 // findStray searches the listing, so that a request never supplies a path.
-func (n routes) findStray(name string) (seglog.Stray, error) {
-	for _, s := range n.Scrubber.Strays() {
+func (n strayRoutes) findStray(name string) (seglog.Stray, error) {
+	for _, s := range n.list() {
 		if s.Name == name {
 			return s, nil
 		}
@@ -53,7 +56,7 @@ func (n routes) findStray(name string) (seglog.Stray, error) {
 	return seglog.Stray{}, api.Errorf(http.StatusNotFound, "not_found", "this node has not set aside a log named %q", name)
 }
 
-func (n routes) exportStray(ctx context.Context, in *strayInput, out *api.Download) error {
+func (n strayRoutes) exportStray(ctx context.Context, in *strayInput, out *api.Download) error {
 	s, err := n.findStray(in.Name)
 	if err != nil {
 		return err
@@ -77,10 +80,10 @@ func (n routes) exportStray(ctx context.Context, in *strayInput, out *api.Downlo
 	})
 }
 
-func (n routes) deleteStray(_ context.Context, in *strayInput) (api.None, error) {
+func (n strayRoutes) deleteStray(_ context.Context, in *strayInput) (api.None, error) {
 	s, err := n.findStray(in.Name)
 	if err != nil {
 		return api.None{}, err
 	}
-	return api.None{}, problemOf(s.Delete())
+	return api.None{}, api.ChangeProblem(s.Delete())
 }
