@@ -98,6 +98,13 @@ func StartSession(ledger Ledger, base string, timeout time.Duration, addresses .
 
 func (s *Session) alive() string { return s.base + "/alive" }
 
+// SetPace has each writer wait after each operation. By default, they do not wait.
+func (s *Session) SetPace(pace time.Duration) {
+	for _, w := range s.writers {
+		w.pace.Store(int64(pace))
+	}
+}
+
 // Pause ends the writers.
 func (s *Session) Pause() {
 	for _, w := range s.writers {

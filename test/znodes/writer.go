@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/go-zookeeper/zk"
@@ -43,6 +44,7 @@ type Writer struct {
 	dir    string
 	cancel context.CancelFunc
 	done   sync.WaitGroup
+	pace   atomic.Int64 // the time.Duration between two operations
 
 	mu     sync.Mutex // held during one operation, or one check; protects all below
 	known  map[string]znode
@@ -68,6 +70,7 @@ func StartWriter(ledger Ledger, conn *zk.Conn, dir string) (*Writer, error) {
 	w.done.Go(func() {
 		for ctx.Err() == nil {
 			w.step(ctx)
+			time.Sleep(time.Duration(w.pace.Load()))
 		}
 	})
 	return w, nil

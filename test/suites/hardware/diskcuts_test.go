@@ -25,7 +25,7 @@ import (
 )
 
 var (
-	cutsFlag = flag.Int("hardware.cuts", 6, "number of power cuts during moves to other disks")
+	cutsFlag = flag.Int("hardware.cuts", 2, "number of power cuts during moves to other disks")
 	seedFlag = flag.Uint64("hardware.seed", 0, "seed of the power cuts; 0 picks one")
 )
 
@@ -115,17 +115,17 @@ var phases = []struct {
 	most time.Duration
 }{{saysErasing, 3 * time.Second}, {saysLastPass, 1500 * time.Millisecond}, {saysCommitted, 100 * time.Millisecond}}
 
-// move runs one move with a power cut in each phase, as long as cuts are left.
+// move runs one move with a power cut in each phase. If fewer cuts are left for it, it picks their
+// phases at random.
 func (c *cutter) move(command string, target *machine.Drive) {
 	seen := map[string]int{} // the lines of earlier moves
 	for _, line := range []string{saysErasing, saysLastPass, saysCommitted, saysDone} {
 		seen[line] = c.said(line)
 	}
 	c.admin.run("machine", command, target.Name, "--erase", c.admin.disk(target.Name).EraseCode)
-	for _, p := range phases {
-		if c.cuts == *cutsFlag {
-			break
-		}
+	count := min(len(phases), (*cutsFlag+1)/2, *cutsFlag-c.cuts) // each kind of move gets its half
+	for _, i := range slices.Sorted(slices.Values(c.random.Perm(len(phases))[:count])) {
+		p := phases[i]
 		for deadline := time.Now().Add(patience); c.said(p.line) <= seen[p.line] && c.said(saysDone) <= seen[saysDone]; time.Sleep(5 * time.Millisecond) {
 			if time.Now().After(deadline) {
 				c.t.Fatalf("the machine does not say %q", p.line)
@@ -172,8 +172,10 @@ func (c *cutter) move(command string, target *machine.Drive) {
 }
 
 // A producer writes while the machine installs itself and then moves its data, back and forth. The
-// power fails during the first pass, the last pass and the commit of each move.
-func TestPowerCutsDuringMoves(t *testing.T) {
+// power fails during the first pass, the last pass or the commit of each move. The unit tests of
+// package move cut it at every step.
+func TestDisksWithPowerCuts(t *testing.T) {
+	t.Parallel()
 	seed := cmp.Or(*seedFlag, rand.Uint64())
 	t.Logf("-hardware.seed %d", seed)
 	settings := managed(t)

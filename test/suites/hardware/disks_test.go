@@ -25,6 +25,8 @@ const (
 	saysWaiting   = "the node does not start without its data disk"
 )
 
+func init() { ownPreparations["TestDisksFromSettings"] = nextPreparation }
+
 // roomy is the memory of these machines, in MB. The firmware needs some for each disk controller.
 const roomy = 512
 
@@ -81,6 +83,7 @@ func (v *vm) onWith(all []*machine.Drive, plugged ...*machine.Drive) {
 }
 
 func TestDisksInstall(t *testing.T) {
+	t.Parallel()
 	settings := managed(t)
 	stick, ssd := usb("stick", flashed(t, settings)), nvme("ssd", used(t))
 	drives := []*machine.Drive{stick, ssd}
@@ -129,7 +132,8 @@ func TestDisksInstall(t *testing.T) {
 }
 
 // cairn.toml alone installs the system and sets up a data disk. Updates and their rollback then work.
-func TestMovesFromSettings(t *testing.T) {
+func TestDisksFromSettings(t *testing.T) {
+	t.Parallel()
 	settings := managed(t) + "\n[disks]\ninstall = \"auto\"\ndata = \"store\"\n"
 	stick, ssd, store, later := usb("stick", flashed(t, settings)), nvme("ssd", blank(gigabyte)), usb("store", blank(2*gigabyte)), nvme("later", blank(gigabyte))
 	drives := []*machine.Drive{stick, ssd, store, later}
@@ -147,13 +151,13 @@ func TestMovesFromSettings(t *testing.T) {
 	v.restart(drives, ssd, store, later)
 	v.serves()
 	// This version finds no first program.
-	broken := update(t, "broken", "--cmdline", "console=ttyS0,115200 panic=1 loglevel=6 gpt rootfstype=ramfs rdinit=/none")
+	broken := bundled(t, withCommandLine(t, built("next.img"), "panic=10 loglevel=6", "panic=1 rdinit=/non"))
 	a.refused("rolled back", "cluster", "update", broken)
 	if attempts := v.said("Kernel panic - not syncing"); attempts < 3 {
 		t.Errorf("the broken version had %d boot attempts, want 3", attempts)
 	}
 	v.serves()
-	a.run("cluster", "update", update(t, "next"))
+	a.run("cluster", "update", built("next.update"))
 	if got := a.run("machine", "status"); !strings.Contains(got, "version next") || strings.Contains(got, "trial") {
 		t.Errorf("after the update: %s", got)
 	}
@@ -162,6 +166,7 @@ func TestMovesFromSettings(t *testing.T) {
 }
 
 func TestDisksDataDisk(t *testing.T) {
+	t.Parallel()
 	settings := managed(t)
 	stick, store := usb("stick", flashed(t, settings)), &machine.Drive{
 		Name: "store", Disk: blank(2 * gigabyte), Controller: "virtio-scsi-pci,id=hba",

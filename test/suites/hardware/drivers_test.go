@@ -23,6 +23,7 @@ func withoutFirmware(cfg machine.Config) machine.Config {
 // Each machine has only the named disk controller and network card, so it serves clients only if the
 // image has drivers for both.
 func TestDriversServeClients(t *testing.T) {
+	t.Parallel()
 	const scsi = "scsi-hd,bus=hba.0"
 	for _, c := range []struct{ name, controller, disk, card, says string }{
 		// Linux ignores a SAS disk without a world wide name. This card's driver loads firmware.
@@ -34,6 +35,7 @@ func TestDriversServeClients(t *testing.T) {
 		{"SD card", "sdhci-pci", "sd-card", "rtl8139", ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
+			t.Parallel()
 			drive := &machine.Drive{Name: "system", Disk: flashed(t, open), Controller: c.controller, Device: c.disk}
 			v := newVM(t, withoutFirmware(machine.Config{Drives: []*machine.Drive{drive}, Card: c.card + ",romfile="}))
 			v.on()
@@ -50,6 +52,7 @@ func TestDriversServeClients(t *testing.T) {
 }
 
 func TestDriversThatAreMissingAreNamed(t *testing.T) {
+	t.Parallel()
 	settings := managed(t)
 	v := newVM(t, withoutFirmware(machine.Config{Disk: flashed(t, settings), More: []string{
 		"-device", "am53c974,addr=10", "-device", "ne2k_pci,addr=11,romfile=", "-device", "ES1370,addr=12",

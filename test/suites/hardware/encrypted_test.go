@@ -60,7 +60,7 @@ func (s *shop) machines(count int, more ...string) (all []*vm) {
 	run(s.t, "zstd", "-df", built("initrd-amd64"), "-o", s.path("initrd"))
 	for range count {
 		all = append(all, newVM(s.t, machine.Config{
-			Disk: flashed(s.t, s.settings), More: append([]string{"-cpu", "Nehalem"}, more...),
+			Disk: flashed(s.t, s.settings), More: more,
 			Kernel: built("kernel-amd64"), Initrd: s.path("initrd"), CommandLine: commandLine, Memory: 512,
 		}))
 	}
@@ -178,6 +178,8 @@ func (s *shop) putOnCard(d *disk.Disk, name, content string) {
 func softwareTPM(t *testing.T) (options []string, power func()) {
 	dir := scratch(t)
 	socket := filepath.Join(dir, "tpm")
+	// The firmware hashes the kernel and the initramfs for each PCR bank, and the default is four.
+	run(t, "swtpm_setup", "--tpm2", "--tpmstate", dir, "--pcr-banks", "sha256")
 	stop := func() {}
 	t.Cleanup(func() { stop() })
 	options = []string{"-chardev", "socket,id=tpm,path=" + socket, "-tpmdev", "emulator,id=tpm,chardev=tpm", "-device", "tpm-tis,tpmdev=tpm"}

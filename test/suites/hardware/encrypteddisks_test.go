@@ -22,6 +22,7 @@ func (s *shop) awaitLockAndUnlock(v *vm) {
 
 // A single machine without a TPM is installed on an SSD, gets a data disk, and then loses the SSD.
 func TestEncryptedDisks(t *testing.T) {
+	t.Parallel()
 	s := newShop(t, 1, "--encrypt")
 	stick, ssd, store := usb("stick", flashed(t, s.settings)), nvme("ssd", blank(gigabyte)), usb("store", blank(gigabyte/2))
 	v := newVM(t, machine.Config{Drives: []*machine.Drive{stick, ssd, store}, Memory: roomy})
@@ -55,6 +56,7 @@ func TestEncryptedDisks(t *testing.T) {
 // Each ARM kernel runs each cipher that it may choose. All of qemu's 64-bit CPUs have AES, unlike
 // that of a Raspberry Pi 4, so they get Adiantum from a disk that ARMv7 has formatted.
 func TestEncryptedDiskOnARM(t *testing.T) {
+	t.Parallel()
 	for cipher, kernels := range map[string][]string{"adiantum": {"armv7", "arm64", "pi"}, "aes-xts": {"pi", "arm64"}} {
 		t.Run(cipher, func(t *testing.T) {
 			t.Parallel()

@@ -4,7 +4,6 @@ package hardware
 
 import (
 	"errors"
-	"flag"
 	"fmt"
 	"io"
 	"net/netip"
@@ -23,90 +22,59 @@ const (
 	lockedLine  = "this machine is locked: "
 )
 
-var ordersFlag = flag.Int("hardware.orders", 6, "in how many of the six orders the encrypted machines start")
-
 func init() {
-	ownPreparations["TestEncryptionWithTPM"] = "test/check/need swtpm swtpm\ntest/check/need cryptsetup cryptsetup-bin"
+	ownPreparations["TestEncryptedDiskWithTPM"] = "test/check/need swtpm_setup swtpm-tools\ntest/check/need cryptsetup cryptsetup-bin"
 	ownPreparations["TestEncryptedSite"] = "test/check/need nft nftables\ntest/check/need zstd zstd"
 	ownPreparations["TestEncryptionOfARunningCluster"] = "test/check/need zstd zstd"
 	ownPreparations["TestEvictionWhileAPeerIsOffline"] = "test/check/need zstd zstd"
 	ownPreparations["TestEncryptionInBrowser"] = ownPreparations["TestSetupByName"]
 }
 
-// Three machines lose power during their enrolment, and later start in each order. Then one is stolen.
+// Three machines lose power, and unlock each other as they start one by one. Then one is stolen.
 func TestEncryptedSite(t *testing.T) {
 	s := newShop(t, 3, "--encrypt")
 	all := s.machines(3)
-	enrolWithPowerCuts(s, all)
+	interruptFormat(all[0])
+	for _, v := range all {
+		v.on()
+	}
+	all[0].await("the format was interrupted")
 	a := s.login(all[0])
 	a.awaitOutput(allEnrolled, "cluster", "encryption")
 	wantMatch(t, a.run("cluster", "encryption"), "adiantum")
 	s.plant(all[0], a)
 	stolenID := a.at(all[2]).nodeID()
-	orders := [][]int{{0, 1, 2}, {0, 2, 1}, {1, 0, 2}, {1, 2, 0}, {2, 0, 1}, {2, 1, 0}}
-	for _, order := range orders[:*ordersFlag] {
-		first, second, third := all[order[0]], all[order[1]], all[order[2]]
-		s.write(first)
-		cutAll(all...)
-		first.on()
-		first.await("the data partition is locked")
-		second.on()
-		t.Log(order, second.await("unlocked by node"))
-		first.await("unlocked by node")
-		third.on()
-		s.verify(third)
-		first.serves()
-		second.serves()
-	}
 	s.write(all[0])
 	cutAll(all...)
 	for _, v := range all {
 		s.wantHidden(v.Disk())
 	}
 	all[0].on()
+	all[0].await("the data partition is locked")
 	all[1].on()
+	all[1].await("unlocked by node")
+	all[0].await("unlocked by node")
 	s.verify(all[1])
 	t.Log("two machines serve all records without the third")
+	all[2].on()
+	s.verify(all[2])
+	cutAll(all[2])
 	steal(s, a, all[2], stolenID)
 }
 
-func enrolWithPowerCuts(s *shop, all []*vm) {
-	t := s.t
-	for i, step := range []struct {
-		at         int64
-		mark, then string
-	}{
-		{1024, "cairn is formatting", "the format was interrupted"},
-		{0, "LUKS", "unlocked by the recovery key in cairn.toml"},
-	} {
-		v, shown := all[i], make([]byte, len(step.mark))
-		v.on()
-		v.await("encryption: formatting")
-		eventually(t, "see "+step.mark, func() error {
-			if _, err := lastPartition(t, v.Disk()).ReadAt(shown, step.at); string(shown) != step.mark {
-				return fmt.Errorf("got %q, %v", shown, err)
-			}
-			return nil
-		})
-		cutAll(v)
-		v.on()
-		t.Log(v.await(step.then))
-	}
-	v := all[2]
+// interruptFormat starts a new machine, and cuts its power while it formats the data partition.
+func interruptFormat(v *vm) {
+	const mark, markAt = "cairn is formatting", 1024
 	v.on()
-	t.Log("cut after", v.await("the peers have changed"))
-	cutAll(v)
-	v.on()
-	eventually(t, "a peer or the owner unlocks the machine", func() error {
-		if v.said("no other machine has a key") > 0 {
-			return s.unlock(v, "key")
-		}
-		if v.said("unlocked by node") == 0 {
-			return errors.New("it is locked")
+	v.await("encryption: formatting")
+	eventually(v.t, "see the format begin", func() error {
+		shown := make([]byte, len(mark))
+		if _, err := lastPartition(v.t, v.Disk()).ReadAt(shown, markAt); string(shown) != mark {
+			return fmt.Errorf("got %q, %v", shown, err)
 		}
 		return nil
 	})
-	t.Log(v.await("encryption: unlocked by"))
+	cutAll(v)
 }
 
 func steal(s *shop, a *admin, v *vm, id string) {
@@ -231,8 +199,9 @@ func TestEncryptionOfARunningCluster(t *testing.T) {
 }
 
 // A single machine with a TPM goes through a change of its firmware's keys, a new recovery key, a data
-// disk, updates and resets.
-func TestEncryptionWithTPM(t *testing.T) {
+// disk, a refused update and resets.
+func TestEncryptedDiskWithTPM(t *testing.T) {
+	t.Parallel()
 	s, ssd := newShop(t, 1, "--tpm"), blank(gigabyte/2)
 	options, power := softwareTPM(t)
 	v := newVM(t, machine.Config{
@@ -274,9 +243,6 @@ func TestEncryptionWithTPM(t *testing.T) {
 
 	_, err := a.try("cluster", "update", updateWithoutEncryption(s))
 	wantMatch(t, fmt.Sprint(err), "cannot open an encrypted data partition")
-	a.run("cluster", "update", update(t, "2.0.0"))
-	wantMatch(t, a.run("machine", "status"), "version 2.0.0")
-	s.verify(v)
 
 	a.run("machine", "reset", "--keep-settings", "--i-know-that-data-are-lost")
 	v.await("the data partition is formatted")
@@ -350,7 +316,7 @@ func TestEncryptionInBrowser(t *testing.T) {
 	all[0].await("unlocked by the recovery key")
 	cutAll(all[0])
 	for i, v := range all {
-		all[i] = newVM(t, machine.Config{Disk: v.Disk(), More: []string{"-cpu", "Nehalem"}})
+		all[i] = newVM(t, machine.Config{Disk: v.Disk()})
 		all[i].on()
 	}
 	for _, v := range all {

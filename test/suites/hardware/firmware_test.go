@@ -67,10 +67,16 @@ func extracted(t *testing.T, image, name string) string {
 
 // modified returns a copy of an image in which one letter of the kernel command line differs.
 func modified(t *testing.T, image string) string {
+	return withCommandLine(t, image, "panic=10", "panic=11")
+}
+
+// withCommandLine returns a copy of an image in which a part of the kernel command line is replaced
+// by a text of the same length.
+func withCommandLine(t *testing.T, image, old, text string) string {
 	file := extracted(t, image, unifiedImage)
 	b, err := os.ReadFile(file)
 	check(t, err)
-	changed := bytes.Replace(b, []byte("panic=10"), []byte("panic=11"), 1)
+	changed := bytes.Replace(b, []byte(old), []byte(text), 1)
 	if bytes.Equal(changed, b) {
 		t.Fatal("the kernel command line was not found")
 	}
@@ -116,6 +122,7 @@ func refuses(t *testing.T, enrolled *vm, cfg machine.Config, image string) *vm {
 // A virtual machine with a qcow2 disk enrols the owner's key, and then takes only what that key has
 // signed.
 func TestFirmwareSecureBoot(t *testing.T) {
+	t.Parallel()
 	dir, key, settings := scratch(t), secureBootKey(t, "the owner"), managed(t)
 	image, qcow, toml := signed(t, built("cairn-amd64.img"), key), filepath.Join(dir, "vm.qcow2"), filepath.Join(dir, "cairn.toml")
 	for _, name := range []string{unifiedImage, "::EFI/BOOT/BOOTX64.EFI"} {
@@ -181,6 +188,7 @@ func TestFirmwareSecureBoot(t *testing.T) {
 }
 
 func TestFirmwareSecureBootARM(t *testing.T) {
+	t.Parallel()
 	image, settings := signed(t, built("arm64/cairn-arm64.img"), secureBootKey(t, "the owner")), managed(t)
 	cfg := secureBoard("arm64")
 	cfg.Disk = diskOf(t, flashedFile(t, image, settings), gigabyte)
@@ -193,6 +201,7 @@ func TestFirmwareSecureBootARM(t *testing.T) {
 }
 
 func TestFirmwareLegacyBIOS(t *testing.T) {
+	t.Parallel()
 	v := newVM(t, machine.Config{Disk: flashed(t, ""), BIOS: true, More: []string{"-device", "VGA"}})
 	v.on()
 	dump := filepath.Join(v.dir, "screen")

@@ -15,7 +15,7 @@ import (
 func init() {
 	ownPreparations["TestFirstBootAfterReset"] = "test/check/need sgdisk gdisk"
 	ownPreparations["TestFirstBootAfterWindows"] = "test/check/need sgdisk gdisk"
-	ownPreparations["TestFirstBootFixesByUpdate"] = "test/check/need sgdisk gdisk" + releaseImage("4e93a59a", "previous.img")
+	ownPreparations["TestReleaseWithOldPartitions"] = "test/check/need sgdisk gdisk" + releaseImage("4e93a59a", "previous.img")
 }
 
 // setupAt selects the partition CAIRN-SETUP for mtools.
@@ -52,7 +52,11 @@ func (a *admin) finds(text string) {
 
 // The settings come from the partition that desktops show, and the report of a kernel panic goes there.
 // The kernel options apply from the second boot. QEMU's USB CD-ROM stands in for a modem.
+//
+// With kernel options, this is the first boot in 256 MB that fails when the initramfs grows
+// (docs/reference/hardware.md, "Memory during the boot").
 func TestFirstBootAfterWindows(t *testing.T) {
+	t.Parallel()
 	settings := managed(t) + `
 [kernel]
 options = ["modem.eject=46f4:0001", "zram.num_devices=many", "pcie_aspm=off"]
@@ -93,7 +97,8 @@ uplink-only = true
 
 // A machine of the release 4e93a59a with 256 MB gets its whole disk and the setup partition by an update.
 // That release still runs on the changed disk.
-func TestFirstBootFixesByUpdate(t *testing.T) {
+func TestReleaseWithOldPartitions(t *testing.T) {
+	t.Parallel()
 	settings, bundle := managed(t), bundled(t, built("cairn-amd64.img"))
 	file := seenByWindows(t, flashedFile(t, built("previous.img"), settings))
 	v := newVM(t, machine.Config{More: []string{"-drive", "if=virtio,format=raw,cache=unsafe,file=" + file}})
@@ -132,6 +137,7 @@ func TestFirstBootFixesByUpdate(t *testing.T) {
 
 // The settings alone secure a cluster. A factory reset then leaves nothing of it on a disk with TRIM.
 func TestFirstBootAfterReset(t *testing.T) {
+	t.Parallel()
 	secret := strings.TrimSpace(run(t, "cairn", "cluster", "secret", "new"))
 	settings := fmt.Sprintf("secret = %q\nexpect = 1\n[admin]\nname = 'a'\npassword = '12345678'\nsecure = true", secret)
 	file := seenByWindows(t, flashedFile(t, built("cairn-amd64.img"), settings))

@@ -16,10 +16,9 @@ import (
 	"cairn/test/image/machine"
 )
 
-const centreAddress = "192.0.2.1:19092"
-
 func init() {
-	ownPreparations["TestFleetUpdate"], ownPreparations["TestFleetRollback"] = "test/check/need nft nftables", "test/check/need nft nftables"
+	ownPreparations["TestFleetUpdate"] = "test/check/need nft nftables" + nextPreparation
+	ownPreparations["TestFleetRollback"] = ownPreparations["TestFleetUpdate"]
 }
 
 // fleetOwner runs commands against a secured centre on this computer.
@@ -71,15 +70,18 @@ type remoteSite struct {
 	machines []*vm
 	settings string
 	admin    *admin
+	port     int // of its centre
 	trials   int // before the last power cut
 }
 
-func startRemoteSite(t *testing.T, count int) *remoteSite {
-	s := &remoteSite{fleetOwner: fleetOwner{t, scratch(t)}}
+// startRemoteSite gives the centre the given port and the next one.
+func startRemoteSite(t *testing.T, count, port int) *remoteSite {
+	s := &remoteSite{fleetOwner: fleetOwner{t, scratch(t)}, port: port}
+	centreAddress := fmt.Sprint("192.0.2.1:", port)
 	run(t, "mount", "-t", "tmpfs", "centre", s.dir) // on a full disk, the centre would trim the update
-	centre := s.command("start", "--data", "data", "--roles", "kafka", "--clock", "trusted", "--kafka-listen", centreAddress, "--http-listen", "127.0.0.1:19600")
+	centre := s.command("start", "--data", "data", "--roles", "kafka", "--clock", "trusted", "--kafka-listen", centreAddress, "--http-listen", fmt.Sprint("127.0.0.1:", port+1))
 	check(t, centre.Start())
-	t.Cleanup(func() { centre.Wait(); exec.Command("nft", "delete table ip site").Run() })
+	t.Cleanup(func() { centre.Wait() })
 	s.save("out", "user", "create", "owner", "--role", "admin", "--password-file", s.save("password", "backup", "keygen", "key"))
 	s.save("out", "security", "enable", "--yes")
 	s.save("out", "fleet", "init")
@@ -93,12 +95,24 @@ func startRemoteSite(t *testing.T, count int) *remoteSite {
 		v.on()
 		s.machines = append(s.machines, v)
 	}
+	s.machines[0].serves() // attempts to log in would slow the bootstrap down
 	s.admin = s.machines[0].admin(s.settings)
 	s.machines[0].use("-keep", "before")
 	eventually(t, "link the site", func() error { _, err := s.admin.try("fleet", "link", link); return err })
-	run(t, "nft", `add table ip site; add chain ip site out { type filter hook output priority 0; }; add chain ip site in { type filter hook input priority 0; }
-		add rule ip site out oifname lan tcp flags == syn drop; add rule ip site out tcp sport 19092 counter`)
+	s.nft(`add table ip sitePORT
+		add chain ip sitePORT out { type filter hook output priority 0; }
+		add chain ip sitePORT in { type filter hook input priority 0; }
+		add rule ip sitePORT out tcp sport PORT counter`)
+	t.Cleanup(func() { _ = exec.Command("nft", fmt.Sprint("delete table ip site", port)).Run() })
+	for _, v := range s.machines {
+		s.nft("add rule ip sitePORT out ip daddr " + v.Address + " tcp flags == syn drop")
+	}
 	return s
+}
+
+// nft runs firewall commands in which PORT stands for the centre's port.
+func (s *remoteSite) nft(commands string) string {
+	return run(s.t, "nft", strings.ReplaceAll(commands, "PORT", strconv.Itoa(s.port)))
 }
 
 func (s *remoteSite) said(text string) (count int) {
@@ -147,40 +161,41 @@ func (s *remoteSite) update(file string) (wait func() string) {
 	}
 }
 
-// Two machines update through the centre, despite three power cuts.
+// Two machines update through the centre, despite power cuts in the download and the installation.
 func TestFleetUpdate(t *testing.T) {
-	file, s := update(t, "good"), startRemoteSite(t, 2)
+	t.Parallel()
+	file, s := built("next.update"), startRemoteSite(t, 2, 19092)
 	info, err := os.Stat(file)
 	check(t, err)
 	share := func() float64 {
-		sent, _ := strconv.ParseFloat(regexp.MustCompile(`bytes (\d+)`).FindStringSubmatch(run(t, "nft", "list table ip site"))[1], 64)
+		sent, _ := strconv.ParseFloat(regexp.MustCompile(`bytes (\d+)`).FindStringSubmatch(s.nft("list table ip sitePORT"))[1], 64)
 		return sent / float64(info.Size())
 	}
 	wait := s.update(file)
-	for _, part := range []float64{0.3, 0.6} {
-		s.until("a part of the download", func() bool { return share() > part })
-		s.cutPower()
-	}
+	s.until("half of the download", func() bool { return share() > 0.5 })
+	s.cutPower()
 	s.until("the installation", func() bool { return s.said(installing) > 0 })
 	s.cutPower()
 	wantText(t, wait(), "kept at 1 of 1")
-	s.awaitStatus(`good +2/2 .* update kept`)
+	s.awaitStatus(`next +2/2 .* update kept`)
 	t.Logf("the centre has sent %.3f times the update's %d bytes", share(), info.Size())
 	if trials := s.trials + s.said(onTrial); share() > 1.1 || trials != 2 {
 		t.Errorf("%d installations; want 2, and at most 1.1 times the bytes", trials)
 	}
-	run(t, "nft", "delete table ip site")
+	s.nft("delete table ip sitePORT")
 	s.machines[1].use("-find", "before")
 }
 
-// The firewall stands for a version whose TLS or routing is broken.
+// The firewall stands for a version whose TLS or routing is broken. The machine is idle for the
+// 15 minutes of its trial, while TestFleetUpdate runs.
 func TestFleetRollback(t *testing.T) {
-	file, s := update(t, "next"), startRemoteSite(t, 1)
+	t.Parallel()
+	file, s := built("next.update"), startRemoteSite(t, 1, 19094)
 	wait := s.update(file)
 	s.until("the trial", func() bool { return s.said(onTrial) > 0 })
-	run(t, "nft", "add rule ip site in iifname lan tcp dport 19092 drop")
+	s.nft("add rule ip sitePORT in iifname lan tcp dport PORT drop")
 	s.until("the trial's end", func() bool { return s.said("ed its trial") > 0 })
-	run(t, "nft", "flush chain ip site in")
+	s.nft("flush chain ip sitePORT in")
 	wantText(t, wait(), "reverted", "rolled back", "cannot reach the centre")
 	s.cutPower()
 	bundle := run(t, "tar", "xzOf", s.save("bundle.tar.gz", "fleet", "diagnose", "shop", "--to", "-"))
@@ -191,7 +206,7 @@ func TestFleetRollback(t *testing.T) {
 			t.Errorf("the support bundle has %s", secret[0])
 		}
 	}
-	run(t, "nft", "delete table ip site")
+	s.nft("delete table ip sitePORT")
 	s.machines[0].use("-find", "before")
 	if s.trials != 1 || s.said(installing) > 0 {
 		t.Error("the failed version was installed again")

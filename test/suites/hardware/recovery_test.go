@@ -33,10 +33,12 @@ old=$cache/image-COMMIT
 }
 
 func init() {
-	ownPreparations["TestRecoveryFromRelease"] = releaseImage("1fd5b15", "release.img")
+	ownPreparations["TestReleaseWithOldLoader"] = releaseImage("1fd5b15", "release.img")
+	ownPreparations["TestReleaseWithEncryption"] = "test/check/need swtpm_setup swtpm-tools\ntest/check/need curl curl" +
+		releaseImage("5dc0186c", "encrypting.img")
 
 	// The kernel unpacks concatenated archives in turn, so the second /init replaces the first.
-	ownPreparations["TestRecoveryFromPanic"] = `
+	ownPreparations["TestFirstBootAfterPanic"] = `
 test/check/need cpio cpio
 mkdir -p "$1/crash"
 CGO_ENABLED=0 GOOS=linux GOARCH=amd64 go build -trimpath -ldflags '-s -w' -o "$1/crash/init" ./test/suites/hardware/testdata/crash
@@ -47,7 +49,8 @@ truncate -s %4 "$1/initrd-crash"
 
 // A machine that was flashed with the release 1fd5b15 takes this build as an update. Power cuts
 // during the trial take it back with all its data, and a second attempt succeeds.
-func TestRecoveryFromRelease(t *testing.T) {
+func TestReleaseWithOldLoader(t *testing.T) {
+	t.Parallel()
 	const oldKernel, journal = "Linux version 6.1.", "started the commit journal"
 	settings, file := managed(t), bundled(t, built("cairn-amd64.img"))
 	v := newVM(t, machine.Config{Memory: 384, Disk: diskOf(t, flashedFile(t, built("release.img"), settings), gigabyte)})
@@ -103,9 +106,54 @@ func TestRecoveryFromRelease(t *testing.T) {
 	})
 }
 
+// An encrypted machine of the release 5dc0186c, with 256 MB, takes this build as an update, rolls
+// back after power cuts, and keeps it at the second attempt. Its TPM unlocks each version.
+func TestReleaseWithEncryption(t *testing.T) {
+	t.Parallel()
+	s, file := newShop(t, 1, "--tpm"), bundled(t, built("cairn-amd64.img"))
+	options, power := softwareTPM(t)
+	d := diskOf(t, flashedFile(t, built("encrypting.img"), s.settings), gigabyte)
+	v := newVM(t, machine.Config{Disk: d, More: options})
+	boot := func() { cutAll(v); power(); v.on(); v.await("Linux version") }
+	boot()
+	a := s.login(v)
+	wantText(t, a.run("machine", "status"), "version 5dc0186c")
+	s.plant(v, a)
+	s.write(v)
+
+	wantText(t, sendUpdate(v, file), `"ok":true`)
+	v.await(onTrial)
+	s.verify(v)
+	s.write(v)
+	if v.said("passed its trial") > 0 {
+		t.Fatal("the clients took longer than the trial")
+	}
+	for range 3 { // the boot loader's two other attempts, and the fallback
+		boot()
+	}
+	v.await("unlocked by the TPM")
+	s.verify(v)
+	wantText(t, s.login(v).run("machine", "status"), "version 5dc0186c", "in slot a")
+	s.write(v)
+
+	a.run("cluster", "update", file)
+	v.await("passed its trial")
+	wantText(t, a.run("machine", "status"), "in slot b")
+	s.write(v)
+
+	// This build installs updates on an encrypted machine too.
+	wantText(t, sendUpdate(v, file), `"ok":true`)
+	a.awaitOutput("in slot a", "machine", "status")
+	s.verify(v)
+	wantText(t, a.run("user", "list"), s.planted["user"])
+	cutAll(v)
+	s.wantHidden(d)
+}
+
 // A panic of PID 1 is reported after the reboot. The machine also has what packet steering needs:
 // four CPUs, and a gigabit card with one queue.
-func TestRecoveryFromPanic(t *testing.T) {
+func TestFirstBootAfterPanic(t *testing.T) {
+	t.Parallel()
 	const message = "panic: the test's own bug"
 	image := flashedFile(t, built("cairn-amd64.img"), open)
 	v := newVM(t, machine.Config{

@@ -137,6 +137,10 @@ type vm struct {
 func newVM(t testing.TB, cfg machine.Config) *vm {
 	t.Helper()
 	cfg.Board, cfg.Memory, cfg.Processors = cmp.Or(cfg.Board, "amd64"), cmp.Or(cfg.Memory, 256), cmp.Or(cfg.Processors, 1)
+	if cfg.Board == "amd64" {
+		// This CPU lacks AES-NI and AVX2, which QEMU emulates slowly. A later -cpu overrides it.
+		cfg.More = append([]string{"-cpu", "Nehalem"}, cfg.More...)
+	}
 	cfg.Dir, cfg.LAN = scratch(t), lan
 	m, err := machine.New(cfg)
 	check(t, err)
@@ -259,16 +263,5 @@ func (a *admin) run(args ...string) string {
 	return out
 }
 
-// update builds a signed update to a version of that name, and returns its file. More are flags of
-// `cairn-image build`.
-func update(t testing.TB, version string, more ...string) string {
-	t.Helper()
-	dir := scratch(t)
-	image, file := filepath.Join(dir, "image"), filepath.Join(dir, version+".update")
-	run(t, "cairn-image", append([]string{
-		"build", "--board", "amd64", "--version", version, "--cairn", built("cairn-amd64"), "--packages", built("packages"), "--trust", built("update.pub"), "--out", image,
-	}, more...)...)
-	run(t, "cairn-image", "bundle", "--key", built("update.key"), "--out", file, image)
-	check(t, os.Remove(image))
-	return file
-}
+// nextPreparation builds next.img and next.update, which have the version "next".
+const nextPreparation = "\ntest/suites/image/next \"$1\""

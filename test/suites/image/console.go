@@ -14,15 +14,8 @@ import (
 )
 
 // console sends a flashed machine the requests of the web console's page "This machine". The browser
-// tests can only mock their responses.
-func (s *suite) console(ctx context.Context, dir string) error {
-	ctx, cancel := context.WithTimeout(ctx, 8*time.Minute)
-	defer cancel()
-	f, err := s.fleet(ctx, dir, 1)
-	if err != nil {
-		return err
-	}
-	defer cut(f.machines)
+// tests can only mock their responses. The machine runs from slot b, and installs the update again.
+func (f fleet) console(ctx context.Context) error {
 	update, err := os.ReadFile(f.update)
 	if err != nil {
 		return err
@@ -37,9 +30,10 @@ func (s *suite) console(ctx context.Context, dir string) error {
 		{http.MethodGet, "/api/v1/session", nil, http.StatusOK, `"appliance":true`},
 		{http.MethodGet, "/api/v1/topics", nil, http.StatusOK, `"items"`},
 		{http.MethodGet, "/api/v1/appliance", nil, http.StatusOK, `"board":"amd64"`},
+		{http.MethodGet, "/api/v1/appliance", nil, http.StatusOK, `"kept":true`},
 		{http.MethodGet, "/api/v1/appliance/log", nil, http.StatusOK, "Linux version"},
 		{http.MethodGet, "/api/v1/appliance/settings", nil, http.StatusOK, "kafka-listen"},
-		{http.MethodPost, "/api/v1/appliance/update", update[:len(update)/2], http.StatusConflict, "truncated"},
+		{http.MethodPost, "/api/v1/appliance/update", update[:1<<20], http.StatusConflict, "truncated"},
 		{http.MethodPost, "/api/v1/appliance/update", update, http.StatusNoContent, ""},
 	} {
 		code, body, err := f.admin.request(ctx, c.method, c.path, c.body)
@@ -50,7 +44,7 @@ func (s *suite) console(ctx context.Context, dir string) error {
 			return fmt.Errorf("%s %s: got status %d and %.300q, want %d and %q", c.method, c.path, code, body, c.status, c.contains)
 		}
 	}
-	if err := f.admin.awaitVersion(ctx, "next"); err != nil {
+	if err := f.admin.awaitTrial(ctx, "next"); err != nil {
 		return err
 	}
 	fmt.Println("ok     the web console's routes show the machine's status, log and settings, and install an update")
@@ -76,8 +70,8 @@ func (a *admin) request(ctx context.Context, method, path string, body []byte) (
 	return response.StatusCode, body, err
 }
 
-// awaitVersion waits until the machine has booted a version and keeps it.
-func (a *admin) awaitVersion(ctx context.Context, version string) error {
+// awaitTrial waits until the machine runs a version on trial.
+func (a *admin) awaitTrial(ctx context.Context, version string) error {
 	for {
 		attempt, cancel := context.WithTimeout(ctx, 10*time.Second) // a reboot leaves connections open
 		_, body, err := a.request(attempt, http.MethodGet, "/api/v1/appliance", nil)
@@ -86,13 +80,13 @@ func (a *admin) awaitVersion(ctx context.Context, version string) error {
 			Version string
 			Kept    bool
 		}
-		if err == nil && json.Unmarshal(body, &got) == nil && got.Version == version && got.Kept {
+		if err == nil && json.Unmarshal(body, &got) == nil && got.Version == version && !got.Kept {
 			return nil
 		}
 		select {
 		case <-time.After(pollPace):
 		case <-ctx.Done():
-			return fmt.Errorf("the machine does not keep version %s; its last response was %q (%w)", version, body, err)
+			return fmt.Errorf("the machine does not try version %s; its last response was %q (%w)", version, body, err)
 		}
 	}
 }

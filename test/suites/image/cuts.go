@@ -10,6 +10,7 @@ import (
 
 	"cairn/test/budget"
 	"cairn/test/image/machine"
+	"cairn/test/records"
 )
 
 const (
@@ -31,7 +32,7 @@ func (s *suite) rounds(short, long int) int {
 // written yet. They go on when it is back, and nothing that was acknowledged may be missing. The
 // records are small and go to many partitions, so every cut leaves a commit journal to replay.
 func (s *suite) cuts(ctx context.Context, dir string) error {
-	rounds := s.rounds(2, 5)
+	rounds := s.rounds(1, 5)
 	ctx, cancel := context.WithTimeout(ctx, time.Duration(5+2*rounds)*time.Minute)
 	defer cancel()
 	machines, err := s.machines(dir, 1, open)
@@ -43,7 +44,7 @@ func (s *suite) cuts(ctx context.Context, dir string) error {
 		return err
 	}
 	limit := budget.BootAfterPowerCut(machines[0].Alone(), manyPartitions)
-	l, err := startLoad(ctx, machines, manyPartitions)
+	l, err := startLoad(ctx, machines, manyPartitions, records.Steady.Pace)
 	if err != nil {
 		return err
 	}

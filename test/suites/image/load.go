@@ -19,6 +19,9 @@ const (
 	// a rollout, in which three emulated machines also install updates.
 	manyPartitions = 64
 	fewPartitions  = 6
+	// updatePace is the pause between the writes of a client that leaves a machine enough CPU time
+	// to install an update.
+	updatePace = 500 * time.Millisecond
 	// valueBytesMax keeps records small enough for the commit journal, like a sensor's readings.
 	valueBytesMax = 100
 	// sessionTimeout is longer than machines are off: a session that expires would end the writers.
@@ -37,7 +40,7 @@ type load struct {
 	count   int // of machines
 }
 
-func startLoad(ctx context.Context, machines []*machine.Machine, partitions int) (l *load, err error) {
+func startLoad(ctx context.Context, machines []*machine.Machine, partitions int, pace time.Duration) (l *load, err error) {
 	var kafka, zookeeper []string
 	for _, m := range machines {
 		kafka, zookeeper = append(kafka, m.Address+":9092"), append(zookeeper, m.Address+":2181")
@@ -61,10 +64,9 @@ func startLoad(ctx context.Context, machines []*machine.Machine, partitions int)
 	if l.session, err = znodes.StartSession(l.ledger, "/load", sessionTimeout, zookeeper...); err != nil {
 		return l, err
 	}
-	// Machines that share one computer's processors get time for each other.
 	making := records.Steady
 	making.SizeMax = valueBytesMax
-	making.Pace *= time.Duration(len(machines) * len(machines))
+	making.Pace = pace
 	if l.records, err = records.StartLoad(l.ledger, kafka, making, 1); err != nil {
 		return l, err
 	}

@@ -48,14 +48,11 @@ var parts = []part{
 	{"recovery", (*suite).recovery, false, false},
 	{"three", (*suite).three, false, false},
 	{"tutorial", (*suite).logTutorial, false, false},
-	{"transform", (*suite).transform, false, false},
-	{"sitefile", (*suite).siteFile, false, false},
 	{"services", (*suite).services, false, false},
 	{"cuts", (*suite).cuts, false, false},
 	{"blackouts", (*suite).blackouts, false, false},
 	{"moments", (*suite).moments, false, false},
 	{"updates", (*suite).updates, false, false},
-	{"console", (*suite).console, false, false},
 	{"rollout", (*suite).rollout, false, true},
 }
 

@@ -11,7 +11,7 @@ import (
 )
 
 // services uses MQTT, a share group and the schema registry of a machine, over TLS and at a floating
-// address.
+// address. The same machine applies a site file and runs a transform.
 func (s *suite) services(ctx context.Context, dir string) error {
 	ctx, cancel := context.WithTimeout(ctx, 8*time.Minute)
 	defer cancel()
@@ -24,11 +24,17 @@ func (s *suite) services(ctx context.Context, dir string) error {
 		return err
 	}
 	defer cut(machines)
+	if err := addSiteFile(ctx, dir, machines[0].Disk()); err != nil {
+		return err
+	}
 	if err := together(ctx, machines); err != nil {
 		return err
 	}
 	shell, err := s.adminShell(ctx, dir, machines[0])
 	if err != nil {
+		return err
+	}
+	if err := checkSiteFile(ctx, shell, machines[0].Disk()); err != nil {
 		return err
 	}
 	const variables = `FLOATING=` + machine.UnusedAddress + `; REGISTRY=https://$FLOATING:8081
@@ -41,5 +47,5 @@ CURL_LOGIN="--cacert ca.pem -u admin:$(cat password)" MQTT_LOGIN="--cafile ca.pe
 		return err
 	}
 	fmt.Println("ok     MQTT, a share group and the schema registry work, at a floating address")
-	return nil
+	return transform(ctx, shell)
 }

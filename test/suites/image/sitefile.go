@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"os/exec"
-	"time"
 
 	"cairn/test/clients"
 	"cairn/test/image/disk"
@@ -21,41 +20,24 @@ echo 'site = "shop7"' >site-variables.toml
 umask 077; mkdir secrets; echo ` + siteSecret + ` >secrets/till
 mcopy -s -i image@@4M site.toml site-variables.toml secrets ::`
 
-// siteFile boots a machine with a site file on its boot partition.
-func (s *suite) siteFile(ctx context.Context, dir string) error {
-	ctx, cancel := context.WithTimeout(ctx, 8*time.Minute)
-	defer cancel()
-	_, settings, err := s.settings(ctx, dir, 1)
-	if err != nil {
-		return err
-	}
-	machines, err := s.machines(dir, 1, settings)
-	if err != nil {
-		return err
-	}
-	defer cut(machines)
-	m := machines[0]
+// addSiteFile puts a site file on the boot partition of the image in dir, from which d reads.
+func addSiteFile(ctx context.Context, dir string, d *disk.Disk) error {
 	copying := exec.CommandContext(ctx, "sh", "-ec", copySiteFile)
 	copying.Dir = dir
 	if out, err := copying.CombinedOutput(); err != nil {
 		return fmt.Errorf("copy the site file: %w: %s", err, out)
 	}
-	if err := expectSecret(m.Disk(), true); err != nil {
-		return err
-	}
-	if err := together(ctx, machines); err != nil {
-		return err
-	}
-	shell, err := s.adminShell(ctx, dir, m)
-	if err != nil {
-		return err
-	}
+	return expectSecret(d, true)
+}
+
+// checkSiteFile waits until the machine has applied the site file and erased its secret.
+func checkSiteFile(ctx context.Context, shell func(script, want string) error, d *disk.Disk) error {
 	if err := clients.Until(ctx, func() error {
 		return shell("cairn diff site.toml --var site=shop7; cairn topic list", "shop7-orders")
 	}); err != nil {
 		return err
 	}
-	if err := clients.Until(ctx, func() error { return expectSecret(m.Disk(), false) }); err != nil {
+	if err := clients.Until(ctx, func() error { return expectSecret(d, false) }); err != nil {
 		return err
 	}
 	fmt.Println("ok     the site file is applied, and its secret is nowhere on the disk")

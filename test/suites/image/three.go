@@ -101,6 +101,7 @@ func (s *suite) machines(dir string, count int, settings string) ([]*machine.Mac
 	for i := range count {
 		m, err := machine.New(machine.Config{
 			Board: "amd64", Memory: 256, Processors: 1, Disk: disk.New(image, diskSize), Dir: filepath.Join(dir, fmt.Sprint(i+1)), LAN: s.lan,
+			More: []string{"-cpu", "Nehalem"}, // TLS would use AES-NI and AVX2, which QEMU emulates slowly
 		})
 		if err != nil {
 			return nil, err

@@ -3,33 +3,14 @@ package main
 import (
 	"context"
 	"fmt"
-	"time"
 
 	"cairn/test/clients"
 )
 
 // transform runs a transform on a machine of 256 MB, where cairn is the first process. One record
 // exhausts the child's memory, and another one its time.
-func (s *suite) transform(ctx context.Context, dir string) error {
-	ctx, cancel := context.WithTimeout(ctx, 6*time.Minute)
-	defer cancel()
-	_, settings, err := s.settings(ctx, dir, 1)
-	if err != nil {
-		return err
-	}
-	machines, err := s.machines(dir, 1, settings)
-	if err != nil {
-		return err
-	}
-	defer cut(machines)
-	if err := together(ctx, machines); err != nil {
-		return err
-	}
-	shell, err := s.adminShell(ctx, dir, machines[0])
-	if err != nil {
-		return err
-	}
-	err = shell(`cairn topic create in; cairn produce in 1 1500000000 0 2
+func transform(ctx context.Context, shell func(script, want string) error) error {
+	err := shell(`cairn topic create in; cairn produce in 1 1500000000 0 2
 cairn transform create repeat --from in --to out --jq 'if . == 0 then last(repeat(1)) else "x" * . end'`, "Created transform")
 	if err == nil {
 		err = clients.Until(ctx, func() error { return shell("cairn transform list | tr -s ' '", "repeat in out RUNNING 0 2 2") })

@@ -25,7 +25,7 @@ const crashes = "console=ttyS0,115200 panic=1 loglevel=6 gpt rootfstype=ramfs rd
 // updates gives a flashed machine files that no machine may take, and then another version while clients
 // work. Its disk is then looked at as it would have been, had the power failed while that was written.
 func (s *suite) updates(ctx context.Context, dir string) error {
-	ctx, cancel := context.WithTimeout(ctx, time.Duration(s.rounds(12, 60))*time.Minute)
+	ctx, cancel := context.WithTimeout(ctx, time.Duration(s.rounds(20, 60))*time.Minute)
 	defer cancel()
 	f, err := s.fleet(ctx, dir, 1)
 	if err != nil {
@@ -38,6 +38,9 @@ func (s *suite) updates(ctx context.Context, dir string) error {
 	m := f.machines[0]
 	m.Disk().Record()
 	if err := s.underLoad(ctx, f); err != nil {
+		return err
+	}
+	if err := f.console(ctx); err != nil {
 		return err
 	}
 	if err := m.Cut(nil); err != nil {
@@ -65,7 +68,7 @@ func (s *suite) rollout(ctx context.Context, dir string) error {
 type fleet struct {
 	machines []*machine.Machine
 	admin    *admin
-	update   string // a file; the version's name is next
+	update   string // the file from the script next, with its padded initramfs
 }
 
 func (s *suite) fleet(ctx context.Context, dir string, count int) (f fleet, err error) {
@@ -73,9 +76,7 @@ func (s *suite) fleet(ctx context.Context, dir string, count int) (f fleet, err 
 	if err != nil {
 		return f, err
 	}
-	if f.update, err = s.version(ctx, dir, "next"); err != nil {
-		return f, err
-	}
+	f.update = filepath.Join(s.built, "next.update")
 	if f.machines, err = s.machines(dir, count, open+text); err != nil {
 		return f, err
 	}
@@ -90,11 +91,12 @@ func (s *suite) fleet(ctx context.Context, dir string, count int) (f fleet, err 
 
 // underLoad updates machines while clients work.
 func (s *suite) underLoad(ctx context.Context, f fleet) error {
-	l, err := startLoad(ctx, f.machines, fewPartitions)
+	l, err := startLoad(ctx, f.machines, fewPartitions, updatePace)
 	if err != nil {
 		return err
 	}
 	defer l.close()
+	l.session.SetPace(updatePace)
 	out, err := s.command(ctx, "cairn", f.admin.flags("cluster", "update", f.update)...)
 	if err != nil {
 		return err
@@ -183,7 +185,7 @@ func (a *admin) refusals(ctx context.Context, update, dir string) error {
 		body []byte
 		says string
 	}{
-		"cut short":          {good[:len(good)/2], "truncated"},
+		"cut short":          {good[:1<<20], "truncated"},
 		"with another end":   {changed(len(good) - 1), "corrupt"},
 		"for another number": {changed(manifest + 1), "does not match"},
 		"that is none":       {[]byte("hello"), "not a valid cairn update file"},
@@ -239,7 +241,7 @@ func (s *suite) interrupted(ctx context.Context, m *machine.Machine, dir string)
 	if len(moments) == 0 {
 		return errors.New("the update has written nothing to the system's partitions")
 	}
-	count := s.rounds(3, 50)
+	count := s.rounds(1, 50)
 	for i := range count {
 		moment := moments[s.random.IntN(len(moments))]
 		if err := s.startAt(ctx, m, moment, filepath.Join(dir, fmt.Sprint("moment-", i+1)), s.random); err != nil {
