@@ -23,7 +23,7 @@ func WithAdminHash(file []byte, hash string) (string, error) {
 // AfterReset returns the cairn.toml that a factory reset keeps.
 func AfterReset(file []byte, r settings.Reset) (string, error) {
 	return editSettings(file, func(_ string, all map[string]any) {
-		dropKeys(all, "secret", "admin")
+		dropKeys(all, "secret", "admin", "require-data")
 		all["secret"], all["admin"] = r.Secret, map[string]any{"setup": true, "secure": r.Secure}
 		if r.Alone {
 			dropKeys(all, "expect", "join")

@@ -5,7 +5,6 @@
 package doctor
 
 import (
-	"cairn/engine/api"
 	"cmp"
 	"fmt"
 	"maps"
@@ -15,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"cairn/engine/api"
 	"cairn/engine/broker/catalog"
 	"cairn/engine/broker/settings"
 	"cairn/engine/broker/txn"
@@ -249,7 +249,7 @@ func (d *diagnosis) members(c ensemble.Cluster) {
 		switch {
 		case m.State == "waiting":
 			d.addf(Note, codeNodeNotJoined, about(m.Server),
-				"node %d at %s has not joined the ensemble: start it, or remove it with `cairn cluster remove %d`", m.Server, m.Peer, m.Server)
+				"node %d at %s has not joined the ensemble: start it, see its own findings if it runs, or remove it with `cairn cluster remove %d`", m.Server, m.Peer, m.Server)
 		case m.State == "leaving":
 		case !m.Alive:
 			d.addf(Bad, codeNodeUnreachable, about(m.Server),

@@ -35,10 +35,14 @@ func (d *diagnosis) incidents(all quorum.Incidents) {
 				"node %d has returned without at least %s that it had acknowledged, from index %d: its disk has lost flushed writes, or was restored "+
 					"from an older copy. Unless that was intended, replace the disk. %s", i.Server, entries, i.First, acceptIncidents)
 		case quorum.IncidentDiverged:
+			cause := oneOf(i.Others) + " has returned with an older disk"
+			if i.Recovery {
+				cause = "The cluster was recovered from a node with an older log"
+			}
 			d.addf(Bad, codeZnodeWritesLost, subject,
 				"znode writes are lost, which may include changes to topics, users and ACLs: node %d had committed at least %s that the "+
-					"other nodes lacked when they elected a leader without it. %s has returned with an older disk. %s. %s",
-				i.Server, entries, oneOf(i.Others), keptOn(i), acceptIncidents)
+					"other nodes lacked when they elected a leader without it. %s. %s. %s",
+				i.Server, entries, cause, keptOn(i), acceptIncidents)
 		case quorum.IncidentUnconfirmed:
 			d.addf(Note, codeZnodeWritesUnconfirmed, subject,
 				"the other nodes elected a leader without node %d, and replaced %s at the end of its log. Those writes were acknowledged "+

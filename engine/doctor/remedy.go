@@ -33,6 +33,7 @@ func pathOf(segments ...string) (path string) {
 var places = []struct{ prefixes, page, command string }{
 	{"corruption- data- partitions-corrupt raft-log- znode-writes- records-set-aside logs-orphaned", "/scrub", "scrub --status"},
 	{"partitions-", "/topics", "status"},
+	{"quorum-lost", "/recovery", "status"},
 	{"topic min-isr- unclean- records- key-index-", "/topics", "topic list"},
 	{"transactions-", "/transactions", "transaction hanging"},
 	{"mqtt-acls-", "/acls/mqtt", "security status"},

@@ -88,6 +88,8 @@ func (o *owner) survey(result chan<- membership.Survey) {
 			o.e.onLoop(func(*owner) {
 				if a := new(membership.Answer); err == nil && json.Unmarshal(response, a) == nil {
 					s.Others[server] = a
+				} else if errors.Is(err, ErrSuperseded) {
+					s.Others[server] = &membership.Answer{Standing: membership.StandingRemoved, Led: true}
 				}
 				delete(requests, server)
 				if len(requests) == 0 {

@@ -23,6 +23,9 @@ var errNoResponse = errors.New("the node sent an empty response")
 // Ask sends a request to another node and returns the response. It can block for several seconds,
 // so call it on a separate goroutine.
 func (l *Link) Ask(p Protocol, to uint64, request []byte) ([]byte, error) {
+	if l.supersedes(to) {
+		return nil, ErrSuperseded
+	}
 	throughTunnel := func(kind byte) ([]byte, error) {
 		b, err := l.tunnel.ask(kind, p, to, request)
 		if err != nil {

@@ -117,18 +117,19 @@ type Link struct {
 	lastHost map[uint64]string // the host from which each node last connected with a valid key
 	// newestTurn is the accept sequence number (door.Guest.Turn) of the newest incoming connection
 	// in use, for each peer, protocol and kind.
-	newestTurn map[laneID]uint64
-	refusals   map[refusal]time.Time // when each rejection was last logged
-	keys       Keys
-	attempts   attempts
-	wrongNode  map[target]time.Time // when a machine with the wrong key last responded at an address
-	revoked    map[uint64]bool      // see noteRevoked
-	rejectedBy map[uint64]bool      // nodes that have rejected this node's key
-	doubledBy  map[uint64]time.Time // when each node last reported another machine with this node's key
-	ensemble   string               // id of this node's ensemble
-	former     []string             // its ids before each recovery
-	started    bool
-	closed     bool
+	newestTurn   map[laneID]uint64
+	refusals     map[refusal]time.Time // when each rejection was last logged
+	keys         Keys
+	attempts     attempts
+	wrongNode    map[target]time.Time // when a machine with the wrong key last responded at an address
+	revoked      map[uint64]bool      // see noteRevoked
+	rejectedBy   map[uint64]bool      // nodes that have rejected this node's key
+	doubledBy    map[uint64]time.Time // when each node last reported another machine with this node's key
+	ensemble     string               // id of this node's ensemble
+	former       []string             // its ids before each recovery
+	supersededBy uint64               // a node that has responded with ErrSuperseded, or 0
+	started      bool
+	closed       bool
 }
 
 type laneID struct {

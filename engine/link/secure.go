@@ -215,6 +215,9 @@ func (l *Link) noteRejection(to uint64, err error) error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if v == verdictSuperseded {
+		l.supersededBy = to
+	}
 	if cause != nil {
 		l.rejectedBy[to] = true
 		return fmt.Errorf("the other node rejected this machine's key: that node is still bootstrapping, or this node was removed, was evicted, or has reconnected too often: %w", cause)
@@ -223,6 +226,14 @@ func (l *Link) noteRejection(to uint64, err error) error {
 		delete(l.rejectedBy, to)
 	}
 	return err
+}
+
+// supersedes reports whether a node has responded with ErrSuperseded on any connection. A request
+// could not find that out by itself, because the redials use up the node's allowance of handshakes.
+func (l *Link) supersedes(node uint64) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return node != 0 && l.supersededBy == node
 }
 
 // Shunned reports whether all peers reject this machine's key.

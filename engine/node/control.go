@@ -1,7 +1,6 @@
 package node
 
 import (
-	"cairn/platform/appliance/status"
 	"context"
 	"io"
 	"slices"
@@ -22,6 +21,7 @@ import (
 	"cairn/engine/internal/control/zkconfig"
 	"cairn/engine/internal/storage/scrub"
 	"cairn/engine/strain"
+	"cairn/platform/appliance/status"
 )
 
 func (n *Node) openAccounts() (err error) {

@@ -59,6 +59,9 @@ func TestRecordsThatTheSurvivorLackedAreSetAside(t *testing.T) {
 	if kept, _ := filepath.Glob(filepath.Join(s.configs[1].Data, broker.TopicsDir, "t-*.diverged-stray")); len(kept) != 6 {
 		t.Errorf("set aside: %v", kept)
 	}
+	if got := s.awaitFinding(3, "znode-writes-lost"); !strings.Contains(got, "was recovered") || strings.Contains(problems(s.nodes[3]), "that disk") {
+		t.Errorf("the findings blame a disk: %s", problems(s.nodes[3]))
+	}
 }
 
 func TestRemovedMajorityIsFencedWhenItReturns(t *testing.T) {
@@ -80,5 +83,9 @@ func TestRemovedMajorityIsFencedWhenItReturns(t *testing.T) {
 		if got := s.trouble(id); !strings.Contains(got, "that cluster has removed it") {
 			t.Errorf("node %d says %q", id, got)
 		}
+		s.eventually("the recovered node is a rival", func() bool {
+			survey, err := s.nodes[id].ensemble.Survey(inTime(t))
+			return err == nil && len(survey.Rivals()) == 1 && survey.CheckRejoin() != nil
+		})
 	}
 }

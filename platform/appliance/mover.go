@@ -1,7 +1,6 @@
 package appliance
 
 import (
-	"cairn/platform/appliance/internal/boot"
 	"context"
 	"encoding/json"
 	"errors"
@@ -14,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"cairn/platform/appliance/gpt"
+	"cairn/platform/appliance/internal/boot"
 	"cairn/platform/appliance/internal/luks"
 	"cairn/platform/appliance/internal/move"
 	"cairn/platform/appliance/internal/treecopy"

@@ -1,13 +1,13 @@
 package appliance
 
 import (
-	"cairn/platform/appliance/internal/boot"
 	"errors"
 	"fmt"
 	"os"
 	"slices"
 	"time"
 
+	"cairn/platform/appliance/internal/boot"
 	"cairn/platform/appliance/internal/move"
 	"cairn/platform/appliance/settings"
 	"cairn/platform/appliance/status"

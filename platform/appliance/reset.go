@@ -62,15 +62,16 @@ func (m *machine) settingsAfterReset(node status.Membership) ([]byte, error) {
 		return file, err
 	}
 	s, err := m.program.Settings(file)
+	onTrial, losesPolicy := m.versions.waits.Load() != nil, node.Secured && node.Members <= 1
 	switch {
 	case err != nil:
 		return nil, err
-	case s.Admin.Name != "" && (s.Admin.Secure || !node.Secured), s.Secret == "" && (!node.Secured || node.Members > 1):
+	case s.Admin.Name != "" && (s.Admin.Secure || !node.Secured), (s.Secret == "" || onTrial) && !losesPolicy:
 		return file, nil
 	case s.Secret == "":
 		return nil, errors.New("these settings have no join secret, so no admin could log in under the security policy: " +
 			"add a secret, or reset the machine without its settings")
-	case m.versions.waits.Load() != nil:
+	case onTrial:
 		return nil, errors.New("this version is on trial, and the previous one may reject the kept settings: retry after the trial")
 	}
 	text, err := m.program.AfterReset(file, settings.Reset{Secret: cmp.Or(node.Secret, s.Secret), Alone: node.Members == 1, Secure: node.Secured || s.Admin.Secure})

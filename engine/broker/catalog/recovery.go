@@ -1,6 +1,8 @@
 package catalog
 
-import "cmp"
+import (
+	"cmp"
+)
 
 // After a recovery from quorum loss, the metadata may lack changes that the absent nodes had
 // committed. The functions in this file skip the values that those nodes may have used.
@@ -11,7 +13,7 @@ import "cmp"
 // znode's last change.
 func AdvanceState(data []byte, zxid int64, gap int32) ([]byte, error) {
 	s, err := decodeState(data)
-	s.LeaderEpoch += gap
+	s.LeaderEpoch += max(gap, recoveryGapMin)
 	s.CheckedZxid, s.Unproven = cmp.Or(s.CheckedZxid, zxid), Unproven{Epoch: s.LeaderEpoch}
 	return EncodeState(s), err
 }
@@ -24,3 +26,9 @@ func AdvanceProducerIDs(data []byte, gap int32) []byte {
 	b.End = b.Start
 	return EncodeProducerIDBlock(b)
 }
+
+// recoveryGapMin is the least gap. No replica misses half as many elections.
+const recoveryGapMin = 1 << 16
+
+// SpansRecovery reports whether a recovery lies between two leader epochs of a partition.
+func SpansRecovery(earlier, later int32) bool { return int64(later)-int64(earlier) > recoveryGapMin/2 }

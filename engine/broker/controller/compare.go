@@ -175,14 +175,14 @@ func responsesOf(s *catalog.Snapshot, f *facts, t *catalog.Topic, p *catalog.Par
 
 // outvoted reports whether two other logs end alike, later than e but in a lower epoch. One of these
 // is complete. The log e may be an old state with records that were truncated since, and would
-// otherwise win by its epoch.
+// otherwise win by its epoch. Logs from before a recovery outvote nothing that was written after it.
 func (v *responses) outvoted(e logEnd) bool {
 	seen := map[logEnd]bool{}
 	for _, other := range v.ends {
 		if seen[other] {
 			return true
 		}
-		seen[other] = other.epoch < e.epoch && other.offset > e.offset
+		seen[other] = other.epoch < e.epoch && other.offset > e.offset && !catalog.SpansRecovery(other.epoch, e.epoch)
 	}
 	return false
 }

@@ -216,3 +216,11 @@ func TestContestMakesAllCandidatesUnverified(t *testing.T) {
 		checkScenes(t, request(change), map[string]string{"": want})
 	}
 }
+
+func TestOldLogsDoNotOutvoteARecoveredOne(t *testing.T) {
+	old := logEnd{epoch: 7, offset: 150}
+	v := responses{ends: map[int32]logEnd{1: old, 2: old}}
+	if !v.outvoted(logEnd{epoch: 8, offset: 110}) || v.outvoted(logEnd{epoch: 1<<16 + 1, offset: 110}) {
+		t.Error("want only the log without a recovery to be outvoted")
+	}
+}

@@ -95,11 +95,16 @@ func flushesAll(t *catalog.Topic, cp *catalog.Partition) bool {
 	return cp != nil && t.Settings.Flushed && !cp.Unflushed
 }
 
+// predatesRecovery reports whether a log may have records that the recovered cluster never had.
+func predatesRecovery(p *part, cp *catalog.Partition) bool {
+	return catalog.SpansRecovery(p.replica.View().Position().LastEpoch, cp.Unproven.Epoch)
+}
+
 // opened is step 1 for a log that was opened at startup.
 func (w peerOffsets) opened(o *owner, p *part) {
 	v, cp := p.replica.View(), p.topic.Partition(p.tp.Partition)
 	p.openedEnd = new(v.End)
-	if !flushesAll(p.topic, cp) {
+	if !flushesAll(p.topic, cp) || predatesRecovery(p, cp) {
 		return
 	}
 	end, restarted := v.End, o.applied.Unverified(p.topic, cp)
@@ -164,7 +169,7 @@ func (w peerOffsets) departures(o *owner, before, after *catalog.Snapshot, was *
 				continue
 			}
 			p, leader := o.parts[seglog.TopicPartition{Topic: was.Name, Partition: cp.Index}], before.LeaderOf(cp)
-			if p == nil || p.phase != phaseOpen || p.topicID != was.ID || !flushesAll(was, cp) || (leader != self && leader != id) {
+			if p == nil || p.phase != phaseOpen || p.topicID != was.ID || !flushesAll(was, cp) || (leader != self && leader != id) || predatesRecovery(p, cp) {
 				continue
 			}
 			hw := p.replica.View().HighWatermark

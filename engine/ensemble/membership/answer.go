@@ -20,7 +20,7 @@ type Tree struct {
 // the request requires.
 func (m *Members) Answer(q *Question, t Tree) ([]byte, Action) {
 	a, act := m.status(q, t)
-	a.Disk, a.Ensemble = m.disk.Name, m.disk.Ensemble
+	a.Disk, a.Ensemble, a.End = m.disk.Name, m.disk.Ensemble, m.identity.Ends[q.Ensemble]
 	a.Kin, a.Led = m.relation(q) == relationSame, m.raft.Lead != 0
 	a.Leads = new(m.raft.Ready && !t.Isolated)
 	if a.Kin {

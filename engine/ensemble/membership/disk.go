@@ -124,7 +124,7 @@ func ReadDisk(in Directory) (Disk, error) {
 	if d.Corrupt {
 		return newDisk(in, Disk{Corrupt: true, Servers: d.Servers, Changed: d.Changed, Keys: d.Keys, Incidents: d.Incidents})
 	}
-	return newDisk(in, Disk{Left: d.Left})
+	return newDisk(in, Disk{Left: d.Left, Incidents: slices.DeleteFunc(d.Incidents, func(i quorum.Incident) bool { return !i.Recovery })})
 }
 
 // newDisk gives the data directory a new identity: it generates a new random name and writes

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"cairn/engine/ensemble/quorum"
 )
 
 // A recovery gives the ensemble a new id. The absent members still have the old one, and enough of
@@ -38,10 +40,14 @@ func (f Fence) String() string {
 	switch {
 	case f.By == 0:
 		return ""
+	case f.Removed && f.Split:
+		advice = "that cluster has removed it, but it may hold acknowledged writes: to read them, run `cairn machine recover` " +
+			"in a network without clients, before you erase it and add it as a new node"
 	case f.Removed:
 		advice = "that cluster has removed it, so switch it off, or erase it and add it as a new node"
 	case f.Split:
-		advice = "both may have accepted writes since, so keep or discard its data with `cairn cluster rejoin`"
+		advice = "both may have accepted writes since, so set its data aside with `cairn machine rejoin --discard`, " +
+			"or keep it as a separate cluster with `cairn machine recover`"
 	}
 	return fmt.Sprintf("this node is fenced, because node %d belongs to a cluster that was recovered without it; %s", f.By, advice)
 }
@@ -96,4 +102,12 @@ func (m *Members) checkFence(server uint64, response []byte, err error) Action {
 		return Action{End: err}
 	}
 	return Action{End: errors.Join(ErrRejoin, ErrSuperseded)}
+}
+
+// reportUnrecovered reports the committed entries after the last one that a recovery has kept, and
+// has the log quarantined.
+func (m *Members) reportUnrecovered(end uint64) {
+	if committed := m.raft.Log.Committed(); end != 0 && committed > end {
+		m.disk.report(quorum.Incident{Kind: quorum.IncidentDiverged, Server: m.cfg.Server, First: end + 1, Last: committed, Recovery: true})
+	}
 }

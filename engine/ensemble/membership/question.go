@@ -1,6 +1,8 @@
 package membership
 
-import "encoding/json"
+import (
+	"encoding/json"
+)
 
 // Question is a membership request from one node to another. It is sent as JSON.
 type Question struct {
@@ -78,6 +80,8 @@ type Answer struct {
 	Ensemble string `json:"ensemble,omitempty"`
 	Led      bool   `json:"led,omitempty"`
 	Kin      bool   `json:"kin,omitempty"`
+	// End is the requester's entry in quorum.Identity.Ends, or 0.
+	End uint64 `json:"end,omitempty"`
 	// Leads reports whether the responder is the leader. Older builds omit it.
 	Leads *bool `json:"leads,omitempty"`
 	// Entries is one chunk of the encoded log entries that Question.Entries requested. EntriesBytes

@@ -86,6 +86,8 @@ func (s Survey) CheckRejoin() error {
 		return errors.New("this node has a leader, and need not rejoin")
 	case s.Own.Log == nil:
 		return errors.New("this node has no log to set aside, and joins by itself")
+	case s.Fence.Removed:
+		return errors.New("the recovered cluster has removed this node: erase it, and add it as a new node")
 	case len(s.Rivals()) == 0:
 		return errors.New("no other cluster with a leader accepts this node, so its data may be the last copy")
 	}

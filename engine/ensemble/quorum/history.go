@@ -78,6 +78,8 @@ type Incident struct {
 	Others []uint64 `json:"others,omitempty"`
 	// Kept is the path on the member at which the entries are kept, if they are.
 	Kept string `json:"kept,omitempty"`
+	// Recovery means that the cause is a recovery from quorum loss, and not a disk.
+	Recovery bool `json:"recovery,omitempty"`
 }
 
 // Entries returns the number of entries that are known to be affected.

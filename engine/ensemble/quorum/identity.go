@@ -20,6 +20,8 @@ type Identity struct {
 	// Was lists the ids that the ensemble had before each recovery, newest first. A node that still
 	// has such an id abandons its log and rejoins as a new member.
 	Was []string `json:"was,omitempty"`
+	// Ends has, for ids in Was, the index of the last entry that the recovery has kept.
+	Ends map[string]uint64 `json:"ends,omitempty"`
 	// HTTPData means that the HTTP ports have served data since the ensemble was bootstrapped. In any
 	// other ensemble, they may have been opened on the assumption that they serve none.
 	HTTPData bool `json:"http_data,omitempty"`
@@ -53,7 +55,11 @@ func (i Identity) Renamed(id string) Identity {
 		return Identity{ID: id}
 	}
 	was := slices.Insert(slices.Clone(i.Was), 0, i.ID)
-	return Identity{ID: id, Was: was[:min(len(was), wasMax)], HTTPData: i.HTTPData}
+	was, ends := was[:min(len(was), wasMax)], map[string]uint64{}
+	for _, old := range was {
+		ends[old] = i.Ends[old]
+	}
+	return Identity{ID: id, Was: was, Ends: ends, HTTPData: i.HTTPData}
 }
 
 // Has reports whether id is the ensemble's current id or an id that it had before a recovery.

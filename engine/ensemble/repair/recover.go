@@ -71,7 +71,7 @@ func (s *Survivor) Recover() (Recovery, error) {
 	}
 	id.Index++
 	id.Term++
-	own, err := s.voteAlone(&out)
+	own, err := s.voteAlone(&out, id.Index-1)
 	if err != nil {
 		return out, err
 	}
@@ -81,7 +81,7 @@ func (s *Survivor) Recover() (Recovery, error) {
 
 // voteAlone updates the tree for the recovery: the ensemble gets a new id, and every server gets a
 // new raft id, so the other servers must rejoin. It returns this node's new raft id.
-func (s *Survivor) voteAlone(out *Recovery) (uint64, error) {
+func (s *Survivor) voteAlone(out *Recovery, lastIndex uint64) (uint64, error) {
 	roster, servers, err := s.alone()
 	if err != nil {
 		return 0, err
@@ -89,6 +89,9 @@ func (s *Survivor) voteAlone(out *Recovery) (uint64, error) {
 	identity, err := membership.Renamed(s.Tree, s.Random)
 	if err != nil {
 		return 0, err
+	}
+	if len(identity.Was) > 0 {
+		identity.Ends[identity.Was[0]] = lastIndex
 	}
 	own, _ := roster.Member(s.Server)
 	roster, _ = roster.Claim(own.Raft, s.Disk.Name)

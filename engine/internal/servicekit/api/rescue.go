@@ -29,12 +29,13 @@ func (a *API) isJoinSecret(text string) bool {
 // rescueMay reports whether a rescue session may send a request. It cannot create users, because
 // only the setup may give a cluster its first admin in a browser.
 func rescueMay(r *http.Request) bool {
-	group, _, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, Prefix+"/"), "/")
+	path := strings.TrimPrefix(r.URL.Path, Prefix) // that of a ticket has no prefix
+	group, _, _ := strings.Cut(strings.TrimPrefix(path, "/"), "/")
 	switch group {
 	case "session", "downloads":
 		return true
 	case "users":
 		return r.Method == http.MethodGet || r.Method == http.MethodPatch
 	}
-	return rescue.IsMachineRoute(r.URL.Path)
+	return rescue.IsMachineRoute(Prefix + path)
 }

@@ -50,7 +50,7 @@ func (n *routes) planRecovery(ctx context.Context, _ *struct{}) (v1.RecoveryPlan
 		Node: n.id, Ensemble: s.Own.Ensemble, Quorum: s.Own.Led, Fence: s.Fence.String(),
 		RecoveryRefusal: refusalText(s.CheckRecovery()), RejoinRefusal: refusalText(s.CheckRejoin()),
 		Absent: api.Convert(s.Absent(), describe), Rivals: api.Convert(s.Rivals(), describe),
-		Losses: []string{"Records, znodes and changes of topics, users and ACLs that have not reached this node. " +
+		Losses: []string{"Records, znodes and changes of topics, users, ACLs and secrets that have not reached this node. " +
 			"If it was offline before the others failed, that is everything since then."},
 	}
 	if newest := s.Newest(); newest != 0 {

@@ -13,8 +13,9 @@ import (
 
 const recoveredNext = `The node restarts as the only voter. Then:
 1. Switch on every machine that still works. It rejoins by itself.
-2. Remove the others with ` + "`cairn cluster remove`" + `, so that writes succeed again.
-3. Run ` + "`cairn doctor`."
+2. Remove the others with ` + "`cairn cluster remove`" + `. Lower explicit replication factors, or add nodes.
+3. Repeat any eviction, password change or secret rotation that this node has missed.
+4. Run ` + "`cairn doctor`."
 
 func machineRecover() *cobra.Command {
 	c := &cobra.Command{
@@ -49,6 +50,9 @@ func machineRecover() *cobra.Command {
 
 func describeRecovery(plan api.RecoveryPlan) string {
 	var text strings.Builder
+	if plan.Fence != "" {
+		fmt.Fprintf(&text, "Warning: %s.\n", plan.Fence)
+	}
 	for _, n := range plan.Absent {
 		fmt.Fprintf(&text, "Node %d at %s does not respond, and must be off.\n", n.Node, n.Host)
 	}

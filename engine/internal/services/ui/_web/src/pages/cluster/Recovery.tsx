@@ -26,7 +26,7 @@ export function Repairs({ plan }: { plan: RecoveryPlan }) {
     <>
       {plan.fence && (
         <Notice tone="bad">
-          <Message text={capitalize(plan.fence.replace(/ with `cairn [^`]*`$/, ''))} />
+          <Message text={capitalize(plan.fence.replace(/ with `cairn [^`]*`/g, ''))} />
         </Notice>
       )}
       {!plan.rejoin_refusal && <Rejoin plan={plan} />}
@@ -89,7 +89,7 @@ function Rejoin({ plan }: { plan: RecoveryPlan }) {
   const rejoin = () =>
     confirm({
       title: `Set the data of node ${plan.node} aside?`,
-      body: 'What only this node has stays on its disk, but clients can no longer read it.',
+      body: 'What only this node has is set aside on its disk. Its records return only to partitions that have had no write since the recovery.',
       action: 'Rejoin and restart',
       typed: 'rejoin',
       run: () => api('POST /cluster/rejoin').then(restarts),
@@ -122,6 +122,8 @@ function NextSteps({ plan }: { plan: RecoveryPlan }) {
         <li>
           If the page <a href={href(['topics'])}>Topics</a> shows partitions without a leader, recover them there.
         </li>
+        <li>If a topic has an explicit replication factor, lower it or add nodes.</li>
+        <li>Repeat any eviction, password change or secret rotation that this node has missed.</li>
         <li>If you have audited topics, give them new origins before producers resume.</li>
       </ol>
     </Card>
