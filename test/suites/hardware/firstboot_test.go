@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"cairn/platform/appliance/gpt"
 	"cairn/test/image/machine"
 )
 
@@ -159,4 +160,23 @@ func TestFirstBootAfterReset(t *testing.T) {
 	if files, _ := try(t, "mdir", "-b", "-i", file+setupAt); strings.Contains(files, "cairn.log") {
 		t.Errorf("the old log remains: %s", files)
 	}
+}
+
+// The test writes the first sector of a format itself, because a real cut rarely hits those seconds.
+func TestFirstBootAfterInterruptedConversion(t *testing.T) {
+	t.Parallel()
+	s := newShop(t, 1)
+	v := s.machines(1)[0]
+	v.on()
+	s.plant(v, s.login(v))
+	cutAll(v)
+	wantMatch(t, strings.Join(s.found(v.Disk()), ","), "record")
+	mark := make([]byte, gpt.SectorSize)
+	copy(mark, "cairn is formatting this partition\n"+"an ID in 16 byte"+"\x01")
+	_, partition, _ := lastPartition(t, v.Disk()).Outer()
+	check(t, v.Disk().Overwrite(partition+1024, mark))
+	v.on()
+	v.await("is ready for setup")
+	cutAll(v)
+	s.wantHidden(v.Disk())
 }

@@ -10,7 +10,10 @@ import { Button, Card, Checkbox, confirm, Load, Message, Notice, Page, Text, toa
 
 const nameOf = ({ node, host }: RecoveryNode) => `node ${node}${host && ` at ${host}`}`
 
-const restarts = () => toast('The node is restarting. Log in again when it asks you to.')
+function restarts() {
+  toast('The node is restarting. Log in again when it asks you to.')
+  location.hash = href(['recovery']) // the next steps follow the login
+}
 
 export function Recovery() {
   const plan = useQuery('GET /cluster/recovery', {}, 5000)
