@@ -3,6 +3,7 @@ package node
 import (
 	"errors"
 	"fmt"
+	"io"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -31,6 +32,9 @@ func TestRecordsThatTheSurvivorLackedAreSetAside(t *testing.T) {
 	if _, err := kadm.NewClient(s.kafka()).CreateTopic(inTime(t), 6, 3, nil, "t"); err != nil {
 		t.Fatal(err)
 	}
+	if _, err := kadm.NewClient(s.kafka()).CreateTopic(inTime(t), 3, 1, nil, "lone"); err != nil {
+		t.Fatal(err)
+	}
 	produce(t, kafkaClient(t, s.nodes[1]), "t", 0, 60)
 	s.whole("t")
 	s.stop(3)
@@ -39,7 +43,19 @@ func TestRecordsThatTheSurvivorLackedAreSetAside(t *testing.T) {
 	produce(t, kafkaClient(t, s.nodes[1]), "t", 1000, 60)
 	s.stop(1)
 	s.stop(2)
+	cfg := s.configs[3]
+	cfg.HTTP = anyPort
+	s.configs[3] = cfg
 	s.open(3)
+	s.eventually("the plan names the topic without a replica", func() bool {
+		response, err := httpClient().Get("http://" + s.nodes[3].Addresses()["http"].String() + "/api/v1/cluster/recovery")
+		if err != nil {
+			return false
+		}
+		defer response.Body.Close()
+		plan, _ := io.ReadAll(response.Body)
+		return strings.Contains(string(plan), "without a remaining replica, in lone.")
+	})
 	if err := s.manager(3).Recover(inTime(t), []int32{1}); !strings.Contains(fmt.Sprint(err), "node 2 does not respond") {
 		t.Fatal(err)
 	}

@@ -113,17 +113,29 @@ func (t *CatalogTree) ReadIndex(done func(error)) {
 
 // Subscribe implements catalog.Tree.
 func (t *CatalogTree) Subscribe(prefix string, f func(catalog.Batch)) {
-	_, _ = t.e.Subscribe(prefix, func(b ensemble.Batch) { // fails only if the ensemble has stopped
-		out := catalog.Batch{Zxid: b.Zxid, Reset: b.Initial, Changes: make([]catalog.Change, 0, len(b.Changes))}
-		for _, c := range b.Changes {
-			kind, ok := changeKind(c.Kind)
-			if !ok {
-				continue
-			}
-			out.Changes = append(out.Changes, catalog.Change{Kind: kind, Path: c.Path, Data: c.Data, Version: c.Stat.Version, Czxid: c.Stat.Czxid, Mzxid: c.Stat.Mzxid})
+	_, _ = t.e.Subscribe(prefix, func(b ensemble.Batch) { f(catalogBatch(b)) }) // fails only if the ensemble has stopped
+}
+
+// LastCatalog returns Kafka's metadata as this node last knew it. It needs no quorum and no broker.
+func LastCatalog(e *ensemble.Ensemble) (*catalog.Snapshot, error) {
+	s := catalog.Empty(catalog.Base{})
+	cancel, err := e.Subscribe(catalog.Root, func(b ensemble.Batch) { s = catalog.Project(s, catalogBatch(b)) })
+	if err == nil {
+		cancel()
+	}
+	return s, err
+}
+
+func catalogBatch(b ensemble.Batch) catalog.Batch {
+	out := catalog.Batch{Zxid: b.Zxid, Reset: b.Initial, Changes: make([]catalog.Change, 0, len(b.Changes))}
+	for _, c := range b.Changes {
+		kind, ok := changeKind(c.Kind)
+		if !ok {
+			continue
 		}
-		f(out)
-	})
+		out.Changes = append(out.Changes, catalog.Change{Kind: kind, Path: c.Path, Data: c.Data, Version: c.Stat.Version, Czxid: c.Stat.Czxid, Mzxid: c.Stat.Mzxid})
+	}
+	return out
 }
 
 func changeKind(k jute.EventType) (catalog.ChangeKind, bool) {

@@ -13,6 +13,7 @@ import (
 	v1 "cairn/engine/api"
 	"cairn/engine/broker/catalog"
 	"cairn/engine/ensemble"
+	"cairn/engine/internal/control/metastore"
 	"cairn/engine/internal/servicekit/api"
 )
 
@@ -56,9 +57,11 @@ func (n *routes) planRecovery(ctx context.Context, _ *struct{}) (v1.RecoveryPlan
 	if newest := s.Newest(); newest != 0 {
 		p.Newest = new(describe(newest))
 	}
-	if n.Broker != nil {
-		p.Losses = append(p.Losses, topicLosses(n.Broker.Catalog().Topics(), append(s.Absent(), s.Rivals()...))...)
+	if err != nil || p.Quorum {
+		return p, api.ChangeProblem(err)
 	}
+	last, err := metastore.LastCatalog(n.Ensemble)
+	p.Losses = append(p.Losses, topicLosses(last.Topics(), append(s.Absent(), s.Rivals()...))...)
 	return p, api.ChangeProblem(err)
 }
 
