@@ -40,7 +40,7 @@ func (b booting) Do(step boot.Step) error {
 	err := [boot.RunNode]func() error{
 		boot.RecoverUpdate: b.recoverUpdate, boot.ArrangeDisk: b.arrangeSystemDisk,
 		boot.EraseDataDisk: b.eraseDataDisk, boot.EraseSystemDisk: b.eraseSystemDisk, boot.EndReset: b.endReset,
-		boot.LocateData: b.locateData, boot.Retire: b.retire,
+		boot.LocateData: b.locateData, boot.Retire: func() error { b.retire(); return nil },
 		boot.OverwritePlain: c.overwritePlain, boot.AbandonFormat: c.abandonFormat,
 		boot.Unlock: c.unlock, boot.MapData: c.mapUnlocked, boot.MountData: b.mountData,
 		boot.Encrypt: c.encryptAsWanted, boot.EraseRemains: c.eraseRemains, boot.LoadSettings: b.loadSettings,

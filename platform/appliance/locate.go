@@ -94,7 +94,7 @@ func (m *machine) awaitTarget() (l move.Location, err error) {
 
 // retire runs on a disk from which cairn was installed. It asks the firmware to boot the installed
 // disk. Where that is impossible, it tells the user, and waits until this disk is removed.
-func (m *machine) retire() error {
+func (m *machine) retire() {
 	target := m.installedOn
 	m.log.Warn("this disk no longer starts a node: cairn was installed on " + target)
 	l, err := m.awaitTarget()
@@ -118,7 +118,6 @@ func (m *machine) retire() error {
 			}
 		}
 	}
-	return nil
 }
 
 // eraseDataDisk is the part of a factory reset that concerns the data disk. An installed disk is

@@ -31,6 +31,9 @@ const blinkTime = 15 * time.Second
 
 // awaitOwner blocks while the machine is unclaimed.
 func (m *machine) awaitOwner() error {
+	if m.program.Assets == nil || m.ending.get() != restartAfterExit { // the power button may have been pressed
+		return nil
+	}
 	server, err := m.openSetup()
 	if err != nil { // a node would create data, and the machine could never be claimed
 		return fmt.Errorf("start the setup: %w", err)
@@ -65,9 +68,6 @@ func changesMachine(s settings.Settings) bool {
 
 // openSetup returns nil if the machine is not claimable, and has no setup to finish.
 func (m *machine) openSetup() (server *setup.Server, err error) {
-	if m.program.Assets == nil || m.ending.ctx.Err() != nil {
-		return server, nil
-	}
 	why := whyNotClaimable(setupMode(os.DirFS("/")), dataDir, m.cardDirs())
 	if why == "" {
 		if err := m.checkOtherDisks(); err != nil {
