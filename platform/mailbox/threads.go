@@ -1,6 +1,7 @@
 package mailbox
 
 import (
+	"math"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -25,6 +26,7 @@ func (t *Threads) Clock() clock.Clock { return t.clock }
 // Spawn runs the work on a goroutine of its own.
 func (t *Threads) Spawn(_ string, work func(), then func()) {
 	go func() {
+		growStack(0)
 		work()
 		if then != nil {
 			then()
@@ -32,19 +34,28 @@ func (t *Threads) Spawn(_ string, work func(), then func()) {
 	}()
 }
 
+// growStack gives a new goroutine the stack that a flush needs. The runtime would otherwise double the
+// stack several times, and adjust more frames each time.
+//
+//go:noinline
+func growStack(i int) byte {
+	var frame [5 << 10]byte
+	return frame[i]
+}
+
 func (t *Threads) drive(k task) driver {
 	d := &thread{task: k, clock: t.clock, signal: make(chan struct{}, 1), done: make(chan struct{})}
+	d.timer = time.AfterFunc(math.MaxInt64, d.onTimer)
+	d.timer.Stop()
 	t.mu.Lock()
 	t.threads[d] = struct{}{}
 	t.mu.Unlock()
-	d.start.Do(func() {
-		go func() {
-			d.run()
-			t.mu.Lock()
-			delete(t.threads, d)
-			t.mu.Unlock()
-		}()
-	})
+	go func() {
+		d.run()
+		t.mu.Lock()
+		delete(t.threads, d)
+		t.mu.Unlock()
+	}()
 	return d
 }
 
@@ -63,15 +74,18 @@ func (t *Threads) Longest() (name string, took time.Duration) {
 	return name, took
 }
 
-// thread is the goroutine that runs one actor.
+// thread is the goroutine that runs one actor. It waits on a single channel, because a select with a
+// timer would add that timer to the runtime's heap, and remove it again, for every message.
 type thread struct {
 	task   task
 	clock  clock.Clock
-	start  sync.Once
 	signal chan struct{} // buffered, so that no wake-up is lost during a step
 	done   chan struct{}
 
 	stepping atomic.Int64 // monotonic start time of the current step; 0 if idle
+
+	timer   *time.Timer
+	timerAt atomic.Int64 // monotonic time for which the timer is set; 0 if it is not set
 }
 
 func (d *thread) wakeUp() {
@@ -81,15 +95,18 @@ func (d *thread) wakeUp() {
 	}
 }
 
+func (d *thread) onTimer() {
+	d.timerAt.Store(0)
+	d.wakeUp()
+}
+
 func (d *thread) join()       { <-d.done }
 func (d *thread) waits() bool { return true }
 
 func (d *thread) run() {
 	defer close(d.done)
-	<-d.signal
-	timer := time.NewTimer(time.Hour)
-	timer.Stop()
-	for {
+	defer d.timer.Stop()
+	for range d.signal {
 		now := d.clock.Now()
 		d.stepping.Store(int64(now.Mono))
 		more, wake, done := d.task.step(now)
@@ -97,22 +114,26 @@ func (d *thread) run() {
 		if done {
 			return
 		}
-		if more {
-			continue
-		}
-		if wake == 0 {
-			<-d.signal
-			continue
-		}
-		wait := wake - d.clock.Now().Mono
-		if wait <= 0 {
-			continue
-		}
-		timer.Reset(wait)
-		select {
-		case <-d.signal:
-			timer.Stop()
-		case <-timer.C:
+		if more || !d.setTimer(wake) {
+			d.wakeUp()
 		}
 	}
+}
+
+// setTimer returns false if the time has passed already. Most steps leave the time unchanged.
+func (d *thread) setTimer(wake time.Duration) bool {
+	if d.timerAt.Load() == int64(wake) {
+		return true
+	}
+	if wake == 0 {
+		d.timerAt.Store(0)
+		d.timer.Stop()
+		return true
+	}
+	wait := wake - d.clock.Now().Mono
+	if wait > 0 {
+		d.timerAt.Store(int64(wake))
+		d.timer.Reset(wait)
+	}
+	return wait > 0
 }
