@@ -1,8 +1,6 @@
 package configs
 
 import (
-	"maps"
-	"slices"
 	"strings"
 
 	"cairn/platform/appliance/settings"
@@ -33,5 +31,7 @@ func AfterReset(file []byte, r settings.Reset) (string, error) {
 }
 
 func dropKeys(table map[string]any, keys ...string) {
-	maps.DeleteFunc(table, func(key string, _ any) bool { return slices.Contains(keys, strings.ToLower(key)) })
+	for _, key := range keys {
+		takeKey(table, key)
+	}
 }

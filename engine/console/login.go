@@ -146,7 +146,7 @@ func (g *guard) authenticate(r *http.Request, from netip.Addr, claim Claim, byCe
 				return *who, nil
 			}
 		}
-		return access.Client{}, &Refusal{http.StatusUnauthorized, "this needs a login: pass --user to the cairn command. Or run the command on the node's machine as the node's user, as root or as a member of the group cairn, with --data DIRECTORY instead of an address, so that it uses the Unix socket"}
+		return access.Client{}, &Refusal{http.StatusUnauthorized, "this needs a login: pass --user to the cairn command. If the node's machine has a shell, you can also run the command there as the node's user, as root or as a member of the group cairn, with --data DIRECTORY instead of an address, so that it uses the Unix socket"}
 	}
 	return g.checkPassword(r, from, claim)
 }

@@ -52,6 +52,8 @@ func (b booting) Do(step boot.Step) error {
 		return err
 	case step <= boot.EndReset:
 		return fmt.Errorf("factory reset: %w", err)
+	case step == boot.OverwritePlain || step == boot.AbandonFormat:
+		return fmt.Errorf("continue the encryption of the data partition: %w", err)
 	case c.on() && c.vault.Locked():
 		return fmt.Errorf("%w. Nothing on the data partition was changed, and the recovery key opens it", err)
 	}

@@ -63,10 +63,11 @@ func (m *machine) settingsAfterReset(node status.Membership) ([]byte, error) {
 	}
 	s, err := m.program.Settings(file)
 	onTrial, losesPolicy := m.versions.waits.Load() != nil, node.Secured && node.Members <= 1
+	keepsAdmin := s.Admin.Name != "" && (s.Admin.Secure || !node.Secured)
 	switch {
 	case err != nil:
 		return nil, err
-	case s.Admin.Name != "" && (s.Admin.Secure || !node.Secured), (s.Secret == "" || onTrial) && !losesPolicy:
+	case !losesPolicy && (keepsAdmin || s.Secret == "" || onTrial):
 		return file, nil
 	case s.Secret == "":
 		return nil, errors.New("these settings have no join secret, so no admin could log in under the security policy: " +

@@ -48,7 +48,7 @@ type Program struct {
 	// AfterReset returns the cairn.toml that a factory reset keeps. If it is nil, the file is unchanged.
 	AfterReset func(file []byte, r settings.Reset) (string, error)
 	// HashPassword returns a password-hash for [admin], and WithAdminHash replaces the password of a
-	// cairn.toml with one. The setup in a browser requires both.
+	// cairn.toml with one. If HashPassword is nil, the machine stores the password itself.
 	HashPassword  func(name, password string) (string, error)
 	WithAdminHash func(file []byte, hash string) (string, error)
 	// OnTrial, if not nil, is called before Run if the machine may still return to the other A/B

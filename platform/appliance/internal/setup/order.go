@@ -27,7 +27,7 @@ const (
 	linkPort      = "9601"
 	mqttSettings  = "mqtt-listen = \":1883\"\n"
 	// With secure, the other machines enable the policy even if the coordinator fails for good.
-	adminSettings = "\n[admin]\nname = %q\npassword-hash = %q\nsecure = true\n"
+	adminSettings = "\n[admin]\nname = %q\n%s\nsecure = true\n"
 )
 
 // order is what the owner has entered on the page.
@@ -119,7 +119,11 @@ func (s *Server) planCluster(p *plan, o *order) error {
 	}
 	p.Secret = secret.Text()
 	p.Settings += p.joinSettings() + fmt.Sprintf("expect = %d\n", len(p.Machines))
-	p.Admin = fmt.Sprintf(adminSettings, adminName, p.PasswordHash)
+	credential := fmt.Sprintf("password-hash = %q", p.PasswordHash)
+	if p.PasswordHash == "" {
+		credential = fmt.Sprintf("password = %q", p.Password)
+	}
+	p.Admin = fmt.Sprintf(adminSettings, adminName, credential)
 	return nil
 }
 
@@ -128,7 +132,9 @@ func (s *Server) planContent(p *plan, o *order) error {
 	p.Site, p.Files = strings.TrimSpace(o.Site), o.Files
 	admin := settings.Settings{Admin: settings.Admin{Name: adminName, Password: o.Password}}
 	err := errors.Join(checkSite(p.Site), admin.Check())
-	if err == nil {
+	if s.deps.HashPassword == nil {
+		p.Password = o.Password
+	} else if err == nil {
 		p.PasswordHash, err = s.deps.HashPassword(adminName, o.Password)
 	}
 	if err != nil {

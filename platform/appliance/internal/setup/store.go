@@ -49,7 +49,7 @@ type plan struct {
 	Settings     string            `json:"settings"`
 	Admin        string            `json:"admin"` // see claim.Request
 	PasswordHash string            `json:"password_hash"`
-	Password     string            `json:"password"` // only in the plan of an older release
+	Password     string            `json:"password"` // from an older release, or without Deps.HashPassword
 	Files        map[string][]byte `json:"files"`
 }
 
