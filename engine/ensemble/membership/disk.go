@@ -156,6 +156,7 @@ func (d *Disk) Discard() error {
 	if _, err := d.in.FS.Stat(path.Join(d.in.Path, raftlog.Directories[0])); err != nil {
 		return fmt.Errorf("there is no log to discard; this node can join the ensemble as it is: %w", err)
 	}
+	d.reportUnrecovered(d.Fence.End, d.Fence.Committed)
 	d.Rejoin, d.Left, d.Corrupt = "the operator discarded this node's ensemble data", d.Ensemble, false
 	return d.Write()
 }

@@ -32,6 +32,9 @@ type Fence struct {
 	Split bool `json:"split,omitempty"`
 	// Removed means that the recovered ensemble no longer accepts the member's key.
 	Removed bool `json:"removed,omitempty"`
+	// End is the last index that the recovery has kept, or 0. Committed is the member's own.
+	End       uint64 `json:"end,omitempty"`
+	Committed uint64 `json:"committed,omitempty"`
 }
 
 // String explains the fence to an operator. It returns "" for the zero value.
@@ -96,7 +99,8 @@ func (m *Members) checkFence(server uint64, response []byte, err error) Action {
 		return Action{}
 	}
 	served := m.raft.Lead != 0 || (m.fencing.ledAt != 0 && m.raft.Now-m.fencing.ledAt < removedWait)
-	m.disk.Fence = Fence{By: server, Split: served || m.disk.Fence.Split, Removed: removed}
+	m.disk.Fence = Fence{By: server, Split: served || m.disk.Fence.Split, Removed: removed,
+		End: max(a.End, m.disk.Fence.End), Committed: m.raft.Log.Committed()}
 	m.deps.Log.Warn(m.disk.Fence.String())
 	if err := m.disk.Write(); err != nil || !served {
 		return Action{End: err}
@@ -106,8 +110,9 @@ func (m *Members) checkFence(server uint64, response []byte, err error) Action {
 
 // reportUnrecovered reports the committed entries after the last one that a recovery has kept, and
 // has the log quarantined.
-func (m *Members) reportUnrecovered(end uint64) {
-	if committed := m.raft.Log.Committed(); end != 0 && committed > end {
-		m.disk.report(quorum.Incident{Kind: quorum.IncidentDiverged, Server: m.cfg.Server, First: end + 1, Last: committed, Recovery: true})
+func (d *Disk) reportUnrecovered(end, committed uint64) {
+	if end != 0 && committed > end {
+		d.report(quorum.Incident{Kind: quorum.IncidentDiverged, Server: quorum.ServerOf(d.Raft),
+			First: end + 1, Last: committed, Recovery: true})
 	}
 }

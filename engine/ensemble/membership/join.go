@@ -179,7 +179,7 @@ func (m *Members) Answered(server uint64, purpose Purpose, b []byte, err error) 
 		m.setEnsemble(a.Ensemble)
 	case m.disk.Fence.Split:
 	case a.Standing == StandingRemoved && a.Given >= quorum.IncarnationOf(m.disk.Raft) && m.raft.LeaderlessFor(removedWait) && m.trusts(&a):
-		m.reportUnrecovered(a.End)
+		m.disk.reportUnrecovered(a.End, m.raft.Log.Committed())
 		return m.Rejoin(fmt.Errorf("%w (reported by server %d)", ErrRemoved, server))
 	}
 	return Action{}
