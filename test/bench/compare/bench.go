@@ -106,6 +106,10 @@ func (b *bench) measureRow(ctx context.Context, r row) (cells []*results.Cell) {
 	for _, s := range r.systems {
 		cells = append(cells, &results.Cell{System: s.name, Nodes: cmp.Or(s.nodes, r.nodes), Durable: s.durable})
 	}
+	if r.kind == confined {
+		b.searchMemory(ctx, r, cells)
+		return cells
+	}
 	// turn calls step for each system that has not failed. Odd rounds go in reverse order.
 	turn := func(round int, step func(i int, c *cluster) error) {
 		for i := range cells {

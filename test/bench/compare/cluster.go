@@ -39,10 +39,12 @@ type server interface {
 type cluster struct {
 	program   *program
 	nodes     int
-	cardBytes int64  // 0 for the default
-	mount     string // options of the cards
-	scratch   string // a directory on the disk that holds the images
-	dir       string // holds the configurations, the logs, and the data or the cards' mount points
+	cardBytes int64    // 0 for the default
+	mount     string   // options of the cards
+	scratch   string   // a directory on the disk that holds the images
+	prefix    []string // the command that runs a server in its cgroup, if any
+	memoryMiB int      // the limit of that cgroup, or 0
+	dir       string   // holds the configurations, the logs, and the data or the cards' mount points
 
 	data    []string     // each node's data directory
 	cards   []*card.Card // each node's card; empty on the fast disk

@@ -8,8 +8,14 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/nats-io/nats.go/jetstream"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
+
+// follower is a client that can start consumers.
+type follower interface {
+	follow(ctx context.Context, topic string, count int) (*consumers, error)
+}
 
 // consumers are independent clients that each follow all partitions of a topic during a trial.
 type consumers struct {
@@ -35,6 +41,33 @@ func (k *kafkaClient) follow(ctx context.Context, topic string, count int) (*con
 				c.received[i].Add(int64(consumer.PollFetches(ctx).NumRecords()))
 			}
 		})
+	}
+	return c, nil
+}
+
+// follow starts ordered consumers, which send no acknowledgements.
+func (n *natsClient) follow(ctx context.Context, topic string, count int) (*consumers, error) {
+	c := &consumers{received: make([]atomic.Int64, count)}
+	ctx, c.cancel = context.WithCancel(ctx)
+	for i := range count {
+		js, err := dialNATS(n.leader)
+		var consumer jetstream.Consumer
+		if err == nil {
+			c.running.Go(func() {
+				<-ctx.Done()
+				js.Conn().Close()
+			})
+			consumer, err = js.OrderedConsumer(ctx, topic, jetstream.OrderedConsumerConfig{})
+		}
+		var consuming jetstream.ConsumeContext
+		if err == nil {
+			consuming, err = consumer.Consume(func(jetstream.Msg) { c.received[i].Add(1) })
+		}
+		if err != nil {
+			c.stop()
+			return nil, err
+		}
+		context.AfterFunc(ctx, consuming.Stop)
 	}
 	return c, nil
 }

@@ -19,6 +19,9 @@ import (
 // linger is how long a producer waits for more records of a batch. It is librdkafka's default.
 const linger = 5 * time.Millisecond
 
+// noLinger is the value of row.linger for linger.ms=0.
+const noLinger = -1
+
 // kafkaClient serves cairn and Kafka alike. It produces with librdkafka or franz-go, and uses
 // franz-go for everything else.
 type kafkaClient struct{ brokers []string }
@@ -177,7 +180,7 @@ func (k *kafkaClient) librdkafkaProducer(topic string, r row, done func(int, err
 // request, as Kafka's Java client does.
 func (k *kafkaClient) franzGoProducer(topic string, r row, done func(int, error)) (stream.Send, func(), error) {
 	p, err := kgo.NewClient(kgo.SeedBrokers(k.brokers...), kgo.DefaultProduceTopic(topic), kgo.RecordPartitioner(kgo.ManualPartitioner()),
-		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerLinger(cmp.Or(r.linger, linger)),
+		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerLinger(max(cmp.Or(r.linger, linger), 0)),
 		kgo.MaxBufferedRecords(1<<30), kgo.MetadataMinAge(50*time.Millisecond), kgo.DisableClientMetrics())
 	if err != nil {
 		return nil, nil, err

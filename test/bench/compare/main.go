@@ -24,20 +24,19 @@ import (
 
 // options are the command's flags.
 type options struct {
-	cairn, release, latest, nats string // binaries
-	kafka, zookeeper             string // class paths
-	dir, out                     string
-	only, systems                string
-	rounds                       int
-	short, update                bool
-	list, needs                  bool
+	cairn, latest, nats string // binaries
+	kafka, zookeeper    string // class paths
+	dir, out            string
+	only, systems       string
+	rounds              int
+	short, update       bool
+	list, needs         bool
 }
 
 func main() {
 	var o options
 	flag.StringVar(&o.cairn, "cairn", "", "cairn's binary")
-	flag.StringVar(&o.release, "release", "", "binary of release 1fd5b15")
-	flag.StringVar(&o.latest, "latest", "", "binary of release 4e93a59a")
+	flag.StringVar(&o.latest, "latest", "", "binary of the latest release")
 	flag.StringVar(&o.nats, "nats", "", "binary of nats-server")
 	flag.StringVar(&o.kafka, "kafka", "", "Kafka's class path")
 	flag.StringVar(&o.zookeeper, "zookeeper", "", "ZooKeeper's class path")

@@ -32,7 +32,6 @@ var (
 	cairn           = system{key: "cairn", name: results.Cairn, program: &cairnProgram, durable: true}
 	cairnReplicated = system{key: "cairn-replicated", name: "cairn, replicated", program: &cairnProgram,
 		topic: map[string]string{"cairn.durability": "replicated"}}
-	release      = system{key: "release", name: results.Release, program: &releaseProgram, durable: true}
 	latest       = system{key: "latest", name: results.Latest, program: &latestProgram, durable: true}
 	kafkaDefault = system{key: "kafka", name: results.KafkaDefault, program: &kafkaProgram}
 	kafkaFlush   = system{key: "kafka-flush", name: results.KafkaFlush, program: &kafkaProgram, durable: true,
@@ -75,6 +74,7 @@ const (
 	repeated kind = iota // the same trial in each round
 	searched             // a search for the highest sustained rate
 	idle                 // no load
+	confined             // a search for the smallest cgroup
 )
 
 // row is one load. It has either a rate or a number of records in flight.
@@ -90,7 +90,7 @@ type row struct {
 	idempotent  bool          // for librdkafka; franz-go is always idempotent
 	producers   int           // copied from the system of a trial
 	consumers   int           // that follow the topic during the load
-	linger      time.Duration // for franz-go, if not the default
+	linger      time.Duration // for franz-go, if not the default; noLinger for 0
 	partitions  int
 	recordBytes int
 	rate        float64
@@ -100,6 +100,7 @@ type row struct {
 	cardBytes   int64             // if not the default; the row then needs its own scenario
 	mount       string            // options of the card; the row then needs its own scenario
 	ownDisk     bool              // never adds a journal to the fast disk; needs its own scenario too
+	repeats     int               // further wearDurations of a trial that has this duration
 	restart     bool              // after the load, one cairn node is killed and started again
 	settles     bool              // waits for the one-time writes of a new topic
 	adapt       time.Duration     // unmeasured load at the row's rate before the trial
@@ -113,7 +114,7 @@ const wearDuration = 30 * time.Second
 
 // allRows returns the rows in the order in which they run.
 func allRows() []row {
-	return slices.Concat(cardRows(), fastRows(), scaleRows(), queueRows(), releaseRows(), zooKeeperRows(), wearRows())
+	return slices.Concat(cardRows(), fastRows(), memoryRows(), scaleRows(), queueRows(), releaseRows(), zooKeeperRows(), wearRows())
 }
 
 var brokers = []system{cairn, kafkaFlush, natsSync, kafkaDefault, natsDefault}
@@ -131,6 +132,9 @@ func cardRows() []row {
 	idempotent.id, idempotent.idempotent = idempotent.id+"-idempotent", true
 	interval := sensors(50, 64, "50 records/s, 64 partitions, `cairn.commit.interval.ms=500`", cairn)
 	interval.id, interval.broker = interval.id+"-interval", map[string]string{"cairn.commit.interval.ms": "500"}
+	// A single wearDuration has either one journal checkpoint or none.
+	cycles := sensors(1000, 1000, "The same for four minutes", cairn)
+	cycles.id, cycles.repeats, cycles.target = cycles.id+"-cycles", 7, false
 	// The node samples its card once a minute, and needs two samples to choose an interval.
 	life := sensors(50, 64, "50 records/s, 64 partitions, 32 GB, `cairn.flash.life.years=5`", cairn)
 	life.id, life.broker = life.id+"-life", map[string]string{"cairn.flash.life.years": "5"}
@@ -155,7 +159,7 @@ func cardRows() []row {
 			systems: []system{cairn, kafkaFlush, natsSyncBatches}, rounds: 1, client: franzGo, partitions: 64, recordBytes: 100, inFlight: 50000,
 			linger: 250 * time.Millisecond, duration: 15 * time.Second},
 		// These rows run last, so that their memory use does not show in the other rows.
-		sensors(1000, 1000, "1,000 records/s, 1,000 partitions", cairn, kafkaFlush, kafkaDefault),
+		sensors(1000, 1000, "1,000 records/s, 1,000 partitions", cairn, kafkaFlush, kafkaDefault), cycles,
 		sensors(50, 1000, "50 records/s, 1,000 partitions", cairn),
 		life, replicated, combined,
 	}
@@ -172,8 +176,13 @@ func fastRows() []row {
 		return row{id: id, table: "bulk", title: title, scenario: s, systems: systems, rounds: 3,
 			client: franzGo, partitions: partitions, recordBytes: 1024, inFlight: 8192, duration: 2 * time.Second}
 	}
+	single := func(id string, s scenario) row {
+		return row{id: id, table: "fast", title: "200 single records/s, 12 partitions, one consumer", scenario: s,
+			systems: append(slices.Clone(brokers), latest), rounds: 8, client: franzGo, linger: noLinger, consumers: 1,
+			partitions: 12, recordBytes: 100, rate: 200, duration: 2 * time.Second}
+	}
 	return []row{
-		synchronous("sync", one),
+		synchronous("sync", one), single("single", one),
 		{id: "fast-10000x64", table: "fast", title: "10,000 records/s, 64 partitions", scenario: one, systems: brokers, rounds: 3,
 			client: librdkafka, partitions: 64, recordBytes: 100, rate: 10000, duration: 3 * time.Second},
 		{id: "follow", table: "fast", title: "1,000 records/s, 64 partitions, ten consumers", scenario: one, systems: []system{cairn, latest, kafkaDefault},
@@ -181,9 +190,9 @@ func fastRows() []row {
 		bulk("bulk-1", "1 KiB, 1 partition", one, 1, []system{cairn, kafkaFlush, kafkaDefault}),
 		bulk("bulk-64", "1 KiB, 64 partitions", one, 64, append(slices.Clone(withReplicated), natsSyncBatches)),
 		{id: "idle", table: "idle", title: "One idle topic of 64 partitions", scenario: three, kind: idle,
-			systems: []system{cairn, release, kafkaDefault, natsDefault}, rounds: 3,
+			systems: []system{cairn, latest, kafkaDefault, natsDefault}, rounds: 3,
 			client: librdkafka, partitions: 64, recordBytes: 100, duration: 5 * time.Second},
-		synchronous("sync3", three),
+		synchronous("sync3", three), single("single3", three),
 		bulk("bulk3-64", "1 KiB, 64 partitions", three, 64, brokers),
 	}
 }
@@ -204,7 +213,7 @@ func queueRows() []row {
 
 // releaseRows have many short rounds, because their limits are as small as the machine's noise.
 func releaseRows() []row {
-	builds, replicas := []system{cairn, release, latest}, []system{cairn, cairn.times(3)}
+	builds, replicas := []system{cairn, latest}, []system{cairn, cairn.times(3)}
 	raw := func(id, title string, systems []system, rounds, partitions, recordBytes int, load rawLoad) row {
 		return row{id: id, table: "release", title: title, scenario: scenario{"release", false, 1}, systems: systems, rounds: rounds,
 			client: rawFrames, partitions: partitions, recordBytes: recordBytes, raw: load}
@@ -236,6 +245,9 @@ func zooKeeperRows() (rows []row) {
 
 // names returns the words by which --only selects the row.
 func (r row) names() []string {
+	if r.kind == confined {
+		return []string{r.id, "table:" + r.table} // "fast" needs no root
+	}
 	names := []string{r.id, "table:" + r.table, map[bool]string{true: "card", false: "fast"}[r.card]}
 	if r.target {
 		names = append(names, "targets")
@@ -252,6 +264,9 @@ func selectRows(only, systems string) (selected []row, err error) {
 	var knownRows, knownSystems []string
 	for _, r := range allRows() {
 		knownRows = append(knownRows, r.names()...)
+		if slices.Contains(wantedSystems, latest.key) {
+			r.systems = withLatest(r.systems)
+		}
 		r.systems = slices.DeleteFunc(slices.Clone(r.systems), func(s system) bool {
 			knownSystems = append(knownSystems, s.key)
 			return len(wantedSystems) > 0 && !slices.Contains(wantedSystems, s.key)
@@ -275,6 +290,24 @@ func selectRows(only, systems string) (selected []row, err error) {
 		return nil, fmt.Errorf("none of the rows %q has one of the systems %q", only, systems)
 	}
 	return selected, nil
+}
+
+// withLatest adds the latest release to the systems of a row that lacks it.
+func withLatest(systems []system) []system {
+	if slices.ContainsFunc(systems, func(s system) bool { return s.key == latest.key }) {
+		return systems
+	}
+	systems = slices.Clone(systems)
+	for _, s := range systems {
+		if s.key == cairn.key {
+			twin := latest.times(s.nodes)
+			if s.program == &cairnZooKeeperProgram {
+				twin.program = &latestZooKeeperProgram
+			}
+			systems = append(systems, twin)
+		}
+	}
+	return systems
 }
 
 func listRows(rows []row) {

@@ -22,9 +22,7 @@ import (
 var (
 	cairnProgram = program{need: "cairn", client: librdkafka, settle: 12 * time.Second, // a log's first checkpoint takes up to 10 s
 		start: func(ctx context.Context, o *options, c *cluster) error { return startCairn(ctx, o.cairn, c) }}
-	releaseProgram = program{need: "release", client: librdkafka,
-		start: func(ctx context.Context, o *options, c *cluster) error { return startCairn(ctx, o.release, c) }}
-	latestProgram = program{need: "latest", client: librdkafka,
+	latestProgram = program{need: "latest", client: librdkafka, settle: cairnProgram.settle,
 		start: func(ctx context.Context, o *options, c *cluster) error { return startCairn(ctx, o.latest, c) }}
 	kafkaProgram = program{need: "kafka", client: librdkafka, warmUp: 45 * time.Second, settle: time.Second, start: startKafka}
 	natsProgram  = program{need: "nats",
@@ -36,6 +34,10 @@ var (
 	cairnZooKeeperProgram = program{need: "cairn", client: goZookeeper,
 		start: func(ctx context.Context, o *options, c *cluster) error {
 			return startEnsemble(ctx, fleet.Cairn(o.cairn, "--memory", "512MiB"), c)
+		}}
+	latestZooKeeperProgram = program{need: "latest", client: goZookeeper,
+		start: func(ctx context.Context, o *options, c *cluster) error {
+			return startEnsemble(ctx, fleet.Cairn(o.latest, "--memory", "512MiB"), c)
 		}}
 	zooKeeperProgram = program{need: "zookeeper", client: goZookeeper, warmUp: 25 * time.Second,
 		start: func(ctx context.Context, o *options, c *cluster) error {
@@ -61,7 +63,7 @@ func addresses(count int) (all []string, err error) {
 func (c *cluster) spawn(node int, args ...string) error {
 	p := new(process.Process)
 	c.servers = append(c.servers, p)
-	return p.Start(c.log(node), nil, args...)
+	return p.Start(c.log(node), nil, slices.Concat(c.prefix, args)...)
 }
 
 // await retries ready until it succeeds. It fails at once if a server exits.
@@ -90,7 +92,7 @@ func startCairn(ctx context.Context, binary string, c *cluster) error {
 	var nodes []*box.Box
 	var brokers []string
 	for i, data := range c.data {
-		config := box.Config{Binary: binary, Data: data, Log: c.log(i)}
+		config := box.Config{Binary: binary, Data: data, Log: c.log(i), Prefix: c.prefix}
 		if c.nodes > 1 {
 			config.Flags = []string{"--node", strconv.Itoa(i + 1), "--join", strings.Join(links, ",")}
 		}
@@ -131,9 +133,9 @@ share.coordinator.state.topic.replication.factor=1
 share.coordinator.state.topic.min.isr=1
 `
 
-// kafkaJVM has the heap and collector flags of kafka-server-start.sh. The class path has no logging
+// kafkaJVM has the collector flags of kafka-server-start.sh. The class path has no logging
 // backend, so Kafka writes no log.
-var kafkaJVM = []string{"java", "-Xms1G", "-Xmx1G", "-server", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20",
+var kafkaJVM = []string{"java", "-server", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20",
 	"-XX:InitiatingHeapOccupancyPercent=35", "-XX:+ExplicitGCInvokesConcurrent", "-XX:MaxInlineLevel=15", noPerfData}
 
 // startKafka runs Kafka in KRaft mode. Each node is both a broker and a controller.
@@ -143,6 +145,10 @@ func startKafka(ctx context.Context, o *options, c *cluster) error {
 		return err
 	}
 	brokers, controllers := free[:c.nodes], free[c.nodes:]
+	heap := []string{"-Xms1G", "-Xmx1G"} // as in kafka-server-start.sh
+	if c.memoryMiB > 0 {
+		heap = []string{fmt.Sprintf("-Xmx%dm", c.memoryMiB/2)}
+	}
 	var voters []string
 	for i, address := range controllers {
 		voters = append(voters, fmt.Sprintf("%d@%s", i+1, address))
@@ -158,7 +164,7 @@ func startKafka(ctx context.Context, o *options, c *cluster) error {
 		if out, err := format.CombinedOutput(); err != nil {
 			return fmt.Errorf("format %s: %w: %s", data, err, out)
 		}
-		if err := c.spawn(i, slices.Concat(kafkaJVM, []string{"-Djava.io.tmpdir=" + c.dir, "-cp", o.kafka, "kafka.Kafka", path})...); err != nil {
+		if err := c.spawn(i, slices.Concat(kafkaJVM, heap, []string{"-Djava.io.tmpdir=" + c.dir, "-cp", o.kafka, "kafka.Kafka", path})...); err != nil {
 			return err
 		}
 	}

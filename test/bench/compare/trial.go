@@ -87,7 +87,7 @@ func (b *bench) produce(ctx context.Context, c *cluster, s *stream.Stream, topic
 	defer closeProducer()
 	if r.consumers > 0 {
 		var following *consumers
-		if following, err = c.client.(*kafkaClient).follow(ctx, topic, r.consumers); err != nil {
+		if following, err = c.client.(follower).follow(ctx, topic, r.consumers); err != nil {
 			return sample, false, err
 		}
 		defer following.stop()
@@ -109,12 +109,18 @@ func (b *bench) produce(ctx context.Context, c *cluster, s *stream.Stream, topic
 		return sample, false, err
 	}
 	first := s.Acknowledged()
-	waitForWriteback := func() error { return nil }
+	var writebacks []func() error
 	if r.card && r.duration == wearDuration {
-		waitForWriteback = c.writebackAfter(load.Duration * 4 / 5)
+		for i := range time.Duration(1 + r.repeats) {
+			writebacks = append(writebacks, c.writebackAfter(load.Duration*(5*i+4)/5))
+		}
+		load.Duration *= time.Duration(1 + r.repeats)
 	}
 	result, err := s.Run(ctx, send, load)
-	if err = errors.Join(err, waitForWriteback()); err != nil {
+	for _, wait := range writebacks {
+		err = errors.Join(err, wait())
+	}
+	if err != nil {
 		return sample, false, err
 	}
 	after, err := c.usage()

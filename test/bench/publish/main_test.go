@@ -49,6 +49,8 @@ func emptyManual(t *testing.T) (f *results.File, docs string) {
 
 func TestPublishFillsEachPage(t *testing.T) {
 	f, docs := emptyManual(t)
+	idle := f.Row("idle")
+	idle.Cells = append(idle.Cells, &results.Cell{System: results.Latest, Nodes: 3, Samples: idle.Cells[0].Samples})
 	if err := publish(f, docs); err != nil {
 		t.Fatal(err)
 	}
@@ -62,12 +64,12 @@ func TestPublishFillsEachPage(t *testing.T) {
 		}
 	}
 	text := read(t, docs, developersPage)
-	for _, want := range []string{"run: commit " + f.Commit, "÷ release 2 |", "÷ flushing NATS |"} {
+	for _, want := range []string{"run: commit " + f.Commit, "÷ release 5 |", "÷ flushing NATS |"} {
 		if !strings.Contains(text, want) {
 			t.Errorf("%s lacks %q", developersPage, want)
 		}
 	}
-	if !strings.Contains(read(t, docs, plotsDir+"/results.json"), results.Release) {
+	if !strings.Contains(read(t, docs, plotsDir+"/results.json"), results.Latest) {
 		t.Error("results.json has lost the trials of a release")
 	}
 }

@@ -9,11 +9,20 @@ func (f *File) Goals() []Check {
 	idle := ratio("Idle CPU time per node, nine nodes ÷ three",
 		f.cell("idle9", Cairn, 9), f.cell("idle9", Cairn, 3), cpu, 1.2)
 	idle.Value /= 3
+	smallest := one("memory")
 	return []Check{
+		f.pair("CPU time of 200 single records/s on three nodes ÷ release 5dc0186c", "single3", Latest, 3, cpu, 0.6, false),
+		f.pair("CPU time of three idle nodes ÷ NATS", "idle", NATSDefault, 3, cpu, 1, false),
+		f.pair("ZooKeeper writes on three cards: CPU time ÷ ZooKeeper", "zookeeper3-card", ZooKeeper, 3, cpu, 0.9, false),
+		f.pair("The p99 of that load ÷ ZooKeeper", "zookeeper3-card", ZooKeeper, 3, p99, 1, false),
+		absolute("Card, 1,000 records/s, 1,000 partitions, for four minutes: device bytes per byte",
+			one("card-1000x1000-cycles"), wear, 12),
+		absolute("Smallest cgroup for 1,000 records/s, in MiB",
+			smallest, func(Sample) float64 { return float64(smallest.CgroupMiB) }, 32),
 		absolute("Card, 20 records/s, 1,000 partitions, commit interval 100 ms: GB written a day",
 			one("card-20x1000"), gigabytesPerDay, 10),
 		absolute("The same with the mount options of the images", one("card-20x1000-image"), gigabytesPerDay, 10),
-		f.pair("CPU time of three nodes on the card ÷ flushing NATS", "card3-1000x64", NATSSync, 3, cpuPerRecord, 1.2, false),
+		f.pair("CPU time of three nodes on the card ÷ flushing NATS", "card3-1000x64", NATSSync, 3, cpuPerRecord, 0.95, false),
 		absolute("The p50 of that load, in ms", f.cell("card3-1000x64", Cairn, 3), p50, 28),
 		f.pair("CPU time with ten consumers of 64 partitions ÷ Kafka", "follow", KafkaDefault, 1, cpuPerRecord, 0.33, false),
 		ratio("CPU time with one consumer at 50 records/s, 10,000 partitions ÷ 1,000",

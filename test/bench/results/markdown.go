@@ -49,6 +49,10 @@ var tables = []struct {
 	{"bulk", "Bulk throughput on the fast disk", []column{producedBytes, p99Column, cpuColumn, consumedBytes,
 		medianColumn("CPU to consume, µs per record", consumeCPU), memoryColumn}},
 	{"queues", "Working off a backlog of 100-byte records on the fast disk", []column{rateColumn, cpuColumn, memoryColumn}},
+	{"memory", "Smallest cgroup in which p99 at most doubles", []column{
+		{"MiB", func(_ *Row, c *Cell) string { return strconv.Itoa(c.CgroupMiB) }},
+		{"p99, ms", func(_ *Row, c *Cell) string { return number(c.Samples[len(c.Samples)-1].P99) }},
+		{"p99 without a limit, ms", func(_ *Row, c *Cell) string { return number(c.Samples[0].P99) }}}},
 	{"idle", "Idle nodes", []column{{"CPU, ms/s", func(_ *Row, c *Cell) string { return spread(c.figures(cpu)) }}, memoryColumn}},
 	{"release", "Comparison with the releases on the fast disk", latencyTable},
 	{"zookeeper", "ZooKeeper writes", cardTable},

@@ -41,8 +41,8 @@ type Row struct {
 // The names of the systems that the limits refer to.
 const (
 	Cairn        = "cairn"
-	Release      = "cairn 1fd5b15"
-	Latest       = "cairn 4e93a59a"
+	Release      = "cairn 1fd5b15" // only in older result files
+	Latest       = "cairn 5dc0186c"
 	KafkaFlush   = "Kafka, flush each"
 	KafkaDefault = "Kafka, default"
 	NATSSync     = "NATS, sync always"
@@ -61,6 +61,9 @@ type Cell struct {
 	// The result of a search for the highest sustained rate, in records per second.
 	Sustained   float64 `json:"sustained,omitempty"`   // the rate of the last sample; 0 if none was confirmed
 	Unsustained float64 `json:"unsustained,omitempty"` // the lowest rate that failed
+
+	// CgroupMiB is the result of a search for the smallest memory limit, and that of the last sample.
+	CgroupMiB int `json:"cgroup_mib,omitempty"`
 }
 
 // Sample is one trial. CPU time and memory are summed over the nodes.
