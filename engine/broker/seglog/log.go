@@ -64,7 +64,7 @@ type Log struct {
 	// Code that holds mu calls nothing but the open-file cache.
 	mu   sync.Mutex
 	view View // changed only by the writing goroutine, which may read it without mu
-	hint hint // offset and file position of the durable end; copied into each View
+	hint hint // the durable end
 	// dirty lists the segments with unsynced data, oldest first. Each entry keeps the file open
 	// until it is synced, because the kernel might not report a failed write-back to a file
 	// descriptor that was opened later.
@@ -131,13 +131,17 @@ func (l *Log) SetConfig(cfg Config) error {
 	return nil
 }
 
+// hint is an offset with its position in a segment.
+type hint struct {
+	files            *segmentFiles
+	offset, position int64
+}
+
 // View returns a snapshot of the log. It is safe for concurrent use.
 func (l *Log) View() View {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	v := l.view
-	v.hint = l.hint
-	return v
+	return l.view
 }
 
 // FlushedEnd returns the offset below which the log is durable. It is safe for concurrent use.

@@ -99,6 +99,9 @@ func (v View) abortedIn(s *segment, sealed bool, q *abortQuery) error {
 		return nil
 	}
 	expected := s.files.rows.Load()
+	if expected == 0 && summary.absent.Load() && !s.files.gone.Load() {
+		return nil
+	}
 	h, err := s.files.open(suffixTxn)
 	switch {
 	case errors.Is(err, ErrOutOfRange):
@@ -107,6 +110,7 @@ func (v View) abortedIn(s *segment, sealed bool, q *abortQuery) error {
 		if _, err := s.files.countRows(nil, expected); err != nil {
 			return v.indexError(s, err)
 		}
+		summary.absent.Store(true)
 		if sealed {
 			summary.seal(math.MaxInt64)
 		}

@@ -216,3 +216,16 @@ func TestTheSummaryFollowsARebuiltIndex(t *testing.T) {
 	}
 	a.check(0, 1000)
 }
+
+func TestFirstAbortIsFoundAfterAReadWithoutAnIndex(t *testing.T) {
+	a := newAborter(t, vfs.NewMem(), 1<<30)
+	a.begin()
+	for _, want := range []int{0, 1} {
+		if rows, err := a.l.View().Aborted(0, 1); err != nil || len(rows) != want {
+			t.Fatalf("%d aborted transactions, want %d: %v", len(rows), want, err)
+		}
+		if want == 0 {
+			a.abort(0)
+		}
+	}
+}

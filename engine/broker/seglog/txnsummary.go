@@ -14,6 +14,9 @@ const summaryFanout = 64
 // summary is kept only in memory, takes 8 bytes per 120 entries, and is filled by the first look-up
 // that encounters a long transaction.
 type abortSummary struct {
+	// absent means that a look-up found no index. That holds while segmentFiles.rows is 0.
+	absent atomic.Bool
+
 	// first is 1 plus the lowest first offset of any transaction in the index. It is 0 until the
 	// segment is sealed and all rows have been read.
 	first atomic.Uint64

@@ -23,26 +23,17 @@ type View struct {
 	sealedBytes int64
 	tail        tail         // state of the active segment
 	late        []AbortedTxn // transaction index rows not yet written, as on a full disk
-	hint        hint
-	removable   bool  // the disk budget may delete segments
-	vital       bool  // Config.Vital
-	compact     bool  // Config.Compact
-	epochsBelow int32 // Config.EpochsBelow; set only for closed logs
-	gapsBelow   int64 // result of gapless.gapsBelow; set only for closed logs
-	settled     int64 // set only for repairs: the offset below which the leader epochs are reliable
-	durable     int64 // set only for repairs of a closed log: a crash cannot have left a torn write below it
+	removable   bool         // the disk budget may delete segments
+	vital       bool         // Config.Vital
+	compact     bool         // Config.Compact
+	epochsBelow int32        // Config.EpochsBelow; set only for closed logs
+	gapsBelow   int64        // result of gapless.gapsBelow; set only for closed logs
+	settled     int64        // set only for repairs: the offset below which the leader epochs are reliable
+	durable     int64        // set only for repairs of a closed log: a crash cannot have left a torn write below it
 }
 
 func (v *View) configure(cfg Config) {
 	v.removable, v.vital, v.compact = cfg.DeleteOld && !cfg.RefuseWhenFull, cfg.Vital, cfg.Compact
-}
-
-// hint caches the file position of one offset in the active segment: the offset at which the last
-// flush ended. That is usually the high watermark, where most reads end, so the cache saves an
-// index look-up.
-type hint struct {
-	files            *segmentFiles
-	offset, position int64
 }
 
 // StartOffset is the first offset that may be read.
@@ -165,9 +156,6 @@ func (v View) limitPosition(s *segment, f vfs.File, limit int64, buf []byte) (in
 	size, end := v.extent(s)
 	if limit >= end {
 		return size, nil
-	}
-	if v.hint.files == s.files && v.hint.offset == limit && v.hint.position <= size {
-		return v.hint.position, nil
 	}
 	position, first, err := v.locate(s, f, limit, buf)
 	if err != nil || first == nil {
