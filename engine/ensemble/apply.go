@@ -116,15 +116,11 @@ func (o *owner) applyLocked(entries []*pb.Entry) {
 
 // applyEntry applies one entry. The caller holds the write lock.
 func (o *owner) applyEntry(data []byte) error {
-	from, err := decodeOrigin(data)
+	from, entry, err := decodeProposal(data)
 	if err != nil {
 		return err
 	}
 	p := o.writes.removePending(from)
-	entry, err := p.decode(data)
-	if err != nil {
-		return err
-	}
 	o.measure(p, entry)
 	if p != nil {
 		p.kept = o.flushes.done.when(o.applied + 1)

@@ -39,7 +39,7 @@ func (w *writes) forward(p *proposal) error {
 		u.stream, u.next = max(u.stream+1, u.term<<streamTermShift), 0
 	}
 	head := binary.BigEndian.AppendUint64(make([]byte, 0, forwardHead+entrySize(&p.write.Entry)), p.from.request)
-	data, _, err := w.encode(p, head[:forwardHead])
+	data, err := w.encode(p, head[:forwardHead])
 	if err != nil {
 		return err
 	}

@@ -15,6 +15,9 @@ const (
 	// If futileMax batches in a row have waited without getting a write from another session, the
 	// next futilePause batches are sent without waiting.
 	futileMax, futilePause = 3, 32
+	// flushWaitMax is how long after its start a flush of the leader holds back the next batch. If the
+	// leader's disk is slower, the followers can commit the batch without it.
+	flushWaitMax = 10 * time.Millisecond
 )
 
 // gathering implements group commit with a bounded delay, like ZooKeeper's flushDelay (0 by default
@@ -25,9 +28,9 @@ const (
 // flush on every voter. On a follower, they share one message to the leader, and the leader does
 // not delay them again.
 //
-// A batch waits only while some recently active session has no write in the batch. A single client
-// therefore never waits, and neither does a batch that contains all active sessions. This type does
-// no I/O; the raft loop calls it.
+// While the disk is idle, a batch waits only if some recently active session has no write in it. A
+// single client therefore does not wait, and neither does a batch that contains all active sessions.
+// This type does no I/O; the raft loop calls it.
 type gathering struct {
 	delay   time.Duration // maximum wait; 0 disables waiting
 	writers [writersMax]writer
@@ -78,7 +81,7 @@ func (g *gathering) add(now, waited time.Duration, session int64, bytes int) {
 // is the current time. Otherwise it is the end of the maximum delay, or the earlier time after
 // which no further write is expected.
 func (g *gathering) until(now time.Duration) time.Duration {
-	if g.delay == 0 || g.urgent || g.pause > 0 || g.entries >= gatherEntriesMax || g.bytes >= gatherBytesMax {
+	if !g.mayWait() || g.pause > 0 {
 		return now
 	}
 	end := min(g.began+g.delay, g.expected())
@@ -87,6 +90,19 @@ func (g *gathering) until(now time.Duration) time.Duration {
 	}
 	g.waits = true
 	return end
+}
+
+// untilFlushed replaces until while the leader flushes its log. The batch could only join the next
+// flush anyway, so replicating it write by write would cost messages and gain nothing.
+func (g *gathering) untilFlushed(now, flushBegan time.Duration) time.Duration {
+	if end := flushBegan + flushWaitMax; g.mayWait() && now < end {
+		return end
+	}
+	return g.until(now)
+}
+
+func (g *gathering) mayWait() bool {
+	return g.delay > 0 && !g.urgent && g.entries < gatherEntriesMax && g.bytes < gatherBytesMax
 }
 
 // expected returns the latest time at which a write is still expected from any recently active

@@ -294,3 +294,24 @@ func TestWhatWaitsGoesBeforeALeaderHandsOver(t *testing.T) {
 		}
 	}
 }
+
+func TestBatchWaitsForTheRunningFlush(t *testing.T) {
+	const began = 100 * ms
+	for name, c := range map[string]struct {
+		delay, now, want time.Duration
+		session          int64
+		bytes            int
+	}{
+		"a client's write":  {ms, began + ms, began + flushWaitMax, 7, 1},
+		"a stalled flush":   {ms, began + flushWaitMax + 1, began + flushWaitMax + 1, 7, 1},
+		"an internal write": {ms, began + ms, began + ms, 0, 1},
+		"a full batch":      {ms, began + ms, began + ms, 7, gatherBytesMax},
+		"flushDelay=0":      {0, began + ms, began + ms, 7, 1},
+	} {
+		g := gathering{delay: c.delay}
+		g.add(c.now, 0, c.session, c.bytes)
+		if got := g.untilFlushed(c.now, began); got != c.want {
+			t.Errorf("%s: due at %v, want %v", name, got, c.want)
+		}
+	}
+}

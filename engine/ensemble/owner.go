@@ -122,7 +122,7 @@ func (o *owner) Step(now clock.Now, batch []message) time.Duration {
 	for again := true; again && !o.ends(); again = o.again {
 		o.again = false
 		o.maintain()
-		o.writes.submit()
+		o.writes.submit(o.flushes)
 		o.drain()
 	}
 	// If raft ignored a received snapshot because this node has caught up anyway, release the
@@ -214,7 +214,7 @@ func (o *owner) wake() time.Duration {
 		at(o.sessions.nextKeep)
 	}
 	if len(o.writes.gathered) > 0 {
-		at(o.writes.gathering.until(o.now.Mono))
+		at(o.writes.submitAt(o.flushes))
 	}
 	if len(o.writes.up.gathered) > 0 {
 		at(o.writes.up.gathering.until(o.now.Mono))

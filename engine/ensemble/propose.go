@@ -1,7 +1,6 @@
 package ensemble
 
 import (
-	"bytes"
 	"encoding/binary"
 	"fmt"
 	"io"
@@ -26,11 +25,6 @@ type proposal struct {
 	out    Outbox
 	bytes  int64
 	growth int64
-	// data is the encoded entry that this node proposed as leader, and entry is its decoded form.
-	// Keeping them saves decoding the write again when it is applied. Both are nil for large
-	// writes, to avoid holding a second copy besides raft's.
-	data  []byte
-	entry *znode.Entry
 	// offered is when this node proposed the write as leader.
 	offered time.Duration
 	// kept is the time at which the write became durable on this node, or 0 if the write was
@@ -102,21 +96,6 @@ func decodeProposal(b []byte) (origin, *znode.Entry, error) {
 	}
 	e := &znode.Entry{}
 	return o, e, e.Unmarshal(b[originBytes:])
-}
-
-// decodedBytesMax is the size up to which an in-flight write is also kept in decoded form. Larger
-// writes are decoded again when they are applied; for them, decoding is only a small part of the
-// total cost.
-const decodedBytesMax = 1 << 10
-
-// decode decodes the write in a log entry. If this node proposed the entry and kept its decoded
-// form in p, that form is reused. The receiver may be nil.
-func (p *proposal) decode(data []byte) (*znode.Entry, error) {
-	if p != nil && p.entry != nil && bytes.Equal(p.data, data) {
-		return p.entry, nil
-	}
-	e := &znode.Entry{}
-	return e, e.Unmarshal(data[originBytes:])
 }
 
 // propose routes a write that originated on this node. The leader proposes it, and a follower
@@ -227,12 +206,9 @@ func (w *writes) offer(p *proposal) error {
 		return err
 	}
 	w.stamp(p)
-	data, entry, err := w.encode(p, p.from.append(make([]byte, 0, originBytes+entrySize(&p.write.Entry))))
+	data, err := w.encode(p, p.from.append(make([]byte, 0, originBytes+entrySize(&p.write.Entry))))
 	if err != nil {
 		return err
-	}
-	if len(data) <= decodedBytesMax {
-		p.data, p.entry = data, entry
 	}
 	w.keepPending(p, len(data))
 	w.gathered = append(w.gathered, &pb.Entry{Data: data})
@@ -249,19 +225,17 @@ func (w *writes) offer(p *proposal) error {
 	return nil
 }
 
-// encode appends the encoded write to the header bytes in head. It also decodes the result and
-// returns the decoded entry. Every node must be able to apply every entry in the log, so a write
-// that does not decode is rejected here.
-func (w *writes) encode(p *proposal, head []byte) ([]byte, *znode.Entry, error) {
+// encode appends the encoded write to the header bytes in head. Every node must be able to apply
+// every entry in the log, so a write that does not decode is rejected here.
+func (w *writes) encode(p *proposal, head []byte) ([]byte, error) {
 	data := p.write.Entry.Marshal(head)
 	if len(data) > w.e.cfg.Limits.ProposalBytesMax {
-		return nil, nil, fmt.Errorf("write of %d bytes: %w", len(data), ErrTooLarge)
+		return nil, fmt.Errorf("write of %d bytes: %w", len(data), ErrTooLarge)
 	}
-	entry := &znode.Entry{}
-	if err := entry.Unmarshal(data[len(head):]); err != nil {
-		return nil, nil, fmt.Errorf("the encoded write cannot be decoded: %w: %w", ErrTooLarge, err)
+	if err := new(znode.Entry).Unmarshal(data[len(head):]); err != nil {
+		return nil, fmt.Errorf("the encoded write cannot be decoded: %w: %w", ErrTooLarge, err)
 	}
-	return data, entry, nil
+	return data, nil
 }
 
 func (w *writes) keepPending(p *proposal, bytes int) {
@@ -359,11 +333,19 @@ func entrySize(e *znode.Entry) int {
 
 // submit passes the batched writes to raft or to the leader, unless the batch is still waiting for
 // more. Writes that raft drops were never appended, and fail with ErrNotLeader.
-func (w *writes) submit() {
-	if len(w.gathered) > 0 && (w.route() != routeLead || w.gathering.until(w.now.Mono) <= w.now.Mono) {
+func (w *writes) submit(f *flushes) {
+	if len(w.gathered) > 0 && (w.route() != routeLead || w.submitAt(f) <= w.now.Mono) {
 		w.submitNow()
 	}
 	w.up.submit(w)
+}
+
+// submitAt returns the time at which the leader's batch is due.
+func (w *writes) submitAt(f *flushes) time.Duration {
+	if f.flushing && !w.raft.VotesAlone() {
+		return w.gathering.untilFlushed(w.now.Mono, f.flushedAt)
+	}
+	return w.gathering.until(w.now.Mono)
 }
 
 func (w *writes) submitNow() {
