@@ -18,6 +18,10 @@ const quietAfter = 2 * time.Second
 // enforce too.
 const quietMax = 2 * time.Second
 
+// skipMax is how long after a response probes may be skipped. A kernel's acknowledgements show that the
+// network works, so a response only has to show that the peer's process runs.
+const skipMax = idleMax / 10
+
 // quietInterval returns the probe interval of a quiet lane, on a node with so many peers.
 //
 // The urgent lanes to and from the raft leader are never quiet, and they alone decide how fast a failed
@@ -38,6 +42,8 @@ func quietInterval(k kind, peers int) time.Duration {
 // time than a probe, so the prober avoids wake-ups:
 //
 //   - A probe that is nearly due is sent together with a message.
+//   - For up to skipMax after a response, that message replaces the probe, and the acknowledgement of
+//     the peer's kernel replaces the response.
 //   - The quiet lanes of a node send their probes at the same instants.
 //   - The goroutine that reads a response also restarts the timer. It wakes the writing goroutine
 //     only if that goroutine has asked for it.
@@ -48,11 +54,14 @@ type prober struct {
 	used          *atomic.Bool // set when a message is queued; cleared by the prober
 	timer         *time.Timer  // fires when the next probe is due
 	answers       chan struct{}
+	acknowledged  func() bool   // see sockio.Acknowledged
 	slowMax       time.Duration // idleMax, or longer while nodes are slow; used only by the writer
 
 	mu        sync.Mutex // protects the fields below; a leaf lock
 	probes    probes
 	last      time.Time // when the last probe was sent
+	skipUntil time.Time // see skipMax
+	skipped   bool      // a message has replaced the last probe
 	busyUntil time.Time // the lane is quiet from then on
 	quiet     bool      // the timer is set for quietInterval
 	notify    bool      // signal the next response on answers
@@ -66,7 +75,8 @@ func newProber(k kind, origin time.Time, used *atomic.Bool, peers *atomic.Int32,
 		interval: interval, origin: origin, used: used,
 		quietInterval: func() time.Duration { return quietInterval(k, int(peers.Load())) },
 		timer:         time.NewTimer(interval), answers: make(chan struct{}, 1), slowMax: idleMax,
-		probes: history, last: now, busyUntil: now.Add(quietAfter), notify: true,
+		acknowledged: func() bool { return false },
+		probes:       history, last: now, busyUntil: now.Add(quietAfter), notify: true,
 	}
 }
 
@@ -87,6 +97,9 @@ func (p *prober) due(c net.Conn) (suspect, silent bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	now := time.Now()
+	if p.skipped && !p.acknowledged() {
+		p.probes.sent()
+	}
 	if p.probes.unanswered > 0 && now.Sub(p.probes.asked) < p.slowMax && sockio.Delivers(c, now.Sub(p.last)) {
 		p.restart(now)
 		return false, false
@@ -123,8 +136,19 @@ func (p *prober) accompanies() bool {
 	if !p.quiet && now.Sub(p.last) < p.interval*3/4 {
 		return false
 	}
-	p.send(now)
-	return true
+	maySkip := !p.quiet && now.Before(p.skipUntil)
+	acknowledged := (maySkip || p.skipped) && p.acknowledged()
+	switch {
+	case maySkip && acknowledged:
+		p.restart(now)
+		p.skipped = true
+	case p.skipped && !acknowledged: // this is the skipped probe, whose timer keeps running
+		p.probes.sent()
+		p.skipped = false
+	default:
+		p.send(now)
+	}
+	return !p.skipped
 }
 
 // send counts a probe and restarts the timer. The caller holds mu.
@@ -135,7 +159,7 @@ func (p *prober) send(now time.Time) {
 
 // restart sets the timer for the response to a probe. The caller holds mu.
 func (p *prober) restart(now time.Time) {
-	p.last, p.quiet = now, false
+	p.last, p.quiet, p.skipped = now, false, false
 	p.timer.Reset(p.interval)
 }
 
@@ -145,6 +169,7 @@ func (p *prober) answered() {
 	defer p.mu.Unlock()
 	p.probes.answered()
 	now, wait := time.Now(), p.interval
+	p.skipUntil = now.Add(skipMax)
 	if p.used.Swap(false) {
 		p.busyUntil = now.Add(quietAfter)
 	}

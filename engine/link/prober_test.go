@@ -129,3 +129,46 @@ func TestQuietProbesDoNotGrowWithTheCluster(t *testing.T) {
 		}
 	}
 }
+
+// heartbeats runs an urgent lane whose network fails at the given time, until the peer counts as silent.
+func heartbeats(interval, cut time.Duration, kernelAcknowledges bool) (responses int, silentAt time.Duration) {
+	var used atomic.Bool
+	began, lost := time.Now(), false
+	p := newProber(kindUrgent, began, &used, new(atomic.Int32), probes{})
+	defer p.stop()
+	p.acknowledged = func() bool { return kernelAcknowledges && !lost }
+	messages := time.NewTicker(interval)
+	defer messages.Stop()
+	for silent := false; !silent && time.Since(began) < time.Minute; {
+		probe := true
+		select {
+		case <-messages.C:
+			used.Store(true)
+			probe = p.accompanies()
+		case <-p.timer.C:
+			_, silent = p.due(nil)
+		}
+		lost = time.Since(began) >= cut
+		if probe && !lost {
+			p.answered()
+			responses++
+		}
+	}
+	return responses, time.Since(began)
+}
+
+func TestHeartbeatsReplaceProbesWithoutDelayingDetection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for _, ms := range []time.Duration{7, 51, 101, 111, 131, 301} {
+			for cut := 3 * time.Second; cut < 4*time.Second; cut += 13 * time.Millisecond {
+				_, want := heartbeats(ms*time.Millisecond, cut, false)
+				if _, got := heartbeats(ms*time.Millisecond, cut, true); got > want || got < want-urgentProbe {
+					t.Errorf("messages every %d ms, partition at %v: detected at %v, want %v", ms, cut, got, want)
+				}
+			}
+		}
+		if responses, _ := heartbeats(100*time.Millisecond, 10*time.Second, true); responses != 20 {
+			t.Errorf("%d responses to 100 heartbeats, want 20", responses)
+		}
+	})
+}

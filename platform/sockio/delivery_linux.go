@@ -2,8 +2,8 @@ package sockio
 
 import (
 	"net"
-	"syscall"
 	"time"
+	"unsafe"
 
 	"golang.org/x/sys/unix"
 
@@ -21,22 +21,33 @@ func Delivers(c net.Conn, within time.Duration) bool {
 	return info != nil && acknowledged(info, within)
 }
 
+// Acknowledged reports whether the peer's kernel has acknowledged all data written to c. The result is
+// false if c is not a TCP connection. Like Direct, it bypasses the scheduler.
+func Acknowledged(c net.Conn) bool {
+	unacknowledged := int32(-1)
+	control(c, func(fd uintptr) {
+		_, _, _ = unix.RawSyscall(unix.SYS_IOCTL, fd, unix.SIOCOUTQ, uintptr(unsafe.Pointer(&unacknowledged)))
+	})
+	return unacknowledged == 0
+}
+
 // tcpInfo returns the kernel's statistics of a connection, or nil.
-func tcpInfo(c net.Conn) *unix.TCPInfo {
-	socket, ok := netconn.Innermost(c).(syscall.Conn)
-	if !ok {
-		return nil
-	}
-	raw, err := socket.SyscallConn()
-	if err != nil {
-		return nil
-	}
-	var info *unix.TCPInfo
-	closed := raw.Control(func(fd uintptr) { info, err = unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO) })
-	if closed != nil || err != nil {
-		return nil
-	}
+func tcpInfo(c net.Conn) (info *unix.TCPInfo) {
+	control(c, func(fd uintptr) {
+		if got, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO); err == nil {
+			info = got
+		}
+	})
 	return info
+}
+
+// control calls f with the descriptor of c, if c is an open TCP connection.
+func control(c net.Conn, f func(fd uintptr)) {
+	if socket, ok := netconn.Innermost(c).(*net.TCPConn); ok {
+		if raw, err := socket.SyscallConn(); err == nil {
+			_ = raw.Control(f) // fails only for a closed connection
+		}
+	}
 }
 
 // acknowledged implements Delivers for the kernel's statistics of a connection; see tcp(7).
