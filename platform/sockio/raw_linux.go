@@ -34,7 +34,6 @@ type rawSender struct {
 	progress bool // bytes were written since the deadline was set
 	err      error
 	out      *gather
-	flags    int
 	file     uintptr
 	source   vfs.Descriptor
 	offset   int64
@@ -47,11 +46,8 @@ func (r *rawSender) init(conn syscall.RawConn) {
 }
 
 // writev sends all slices that are queued in the gather.
-func (r *rawSender) writev(out *gather, more bool) error {
-	r.out, r.flags = out, unix.MSG_NOSIGNAL
-	if more {
-		r.flags |= unix.MSG_MORE
-	}
+func (r *rawSender) writev(out *gather) error {
+	r.out = out
 	out.iov.set(out.parts())
 	err := r.run(r.writevStep)
 	r.out = nil
@@ -83,7 +79,7 @@ func (r *rawSender) run(step func(fd uintptr) bool) error {
 // returns false, and the poller calls it again when the socket is writable.
 func (r *rawSender) stepWritev(fd uintptr) bool {
 	for !r.out.iov.empty() {
-		n, errno := r.out.iov.sendmsg(fd, r.flags)
+		n, errno := r.out.iov.sendmsg(fd, unix.MSG_NOSIGNAL)
 		switch errno {
 		case 0:
 			r.took(int64(n))
@@ -191,10 +187,10 @@ func (v *iovector) advance(sent int) {
 }
 
 // sendmsg is writev with flags. The wrapper in package unix is not used because it allocates on
-// each call.
+// each call. The call cannot block, so it bypasses the scheduler (see Direct).
 func (v *iovector) sendmsg(fd uintptr, flags int) (int, syscall.Errno) {
 	v.header.Iov = &v.list[v.from]
 	v.header.SetIovlen(v.n - v.from)
-	n, _, errno := unix.Syscall(unix.SYS_SENDMSG, fd, uintptr(unsafe.Pointer(&v.header)), uintptr(flags))
+	n, _, errno := unix.RawSyscall(unix.SYS_SENDMSG, fd, uintptr(unsafe.Pointer(&v.header)), uintptr(flags))
 	return int(n), errno
 }

@@ -25,6 +25,9 @@ func Direct(c net.Conn) net.Conn { return c }
 // Delivers returns false, as for a connection that is not TCP.
 func Delivers(net.Conn, time.Duration) bool { return false }
 
+// Acknowledged returns false, as for a connection that is not TCP.
+func Acknowledged(net.Conn) bool { return false }
+
 // SegmentBytes returns 0, as for a connection that is not TCP.
 func SegmentBytes(net.Conn) int { return 0 }
 
@@ -42,7 +45,7 @@ type rawSender struct {
 }
 
 func (*rawSender) init(syscall.RawConn)                          {}
-func (*rawSender) writev(*gather, bool) error                    { return errors.ErrUnsupported }
+func (*rawSender) writev(*gather) error                          { return errors.ErrUnsupported }
 func (*rawSender) sendfile(*Part, vfs.Descriptor) (int64, error) { return 0, errors.ErrUnsupported }
 
 type iovector struct{}

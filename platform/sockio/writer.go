@@ -154,7 +154,7 @@ func (w *Writer) Send(parts []Part) (sent int64, err error) {
 		}
 	}
 	if err == nil {
-		err = w.flush(false)
+		err = w.flush()
 	}
 	w.out.free()
 	w.out, w.staged = nil, stagedSums{}
@@ -202,7 +202,7 @@ func (w *Writer) memory(b []byte, last bool) error {
 		return w.join(b)
 	}
 	if w.out.full() {
-		if err := w.flush(true); err != nil {
+		if err := w.flush(); err != nil {
 			return err
 		}
 	}
@@ -252,7 +252,7 @@ func (w *Writer) copyFile(file vfs.File, position, length int64) error {
 // if the buffer is full, or so nearly full that the system calls would be small.
 func (w *Writer) space(want int) ([]byte, error) {
 	if left := copyPiece - w.out.used; w.out.full() || left < min(want, SendfileMin) {
-		if err := w.flush(true); err != nil {
+		if err := w.flush(); err != nil {
 			return nil, err
 		}
 	}
@@ -262,7 +262,7 @@ func (w *Writer) space(want int) ([]byte, error) {
 // sendfile writes the queued data and then sends a file range. If the file system does not support
 // sendfile, the range is copied.
 func (w *Writer) sendfile(p *Part, d vfs.Descriptor) error {
-	if err := w.flush(true); err != nil {
+	if err := w.flush(); err != nil {
 		return err
 	}
 	n, err := w.raw.sendfile(p, d)
@@ -273,14 +273,13 @@ func (w *Writer) sendfile(p *Part, d vfs.Descriptor) error {
 	return err
 }
 
-// flush writes the queued data. Pass true if more data follows immediately, so that the kernel may
-// delay a partial packet (MSG_MORE).
-func (w *Writer) flush(more bool) (err error) {
+// flush writes the queued data.
+func (w *Writer) flush() (err error) {
 	if w.out.n == 0 {
 		return nil
 	}
 	if w.raw.conn != nil {
-		err = w.raw.writev(w.out, more)
+		err = w.raw.writev(w.out)
 	} else {
 		err = w.writeEach()
 	}

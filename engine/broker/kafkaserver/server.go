@@ -237,7 +237,7 @@ var peerListener = &listener{config: ListenerConfig{Name: "BOX"}}
 // the latest when the server stops.
 func (s *Server) ServeBox(nc net.Conn, broker int32) {
 	c := newConn(s, peerListener, nc)
-	c.broker = broker
+	c.broker, c.input.from = broker, sockio.Direct(nc)
 	s.serve(c)
 	if c.session != 0 {
 		s.follows.end(c.session) // otherwise the follower's fetch session would keep watching its partitions
