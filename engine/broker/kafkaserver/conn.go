@@ -346,10 +346,7 @@ func (c *conn) complete(r *request) {
 	if r.inline && r.moments.kept == 0 {
 		r.moments.kept = r.moments.ready // the handler responded synchronously
 	}
-	r.frame = nil
-	if !r.api.reused {
-		r.body = nil
-	}
+	r.frame, r.body = nil, nil
 	if !r.api.pipelined {
 		c.onClose, c.onNext = nil, nil
 	}

@@ -121,8 +121,7 @@ func (c *conn) parse(a *api, frame *wire.Frame) (body []byte, decoded int64, r *
 	if err != nil {
 		return nil, 0, nil, err
 	}
-	r = c.server.newRequest(a)
-	r.conn, r.version, r.correlation, r.inline = c, h.Version, h.Correlation, true
+	r = &request{conn: c, api: a, version: h.Version, correlation: h.Correlation, body: a.new(), inline: true}
 	if c.clientID != string(h.ClientID) {
 		c.clientID = string(h.ClientID)
 		c.shownID.Store(shown(c.clientID))

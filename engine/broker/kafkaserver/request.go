@@ -55,31 +55,6 @@ type request struct {
 	close   string // if set, the connection is closed for this reason instead of responding
 }
 
-// newRequest returns a request with a body to decode into. It reuses a pooled request if the API
-// allows that.
-func (s *Server) newRequest(a *api) *request {
-	if a.reused {
-		if r, ok := a.pool.Get().(*request); ok {
-			return r
-		}
-	}
-	return &request{api: a, body: a.new()}
-}
-
-// recycle returns a finished request to its API's pool. No references to r may remain.
-func recycle(r *request) {
-	if p, ok := r.body.(*kmsg.ProduceRequest); ok && r.api.reused {
-		if cap(p.Topics) > 1 {
-			p.Topics = nil // the next request is charged only for the topics that it has
-		}
-		clear(p.Topics[:cap(p.Topics)]) // drop the references into the frame
-		p.TransactionID = nil
-		a := r.api
-		*r = request{api: a, body: p}
-		a.pool.Put(r)
-	}
-}
-
 // respond sends resp as the response, and sets its version. resp is encoded before the call
 // returns, so the caller may reuse it. A second response is a bug, and is logged and dropped.
 func (r *request) respond(resp kmsg.Response) {

@@ -5,8 +5,6 @@ import (
 
 	"cairn/engine/broker/wire"
 	"cairn/platform/sockio"
-
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // sendBatchMax is the maximum number of responses that are encoded and sent together.
@@ -39,8 +37,8 @@ func (c *conn) send() {
 }
 
 // takeReady claims for sending the requests at the head of the queue whose responses are ready. It
-// stops at a request whose handler is still running, because sending would recycle the request
-// while the handler uses it; the reader goroutine sends that response later. If nothing is ready,
+// stops at a request whose handler is still running, because sending would release buffers
+// that the handler still uses; the reader goroutine sends that response later. If nothing is ready,
 // takeReady clears c.sending under the same lock, so that a response that becomes ready just then
 // is not left unsent.
 func (c *conn) takeReady() []*request {
@@ -78,7 +76,7 @@ func (c *conn) sendBatch(batch []*request) error {
 		}
 		if r.message != nil {
 			r.encoded = c.server.buffers.get()
-			*r.encoded = appendResponse((*r.encoded)[:0], r.correlation, r.message)
+			*r.encoded = wire.AppendResponse((*r.encoded)[:0], r.correlation, r.message)
 			r.message = nil
 			r.bytes = int64(len(*r.encoded))
 			c.server.budget.force(r.bytes)
@@ -98,13 +96,6 @@ func (c *conn) sendBatch(batch []*request) error {
 	return refused
 }
 
-func appendResponse(dst []byte, correlation int32, m kmsg.Response) []byte {
-	if p, ok := m.(*kmsg.ProduceResponse); ok {
-		return wire.AppendProduceResponse(dst, correlation, p)
-	}
-	return wire.AppendResponse(dst, correlation, m)
-}
-
 // finish removes requests from the queue after their responses have been sent or discarded.
 func (c *conn) finish(batch []*request) {
 	now := c.server.deps.Clock.Now().Mono
@@ -115,8 +106,5 @@ func (c *conn) finish(batch []*request) {
 	c.dequeue(len(batch))
 	c.pacing.responded = now
 	c.mu.Unlock()
-	for _, r := range batch {
-		recycle(r)
-	}
 	signal(c.moved)
 }

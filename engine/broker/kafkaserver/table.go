@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 	"sort"
-	"sync"
 
 	"cairn/engine/broker/wire"
 
@@ -39,11 +38,6 @@ type api struct {
 	// point into the frame, and must be cloned if they are needed after responding.
 	borrows bool
 
-	// reused is true if the API's requests are decoded into pooled structs (see recycle).
-	// The handler must keep no reference to a request after responding, and kmsg must overwrite
-	// every field when it decodes the message.
-	reused bool
-
 	// staged enables metrics that break the API's latency down by stage, such as local and remote
 	// time.
 	staged bool
@@ -51,7 +45,6 @@ type api struct {
 	// count towards the slow request threshold.
 	waits bool
 
-	pool    *sync.Pool   // of *request, filled in by newTable
 	schema  *wire.Schema // filled in by newTable
 	metrics apiMetrics   // filled in by the server
 }
@@ -67,7 +60,6 @@ func newTable(more ...api) apiTable {
 	t := slices.Concat(apisData(), apisGroups(), apisTransactions(), apisAdmin(), more)
 	for i := range t {
 		t[i].schema = wire.SchemaOf(t[i].key)
-		t[i].pool = new(sync.Pool)
 	}
 	// Use sort.Slice, because slices.SortFunc generates about 20 KB of code for a struct this
 	// large.

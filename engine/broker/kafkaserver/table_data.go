@@ -7,7 +7,7 @@ import "github.com/twmb/franz-go/pkg/kmsg"
 // conversion for each read.
 func apisData() []api {
 	return []api{
-		{key: 0, name: "Produce", min: 0, max: 13, pipelined: true, borrows: true, records: true, reused: true, staged: true,
+		{key: 0, name: "Produce", min: 0, max: 13, pipelined: true, borrows: true, records: true, staged: true,
 			new: func() kmsg.Request { return new(kmsg.ProduceRequest) }, handle: (*Server).handle00Produce},
 		{key: 1, name: "Fetch", min: 4, max: 18, borrows: true, staged: true, waits: true,
 			new: func() kmsg.Request { return new(kmsg.FetchRequest) }, handle: (*Server).handle01Fetch},

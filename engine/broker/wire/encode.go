@@ -10,7 +10,7 @@ type encoder struct {
 	flexibleFrom int16
 }
 
-// nodes writes the NodeEndpoints tagged field that ends Fetch and Produce responses.
+// nodes writes the NodeEndpoints tagged field that ends a Fetch response.
 func (e *encoder) nodes(key byte, nodes []FetchNode) {
 	body := encoder{version: e.version, flexibleFrom: e.flexibleFrom}
 	body.count(len(nodes))

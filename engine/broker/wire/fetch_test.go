@@ -117,27 +117,6 @@ func TestFetchEncoderEqualsKmsg(t *testing.T) {
 	})
 }
 
-// TestProduceEncoderEqualsKmsg is the same for Produce responses.
-func TestProduceEncoderEqualsKmsg(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
-		resp := kmsg.NewPtrProduceResponse()
-		fill(t, reflect.ValueOf(resp).Elem(), 0)
-		dropTags(reflect.ValueOf(resp).Elem())
-		for i := range resp.Topics {
-			for j := range resp.Topics[i].Partitions {
-				if rapid.Bool().Draw(t, "without tags") {
-					resp.Topics[i].Partitions[j].CurrentLeader = kmsg.NewProduceResponseTopicPartitionCurrentLeader()
-				}
-			}
-		}
-		resp.Version = int16(rapid.IntRange(3, 13).Draw(t, "version"))
-		prefix := []byte("before")
-		if got, want := AppendProduceResponse(prefix, 77, resp), AppendResponse(prefix, 77, resp); !bytes.Equal(got, want) {
-			t.Fatalf("version %d\n got %x\nwant %x\n%+v", resp.Version, got, want, resp)
-		}
-	})
-}
-
 // dropTags removes unknown tags, which a server does not send.
 func dropTags(v reflect.Value) {
 	switch v.Kind() {

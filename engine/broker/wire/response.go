@@ -19,6 +19,11 @@ func AppendResponse(dst []byte, correlation int32, resp kmsg.Response) []byte {
 	return dst
 }
 
+// AppendProduceResponse is AppendResponse for a Produce response.
+func AppendProduceResponse(dst []byte, correlation int32, resp *kmsg.ProduceResponse) []byte {
+	return AppendResponse(dst, correlation, resp)
+}
+
 // appendResponseHeader appends a placeholder for the frame length, and the response header.
 func appendResponseHeader(dst []byte, correlation int32, tags bool) []byte {
 	dst = append(dst, 0, 0, 0, 0)
