@@ -1,6 +1,7 @@
 package fetcher
 
 import (
+	"cmp"
 	"errors"
 	"maps"
 	"slices"
@@ -46,7 +47,8 @@ type owner struct {
 	brokerEpoch int64
 	parts       map[*replica.Replica]*part
 	sources     map[lane]*source
-	reportQueue []*part // partitions whose durable offset may have changed
+	ordered     []*source // the result of inOrder; nil after a change of sources
+	reportQueue []*part   // partitions whose durable offset may have changed
 	// unconfirmed lists the partitions whose last report of the flushed offset may not have reached
 	// the leader or had no effect. They are checked again at reportAt.
 	unconfirmed []*part
@@ -95,7 +97,10 @@ func (o *owner) Step(now clock.Now, batch []message) time.Duration {
 
 // inOrder returns the fetch sessions in a fixed order, so that simulations are deterministic.
 func (o *owner) inOrder() []*source {
-	return slices.SortedFunc(maps.Values(o.sources), func(a, b *source) int { return compareLanes(a.lane, b.lane) })
+	if o.ordered == nil {
+		o.ordered = slices.SortedFunc(maps.Values(o.sources), func(a, b *source) int { return compareLanes(a.lane, b.lane) })
+	}
+	return o.ordered
 }
 
 func (o *owner) follow(r *replica.Replica, leader int32, inSync bool) {
@@ -114,7 +119,7 @@ func (o *owner) follow(r *replica.Replica, leader int32, inSync bool) {
 		s := o.sources[from]
 		if s == nil {
 			s = &source{lane: from, whole: true}
-			o.sources[from] = s
+			o.sources[from], o.ordered = s, nil
 		}
 		p = &part{key: keyOf(r), replica: r, source: s, since: s.sent + 1}
 		i, there := s.find(p.key)
@@ -156,6 +161,7 @@ func (o *owner) leave(p *part) {
 func (o *owner) drop(s *source) {
 	if len(s.order) == 0 && s.sent == s.received && s.copying == 0 && o.sources[s.lane] == s {
 		delete(o.sources, s.lane)
+		o.ordered = nil
 	}
 }
 
@@ -405,7 +411,11 @@ func (o *owner) report() time.Duration {
 		}
 		o.unconfirmed, o.reportAt = nil, 0
 	}
-	byBroker := map[int32][]Voucher{}
+	slices.SortFunc(candidates, func(a, b *part) int {
+		return cmp.Or(cmp.Compare(a.source.broker, b.source.broker), a.key.Compare(b.key))
+	})
+	var leader int32
+	var reports []Voucher // for that leader
 	for _, p := range candidates {
 		p.queued = false
 		if o.parts[p.replica] != p {
@@ -424,7 +434,11 @@ func (o *owner) report() time.Duration {
 			pause <<= min(p.reports, reportsMin) - 1
 		}
 		if voucher != p.reported || (unconfirmed || p.reports < reportsMin) && o.now-p.reportedAt >= pause {
-			byBroker[p.source.broker] = append(byBroker[p.source.broker], voucher)
+			if len(reports) > 0 && leader != p.source.broker {
+				o.deps.Leaders.Vouch(leader, reports)
+				reports = nil
+			}
+			leader, reports = p.source.broker, append(reports, voucher)
 			p.reported, p.reportedAt, p.reports = voucher, o.now, p.reports+1
 		}
 		if (unconfirmed || p.reports < reportsMin) && !p.unconfirmed {
@@ -435,12 +449,8 @@ func (o *owner) report() time.Duration {
 	if len(o.unconfirmed) > 0 && o.reportAt == 0 {
 		o.reportAt = o.now + o.cfg.TellInterval
 	}
-	for _, broker := range slices.Sorted(maps.Keys(byBroker)) {
-		list := byBroker[broker]
-		slices.SortFunc(list, func(a, b Voucher) int {
-			return Key{a.Topic, a.Partition}.Compare(Key{b.Topic, b.Partition})
-		})
-		o.deps.Leaders.Vouch(broker, list)
+	if len(reports) > 0 {
+		o.deps.Leaders.Vouch(leader, reports)
 	}
 	return o.reportAt
 }
