@@ -26,21 +26,11 @@ func (t *Threads) Clock() clock.Clock { return t.clock }
 // Spawn runs the work on a goroutine of its own.
 func (t *Threads) Spawn(_ string, work func(), then func()) {
 	go func() {
-		growStack(0)
 		work()
 		if then != nil {
 			then()
 		}
 	}()
-}
-
-// growStack gives a new goroutine the stack that a flush needs. The runtime would otherwise double the
-// stack several times, and adjust more frames each time.
-//
-//go:noinline
-func growStack(i int) byte {
-	var frame [5 << 10]byte
-	return frame[i]
 }
 
 func (t *Threads) drive(k task) driver {
