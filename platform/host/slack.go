@@ -12,17 +12,20 @@ import (
 )
 
 // TimerSlack lets the kernel wake this process's current and future threads up to d later than
-// requested (timerslack_ns in proc(5); the default is 50 µs). It needs CAP_SYS_NICE. Without that
-// capability it changes at most the calling thread, and returns an error matching os.ErrPermission.
-// It does nothing if the kernel has no timerslack_ns file. A service manager can set the same value
-// at startup (TimerSlackNSec= in systemd.exec(5)).
+// requested (timerslack_ns in proc(5); the default is 50 µs). It does nothing if the kernel has no
+// timerslack_ns file. A program that uses cgo needs CAP_SYS_NICE, and otherwise gets an error matching
+// os.ErrPermission.
 //
 // The purpose is to slow down the monitor thread of Go's scheduler (sysmon). That thread wakes
 // every 20 µs for a while after it finds a thread in a long system call such as fsync. Each wake-up
 // costs two context switches and, in a virtual machine, an interrupt injected by the hypervisor.
 // Under a steady load of small requests, these wake-ups are the largest single CPU cost.
 func TimerSlack(d time.Duration) error {
-	return timerSlack("/proc", d)
+	err := timerSlack("/proc", d)
+	if err != nil && ownTimerSlack(d) {
+		return nil
+	}
+	return err
 }
 
 // slackPasses is the maximum number of passes over the thread list. Several are needed because a

@@ -1,0 +1,7 @@
+//go:build !linux
+
+package host
+
+import "time"
+
+func ownTimerSlack(time.Duration) bool { return false }
