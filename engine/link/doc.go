@@ -20,7 +20,7 @@
 // that peer, so the peer learns of a one-way partition immediately if the reset reaches it. Lanes
 // that carry no messages are probed less often, the more so in a large cluster (prober.go). A peer
 // whose kernel acknowledges the probes is slow, not partitioned, and gets at least five seconds to
-// respond.
+// respond. On a busy lane, the kernel's acknowledgements of messages replace most probes.
 //
 // Connections use plaintext TCP until SetKeys requires keys. From then on they use mutual TLS, and
 // each node authenticates with its own key (secure.go).

@@ -32,3 +32,18 @@ func TestDiscardNeedsALogAndRemembersItsEnsemble(t *testing.T) {
 		t.Errorf("%+v: %v", d, err)
 	}
 }
+
+func TestDiscardReportsTheWritesThatARecoveryLost(t *testing.T) {
+	for committed, lost := range map[uint64]bool{7: false, 8: true} {
+		d := &start(t).disk
+		d.in.FS.MkdirAll(path.Join(d.in.Path, raftlog.Directories[0]))
+		d.Fence = Fence{By: 2, Split: true, End: 7, Committed: committed}
+		if err := d.Discard(); err != nil {
+			t.Fatal(err)
+		}
+		next, err := ReadDisk(d.in)
+		if err != nil || (len(next.Incidents) == 1) != lost || (lost && next.Incidents[0].First != 8) {
+			t.Errorf("committed %d: incidents %+v: %v", committed, next.Incidents, err)
+		}
+	}
+}

@@ -52,3 +52,16 @@ func TestNoFileHasThePassword(t *testing.T) {
 		}
 	}
 }
+
+func TestProgramWithoutHashesSetsThePassword(t *testing.T) {
+	l := newLAN(t, 1, false)
+	m, o := l.machines[0], l.order("anna")
+	m.off()
+	m.noHashes = true
+	m.boot()
+	anna.want(m, "order", o, 200, "")
+	anna.await(m, complete)
+	if text := m.settings(); !strings.Contains(text, `password = "`+o.Password+`"`) {
+		t.Errorf("the settings lack the password: %s", text)
+	}
+}

@@ -49,6 +49,8 @@ type machine struct {
 	blinks atomic.Int32
 	clock  atomic.Int64                      // what Deps.SetClock was given
 	handed atomic.Pointer[map[string][]byte] // to Deps.Encrypt
+
+	noHashes bool // Deps.HashPassword is nil
 }
 
 func newLAN(t *testing.T, size int, code bool) *lan {
@@ -114,6 +116,9 @@ func (m *machine) boot() {
 		ProbeTPM: func() error { return os.ErrNotExist },
 		Encrypt:  func(files map[string][]byte) error { m.handed.Store(&files); return nil },
 		Node:     Node{Call: l.call, Restore: m.restoreFile, FindCluster: findCluster},
+	}
+	if m.noHashes {
+		deps.HashPassword = nil
 	}
 	var err error
 	if own, _ := parseSettings([]byte(m.settings())); own.Secret != "" {
