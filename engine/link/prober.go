@@ -136,7 +136,8 @@ func (p *prober) accompanies() bool {
 	if !p.quiet && now.Sub(p.last) < p.interval*3/4 {
 		return false
 	}
-	maySkip := !p.quiet && now.Before(p.skipUntil)
+	// The tolerance for a slow peer shrinks only with responses.
+	maySkip := !p.quiet && now.Before(p.skipUntil) && p.probes.more(p.interval) == 0
 	acknowledged := (maySkip || p.skipped) && p.acknowledged()
 	switch {
 	case maySkip && acknowledged:

@@ -131,10 +131,11 @@ func TestQuietProbesDoNotGrowWithTheCluster(t *testing.T) {
 }
 
 // heartbeats runs an urgent lane whose network fails at the given time, until the peer counts as silent.
-func heartbeats(interval, cut time.Duration, kernelAcknowledges bool) (responses int, silentAt time.Duration) {
+// pace is the round-trip time before the start.
+func heartbeats(interval, pace, cut time.Duration, kernelAcknowledges bool) (responses int, silentAt time.Duration) {
 	var used atomic.Bool
 	began, lost := time.Now(), false
-	p := newProber(kindUrgent, began, &used, new(atomic.Int32), probes{})
+	p := newProber(kindUrgent, began, &used, new(atomic.Int32), probes{pace: pace})
 	defer p.stop()
 	p.acknowledged = func() bool { return kernelAcknowledges && !lost }
 	messages := time.NewTicker(interval)
@@ -161,14 +162,24 @@ func TestHeartbeatsReplaceProbesWithoutDelayingDetection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for _, ms := range []time.Duration{7, 51, 101, 111, 131, 301} {
 			for cut := 3 * time.Second; cut < 4*time.Second; cut += 13 * time.Millisecond {
-				_, want := heartbeats(ms*time.Millisecond, cut, false)
-				if _, got := heartbeats(ms*time.Millisecond, cut, true); got > want || got < want-urgentProbe {
+				_, want := heartbeats(ms*time.Millisecond, 0, cut, false)
+				if _, got := heartbeats(ms*time.Millisecond, 0, cut, true); got > want || got < want-urgentProbe {
 					t.Errorf("messages every %d ms, partition at %v: detected at %v, want %v", ms, cut, got, want)
 				}
 			}
 		}
-		if responses, _ := heartbeats(100*time.Millisecond, 10*time.Second, true); responses != 20 {
+		if responses, _ := heartbeats(100*time.Millisecond, 0, 10*time.Second, true); responses != 20 {
 			t.Errorf("%d responses to 100 heartbeats, want 20", responses)
+		}
+	})
+}
+
+func TestSkippedProbesDoNotProlongTheToleranceAfterAStall(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const interval, pace, cut = 101 * time.Millisecond, 1500 * time.Millisecond, time.Second
+		_, want := heartbeats(interval, pace, cut, false)
+		if _, got := heartbeats(interval, pace, cut, true); got > want {
+			t.Errorf("the partition is detected at %v, want %v", got, want)
 		}
 	})
 }
