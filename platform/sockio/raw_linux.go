@@ -153,12 +153,14 @@ func (r *rawSender) full() (done bool) {
 type iovector struct {
 	list    [gatherMax]unix.Iovec
 	from, n int // list[from:n] is still to be sent
+	bytes   int // the size of the whole list
 	header  unix.Msghdr
 }
 
 func (v *iovector) set(parts [][]byte) {
-	v.from, v.n = 0, len(parts)
+	v.from, v.n, v.bytes = 0, len(parts), 0
 	for i, b := range parts {
+		v.bytes += len(b)
 		v.list[i].Base = unsafe.SliceData(b)
 		v.list[i].SetLen(len(b))
 	}
@@ -187,10 +189,14 @@ func (v *iovector) advance(sent int) {
 }
 
 // sendmsg is writev with flags. The wrapper in package unix is not used because it allocates on
-// each call. The call cannot block, so it bypasses the scheduler (see Direct).
+// each call. The call cannot block, so a small one bypasses the scheduler (see Direct).
 func (v *iovector) sendmsg(fd uintptr, flags int) (int, syscall.Errno) {
 	v.header.Iov = &v.list[v.from]
 	v.header.SetIovlen(v.n - v.from)
+	if v.bytes > directMax {
+		n, _, errno := unix.Syscall(unix.SYS_SENDMSG, fd, uintptr(unsafe.Pointer(&v.header)), uintptr(flags))
+		return int(n), errno
+	}
 	n, _, errno := unix.RawSyscall(unix.SYS_SENDMSG, fd, uintptr(unsafe.Pointer(&v.header)), uintptr(flags))
 	return int(n), errno
 }
