@@ -62,24 +62,34 @@ func (m *machine) settingsAfterReset(node status.Membership) ([]byte, error) {
 		return file, err
 	}
 	s, err := m.program.Settings(file)
-	onTrial, losesPolicy := m.versions.waits.Load() != nil, node.Secured && node.Members <= 1
-	keepsAdmin := s.Admin.Name != "" && (s.Admin.Secure || !node.Secured)
-	switch {
-	case err != nil:
+	if err != nil {
 		return nil, err
-	case !losesPolicy && (keepsAdmin || s.Secret == "" || onTrial):
-		return file, nil
-	case s.Secret == "":
-		return nil, errors.New("these settings have no join secret, so no admin could log in under the security policy: " +
-			"add a secret, or reset the machine without its settings")
-	case onTrial:
-		return nil, errors.New("this version is on trial, and the previous one may reject the kept settings: retry after the trial")
+	}
+	if rewrite, err := rewritesSettings(s, node, m.versions.waits.Load() != nil); !rewrite {
+		return file, err
 	}
 	text, err := m.program.AfterReset(file, settings.Reset{Secret: cmp.Or(node.Secret, s.Secret), Alone: node.Members == 1, Secure: node.Secured || s.Admin.Secure})
 	if err == nil {
 		_, err = m.program.Settings([]byte(text))
 	}
 	return []byte(text), err
+}
+
+// rewritesSettings reports whether a reset must change the kept settings to offer the setup again.
+// It fails if the last machine of a secured cluster cannot, because it would serve without its policy.
+func rewritesSettings(s settings.Settings, node status.Membership, onTrial bool) (bool, error) {
+	losesPolicy := node.Secured && node.Members <= 1
+	keepsAdmin := s.Admin.Name != "" && (s.Admin.Secure || !node.Secured)
+	switch {
+	case !losesPolicy && (keepsAdmin || s.Secret == "" || onTrial):
+		return false, nil
+	case s.Secret == "":
+		return false, errors.New("these settings have no join secret, which the machine needs to keep its security policy: " +
+			"add a secret, or reset the machine without its settings")
+	case onTrial:
+		return false, errors.New("this version is on trial, and the previous one may reject the kept settings: retry after the trial")
+	}
+	return true, nil
 }
 
 // resetRequested looks for an admin's request in the META partition, and for a file on the card.
