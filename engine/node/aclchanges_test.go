@@ -87,9 +87,11 @@ func TestACLsAreTheClusters(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+		for _, n := range s.nodes {
+			waitSoon(t, "the users to be known", func() bool { return n.accounts.Users.Any() && len(n.accounts.Users.All()) == 2 })
+		}
 		for id, n := range s.nodes {
 			at := n.Addresses()[KafkaLogin]
-			waitSoon(t, "the users to be known", func() bool { return n.accounts.Users.Any() && len(n.accounts.Users.All()) == 2 })
 			boss, anna := asUser(t, at, "boss"), asUser(t, at, "anna")
 			topic := fmt.Sprint("t", id)
 			if anna.may(t, id, topic) {
