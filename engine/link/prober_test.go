@@ -160,10 +160,11 @@ func heartbeats(interval, pace, cut time.Duration, kernelAcknowledges bool) (res
 
 func TestHeartbeatsReplaceProbesWithoutDelayingDetection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		for _, ms := range []time.Duration{7, 51, 101, 111, 131, 301} {
+		for _, ms := range []int{7, 51, 101, 111, 131, 301} {
+			interval := time.Duration(ms) * time.Millisecond
 			for cut := 3 * time.Second; cut < 4*time.Second; cut += 13 * time.Millisecond {
-				_, want := heartbeats(ms*time.Millisecond, 0, cut, false)
-				if _, got := heartbeats(ms*time.Millisecond, 0, cut, true); got > want || got < want-urgentProbe {
+				_, want := heartbeats(interval, 0, cut, false)
+				if _, got := heartbeats(interval, 0, cut, true); got > want || got < want-urgentProbe {
 					t.Errorf("messages every %d ms, partition at %v: detected at %v, want %v", ms, cut, got, want)
 				}
 			}

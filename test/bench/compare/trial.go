@@ -111,8 +111,8 @@ func (b *bench) produce(ctx context.Context, c *cluster, s *stream.Stream, topic
 	first := s.Acknowledged()
 	var writebacks []func() error
 	if r.card && r.duration == wearDuration {
-		for i := range time.Duration(1 + r.repeats) {
-			writebacks = append(writebacks, c.writebackAfter(load.Duration*(5*i+4)/5))
+		for i := range 1 + r.repeats {
+			writebacks = append(writebacks, c.writebackAfter(load.Duration*time.Duration(5*i+4)/5))
 		}
 		load.Duration *= time.Duration(1 + r.repeats)
 	}
