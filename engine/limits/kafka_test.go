@@ -37,11 +37,3 @@ func TestKafkaRelationsHold(t *testing.T) {
 		t.Error("partitions that their followers have no session for: accepted")
 	}
 }
-
-func TestGarbageShrinksWithATinyBudget(t *testing.T) {
-	for budget, want := range map[uint64]uint64{1: 4, 8: 4, 12: 6, 16: 8, 128: 8, 256: 16} {
-		if got := Derive(budget << 20).GarbageBytesMax; uint64(got) != want<<20 {
-			t.Errorf("%d MiB allow %d bytes of garbage, want %d MiB", budget, got, want)
-		}
-	}
-}

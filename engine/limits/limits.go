@@ -27,12 +27,10 @@ const MemoryMin = 64 << 20
 
 // Derive computes the limits for a process that may use the given number of bytes of memory.
 func Derive(memory uint64) Limits {
-	// On a tiny machine, garbage would displace the pages of the executable.
-	garbageMin := clamp(memory/2, 4<<20, 8<<20)
 	memory = max(memory, MemoryMin)
 	return Limits{
 		Memory:          memory,
-		GarbageBytesMax: clamp(memory/16, garbageMin, 48<<20),
+		GarbageBytesMax: clamp(memory/16, 8<<20, 48<<20),
 
 		Kafka:     deriveKafka(memory),
 		ZooKeeper: deriveZooKeeper(memory),

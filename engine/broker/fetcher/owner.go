@@ -1,7 +1,6 @@
 package fetcher
 
 import (
-	"cmp"
 	"errors"
 	"maps"
 	"slices"
@@ -47,8 +46,7 @@ type owner struct {
 	brokerEpoch int64
 	parts       map[*replica.Replica]*part
 	sources     map[lane]*source
-	ordered     []*source // the result of inOrder; nil after a change of sources
-	reportQueue []*part   // partitions whose durable offset may have changed
+	reportQueue []*part // partitions whose durable offset may have changed
 	// unconfirmed lists the partitions whose last report of the flushed offset may not have reached
 	// the leader or had no effect. They are checked again at reportAt.
 	unconfirmed []*part
@@ -97,10 +95,7 @@ func (o *owner) Step(now clock.Now, batch []message) time.Duration {
 
 // inOrder returns the fetch sessions in a fixed order, so that simulations are deterministic.
 func (o *owner) inOrder() []*source {
-	if o.ordered == nil {
-		o.ordered = slices.SortedFunc(maps.Values(o.sources), func(a, b *source) int { return compareLanes(a.lane, b.lane) })
-	}
-	return o.ordered
+	return slices.SortedFunc(maps.Values(o.sources), func(a, b *source) int { return compareLanes(a.lane, b.lane) })
 }
 
 func (o *owner) follow(r *replica.Replica, leader int32, inSync bool) {
@@ -119,7 +114,7 @@ func (o *owner) follow(r *replica.Replica, leader int32, inSync bool) {
 		s := o.sources[from]
 		if s == nil {
 			s = &source{lane: from, whole: true}
-			o.sources[from], o.ordered = s, nil
+			o.sources[from] = s
 		}
 		p = &part{key: keyOf(r), replica: r, source: s, since: s.sent + 1}
 		i, there := s.find(p.key)
@@ -161,7 +156,6 @@ func (o *owner) leave(p *part) {
 func (o *owner) drop(s *source) {
 	if len(s.order) == 0 && s.sent == s.received && s.copying == 0 && o.sources[s.lane] == s {
 		delete(o.sources, s.lane)
-		o.ordered = nil
 	}
 }
 
@@ -411,11 +405,7 @@ func (o *owner) report() time.Duration {
 		}
 		o.unconfirmed, o.reportAt = nil, 0
 	}
-	slices.SortFunc(candidates, func(a, b *part) int {
-		return cmp.Or(cmp.Compare(a.source.broker, b.source.broker), a.key.Compare(b.key))
-	})
-	var leader int32
-	var reports []Voucher // for that leader
+	byBroker := map[int32][]Voucher{}
 	for _, p := range candidates {
 		p.queued = false
 		if o.parts[p.replica] != p {
@@ -434,11 +424,7 @@ func (o *owner) report() time.Duration {
 			pause <<= min(p.reports, reportsMin) - 1
 		}
 		if voucher != p.reported || (unconfirmed || p.reports < reportsMin) && o.now-p.reportedAt >= pause {
-			if len(reports) > 0 && leader != p.source.broker {
-				o.deps.Leaders.Vouch(leader, reports)
-				reports = nil
-			}
-			leader, reports = p.source.broker, append(reports, voucher)
+			byBroker[p.source.broker] = append(byBroker[p.source.broker], voucher)
 			p.reported, p.reportedAt, p.reports = voucher, o.now, p.reports+1
 		}
 		if (unconfirmed || p.reports < reportsMin) && !p.unconfirmed {
@@ -449,8 +435,12 @@ func (o *owner) report() time.Duration {
 	if len(o.unconfirmed) > 0 && o.reportAt == 0 {
 		o.reportAt = o.now + o.cfg.TellInterval
 	}
-	if len(reports) > 0 {
-		o.deps.Leaders.Vouch(leader, reports)
+	for _, broker := range slices.Sorted(maps.Keys(byBroker)) {
+		list := byBroker[broker]
+		slices.SortFunc(list, func(a, b Voucher) int {
+			return Key{a.Topic, a.Partition}.Compare(Key{b.Topic, b.Partition})
+		})
+		o.deps.Leaders.Vouch(broker, list)
 	}
 	return o.reportAt
 }

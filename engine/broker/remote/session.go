@@ -20,11 +20,6 @@ import (
 // and the last fetched epoch (since version 12).
 const fetchVersion = 13
 
-// usualRequestBytes is the size of a request for a few partitions.
-const usualRequestBytes = 256
-
-var formatter = kmsg.NewRequestFormatter(kmsg.FormatterClientID("cairn"))
-
 // table holds the fetch position of each partition in a session, accumulated from the incremental
 // requests so far.
 type table map[fetcher.Key]fetcher.Part
@@ -117,7 +112,7 @@ func (s *session) request(q fetcher.Question) []byte {
 	req.UnknownTags.Set(wire.FetchPurgesTag, nil)
 	req.SetVersion(fetchVersion)
 	s.correlation++
-	return formatter.AppendRequest(make([]byte, 0, usualRequestBytes), req, s.correlation)
+	return kmsg.NewRequestFormatter(kmsg.FormatterClientID("cairn")).AppendRequest(nil, req, s.correlation)
 }
 
 // addPartition adds a partition to a request. It reuses the last topic entry if the topic matches.
