@@ -14,6 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/danielgtaylor/huma/v2"
 	"pgregory.net/rapid"
 
 	"cairn/engine/access"
@@ -132,6 +133,34 @@ func handlerWith(routes func(*Table)) http.Handler {
 	return a.Handler(func(*console.Section, *http.Request, console.Claim) (console.Login, *console.Refusal) {
 		return console.Login{}, nil
 	})
+}
+
+// counted is a type that counts how often its schema is built.
+type counted string
+
+var schemasBuilt int
+
+func (counted) Schema(huma.Registry) *huma.Schema {
+	schemasBuilt++
+	return &huma.Schema{Type: huma.TypeString}
+}
+
+func TestARequestBuildsOnlyTheSchemasThatItNeeds(t *testing.T) {
+	schemasBuilt = 0
+	handler := handlerWith(func(t *Table) {
+		for _, id := range []string{"a", "b"} {
+			Handle(t, Route{ID: id, Method: "PUT", Path: "/" + id}, func(_ context.Context, in *struct{ Body counted }) (counted, error) {
+				return in.Body, nil
+			})
+		}
+	})
+	for i, path := range []string{"/a", "/a", "/b"} {
+		w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodPut, Prefix+path, strings.NewReader(`"x"`))
+		r.Header.Set("Content-Type", "application/json")
+		if handler.ServeHTTP(w, r); w.Code != http.StatusOK || schemasBuilt != 1+i/2 {
+			t.Fatalf("request %d: status %d, %d schemas: %s", i, w.Code, schemasBuilt, w.Body)
+		}
+	}
 }
 
 func TestAStreamOutlastsTheServersTimeouts(t *testing.T) {

@@ -10,6 +10,7 @@
 //  3. The parameters and the body are validated against their schemas, and decoded (input.go).
 //  4. The handler runs. Its clients have the caller's rights, so it authorizes nothing itself.
 //
-// The table is built on the first request. The package starts no goroutine, and must not know any
-// particular route except those for login sessions and OpenAPI.
+// The table is built on the first request, and a route's schemas on the first request for that route.
+// The package starts no goroutine, and must not know any particular route except those for login
+// sessions and OpenAPI.
 package api

@@ -14,10 +14,14 @@ import (
 // configureHuma sets huma's global options.
 var configureHuma = sync.OnceFunc(func() { huma.DefaultArrayNullable, huma.ValidateStrictCasing = false, true })
 
-func newOpenAPI() *huma.OpenAPI {
+func newRegistry() huma.Registry {
 	configureHuma()
 	schemas := huma.NewMapRegistry("#/components/schemas/", huma.DefaultSchemaNamer)
 	schemas.RegisterTypeAlias(reflect.TypeFor[Int64](), reflect.TypeFor[int64Schema]())
+	return schemas
+}
+
+func newOpenAPI() *huma.OpenAPI {
 	return &huma.OpenAPI{
 		OpenAPI: "3.1.0",
 		Info: &huma.Info{Title: "cairn", Version: "1", Description: "The HTTP API of a cairn node. " +
@@ -25,7 +29,7 @@ func newOpenAPI() *huma.OpenAPI {
 		// The URL is relative to the document, so that it holds behind a reverse proxy's sub-path.
 		Servers: []*huma.Server{{URL: "."}},
 		Components: &huma.Components{
-			Schemas: schemas,
+			Schemas: newRegistry(),
 			SecuritySchemes: map[string]*huma.SecurityScheme{
 				"basic":       {Type: "http", Scheme: "basic", Description: "A cluster user. Browsers use the cookie and secret of POST /session instead."},
 				"certificate": {Type: "mutualTLS", Description: "A client certificate that the cluster's CA has issued."},
@@ -34,13 +38,11 @@ func newOpenAPI() *huma.OpenAPI {
 	}
 }
 
-func (t *Table) schemaOf(of reflect.Type, hint string) *huma.Schema {
-	return t.openAPI.Components.Schemas.Schema(of, true, hint)
-}
-
-// document adds an operation to the OpenAPI document. The content is that of a successful response.
-func (t *Table) document(op *operation, content map[string]*huma.MediaType) {
-	problem := map[string]*huma.MediaType{problemType: {Schema: t.schemaOf(reflect.TypeFor[Problem](), "")}}
+// describe adds an operation to the OpenAPI document.
+func (op *operation) describe(doc *huma.OpenAPI) {
+	schemas := doc.Components.Schemas
+	content, in := op.content(schemas), newInput(schemas, op.inType, op.ID)
+	problem := map[string]*huma.MediaType{problemType: {Schema: schemas.Schema(reflect.TypeFor[Problem](), true, "")}}
 	o := &huma.Operation{
 		OperationID: op.ID, Method: op.Method, Path: op.Path, Tags: []string{op.Tag}, Summary: op.Summary, Description: op.Description,
 		Responses: map[string]*huma.Response{
@@ -54,10 +56,10 @@ func (t *Table) document(op *operation, content map[string]*huma.MediaType) {
 	if op.Access != Public {
 		o.Security = []map[string][]string{{"basic": {}}, {"certificate": {}}, {}} // the last is for a cluster without users
 	}
-	for _, p := range op.input.parameters {
+	for _, p := range in.parameters {
 		o.Parameters = append(o.Parameters, &p.Param)
 	}
-	switch in := op.input; {
+	switch {
 	case in.schema != nil:
 		o.RequestBody = &huma.RequestBody{Required: !in.optional, Content: map[string]*huma.MediaType{"application/json": {Schema: in.schema}}}
 	case in.body != nil:
@@ -66,7 +68,7 @@ func (t *Table) document(op *operation, content map[string]*huma.MediaType) {
 			o.RequestBody.Content[mediaType] = &huma.MediaType{Schema: &huma.Schema{Type: huma.TypeString, Format: "binary"}}
 		}
 	}
-	t.openAPI.AddOperation(o)
+	doc.AddOperation(o)
 }
 
 // document is an encoded OpenAPI document.
@@ -76,7 +78,13 @@ type document struct{ json.RawMessage }
 func (document) Schema(huma.Registry) *huma.Schema { return &huma.Schema{Type: huma.TypeObject} }
 
 func (t *Table) addOpenAPI() {
-	encode := sync.OnceValues(func() ([]byte, error) { return json.Marshal(t.openAPI) })
+	encode := sync.OnceValues(func() ([]byte, error) {
+		doc := newOpenAPI()
+		for _, op := range t.operations {
+			op.describe(doc)
+		}
+		return json.Marshal(doc)
+	})
 	Handle(t, Route{
 		ID: "getOpenAPI", Method: http.MethodGet, Path: "/openapi.json", Tag: "API", Summary: "Get the OpenAPI 3.1 document", Access: Public,
 	}, func(context.Context, *struct{}) (document, error) {

@@ -195,9 +195,11 @@ func HandleStream[In, Item any](t *Table, r Route, handler func(context.Context,
 }
 
 func (t *Table) addStream(r Route, in, item reflect.Type, handler func(context.Context, any, *lineWriter) error) {
-	line := &huma.Schema{
-		Description: "One line. Empty lines keep the connection alive.",
-		AnyOf:       []*huma.Schema{t.schemaOf(item, r.ID+"Line"), t.schemaOf(reflect.TypeFor[streamError](), "")},
+	body := func(schemas huma.Registry) map[string]*huma.MediaType {
+		return map[string]*huma.MediaType{LinesType: {Schema: &huma.Schema{
+			Description: "One line. Empty lines keep the connection alive.",
+			AnyOf:       []*huma.Schema{schemas.Schema(item, true, r.ID+"Line"), schemas.Schema(reflect.TypeFor[streamError](), true, "")},
+		}}}
 	}
 	t.add(&operation{Route: r, stream: true, call: func(ctx context.Context, out *response, in any) error {
 		lines := &lineWriter{out: out}
@@ -205,7 +207,7 @@ func (t *Table) addStream(r Route, in, item reflect.Type, handler func(context.C
 			return err
 		}
 		return lines.write(nil, false)
-	}}, in, map[string]*huma.MediaType{LinesType: {Schema: line}})
+	}}, in, body)
 }
 
 // Download sends a file. An error of the handler after the first Write or Flush aborts the connection.
@@ -231,11 +233,7 @@ func (d *Download) Flush() error { return d.out.write(0, nil, true) }
 
 // HandleDownload adds a route whose response is a file with one of the media types. See Handle for In.
 func HandleDownload[In any](t *Table, r Route, mediaTypes []string, handler func(context.Context, *In, *Download) error) {
-	content := map[string]*huma.MediaType{}
-	for _, mediaType := range mediaTypes {
-		content[mediaType] = &huma.MediaType{}
-	}
 	t.add(&operation{Route: r, stream: true, download: true, call: func(ctx context.Context, out *response, in any) error {
 		return handler(ctx, in.(*In), &Download{out})
-	}}, reflect.TypeFor[In](), content)
+	}}, reflect.TypeFor[In](), untyped(mediaTypes...))
 }

@@ -62,7 +62,7 @@ type API struct {
 func New(cfg Config, deps Deps) *API {
 	a := &API{cfg: cfg, deps: deps}
 	a.table = sync.OnceValue(func() *Table {
-		t := &Table{mux: http.NewServeMux(), files: http.NewServeMux(), serve: a.serve, openAPI: newOpenAPI()}
+		t := &Table{mux: http.NewServeMux(), files: http.NewServeMux(), serve: a.serve}
 		t.mux.HandleFunc("/", t.serveUnknown)
 		t.addOpenAPI()
 		a.addSessionRoutes(t)
@@ -165,14 +165,14 @@ func (a *API) run(op *operation, c *call) error {
 	if r.ContentLength != 0 && op.Timeout > writeTimeout {
 		r.Body = &slowBody{ReadCloser: r.Body, control: c.out.control, end: time.Now().Add(op.Timeout)}
 	}
-	if op.BodyBytesMax > limits.APIBodyBytesMax && op.input.buffersBody() {
+	if op.BodyBytesMax > limits.APIBodyBytesMax && op.input().buffersBody() {
 		body := &bufferedBody{ReadCloser: r.Body, reserve: func() (func(), error) {
 			return a.deps.Host.ReserveLargeBody(ctx, &c.caller.Principal)
 		}}
 		defer body.release()
 		r.Body = body
 	}
-	in, err := op.input.bind(r)
+	in, err := op.input().bind(r)
 	if err != nil {
 		return err
 	}

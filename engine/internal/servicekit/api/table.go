@@ -5,6 +5,7 @@ import (
 	"context"
 	"net/http"
 	"reflect"
+	"sync"
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
@@ -87,21 +88,38 @@ type None struct{}
 
 // Table is the list of routes.
 type Table struct {
-	mux     *http.ServeMux
-	files   *http.ServeMux // the routes for which tickets are issued
-	serve   func(*operation, http.ResponseWriter, *http.Request)
-	openAPI *huma.OpenAPI
+	mux        *http.ServeMux
+	files      *http.ServeMux // the routes for which tickets are issued
+	serve      func(*operation, http.ResponseWriter, *http.Request)
+	operations []*operation
 }
 
 // operation is a registered route.
 type operation struct {
 	Route
-	input    *input
+	// The schemas of all routes would take 4 MB, so a route builds those of its input on first use.
+	input    func() *input
+	inType   reflect.Type
+	content  content
 	stream   bool
 	download bool
 	// call runs the handler and writes a successful response. The argument in is a pointer to the
 	// handler's input type.
 	call func(ctx context.Context, out *response, in any) error
+}
+
+// content describes a successful response for the OpenAPI document, and registers its schemas.
+type content func(huma.Registry) map[string]*huma.MediaType
+
+// untyped describes a response that has one of the media types, and no schema.
+func untyped(mediaTypes ...string) content {
+	return func(huma.Registry) map[string]*huma.MediaType {
+		all := map[string]*huma.MediaType{}
+		for _, mediaType := range mediaTypes {
+			all[mediaType] = &huma.MediaType{}
+		}
+		return all
+	}
 }
 
 // Handle adds a route whose response is one JSON value of type Out.
@@ -110,17 +128,18 @@ type operation struct {
 // defines for schemas constrain them. A field named Body is the JSON body, which is optional if the
 // field is a pointer. A field named RawBody, of type []byte or io.Reader, gets any other body.
 //
-// Handle panics if the route conflicts with another, or if In has a field of an unsupported type.
+// Handle panics if the route conflicts with another. If In has a field of an unsupported type, the
+// route and the OpenAPI document panic.
 func Handle[In, Out any](t *Table, r Route, handler func(context.Context, *In) (Out, error)) {
 	t.addJSON(r, reflect.TypeFor[In](), reflect.TypeFor[Out](), func(ctx context.Context, in any) (any, error) { return handler(ctx, in.(*In)) })
 }
 
 func (t *Table) addJSON(r Route, in, out reflect.Type, handler func(context.Context, any) (any, error)) {
-	var content map[string]*huma.MediaType
-	if out == reflect.TypeFor[None]() {
-		r.Status = cmp.Or(r.Status, http.StatusNoContent)
-	} else {
-		content = map[string]*huma.MediaType{"application/json": {Schema: t.schemaOf(out, r.ID+"Response")}}
+	empty, body := out == reflect.TypeFor[None](), func(schemas huma.Registry) map[string]*huma.MediaType {
+		return map[string]*huma.MediaType{"application/json": {Schema: schemas.Schema(out, true, r.ID+"Response")}}
+	}
+	if empty {
+		r.Status, body = cmp.Or(r.Status, http.StatusNoContent), untyped()
 	}
 	r.Timeout = cmp.Or(r.Timeout, requestTimeout)
 	op := &operation{Route: r}
@@ -129,23 +148,23 @@ func (t *Table) addJSON(r Route, in, out reflect.Type, handler func(context.Cont
 		switch {
 		case err != nil:
 			return err
-		case content == nil:
+		case empty:
 			w.writeEmpty(op.Status)
 			return nil
 		}
 		return w.writeJSON(op.Status, "application/json", result)
 	}
-	t.add(op, in, content)
+	t.add(op, in, body)
 }
 
-func (t *Table) add(op *operation, in reflect.Type, content map[string]*huma.MediaType) {
+func (t *Table) add(op *operation, in reflect.Type, body content) {
 	op.Status = cmp.Or(op.Status, http.StatusOK)
 	if op.Access == Kafka || op.Access == ZooKeeper {
 		op.BodyBytesMax = cmp.Or(op.BodyBytesMax, limits.APIBodyBytesMax)
 	}
 	op.BodyBytesMax = cmp.Or(op.BodyBytesMax, limits.APISmallBodyBytesMax)
-	op.input = newInput(t.openAPI.Components.Schemas, in, op.ID)
-	t.document(op, content)
+	op.input = sync.OnceValue(func() *input { return newInput(newRegistry(), in, op.ID) })
+	op.inType, op.content, t.operations = in, body, append(t.operations, op)
 	if op.download || op.File != "" {
 		t.files.Handle(op.Method+" "+op.Path, fileRoute{op})
 	}

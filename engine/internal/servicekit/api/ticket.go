@@ -13,8 +13,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/danielgtaylor/huma/v2"
-
 	"cairn/engine/console"
 	"cairn/engine/limits"
 )
@@ -134,7 +132,7 @@ func (a *API) addTicketRoutes(t *Table) {
 	}
 	t.add(&operation{Route: route, stream: true, call: func(ctx context.Context, _ *response, in any) error {
 		return a.redeemTicket(t, callOf(ctx), in.(*ticketInput).Ticket)
-	}}, reflect.TypeFor[ticketInput](), map[string]*huma.MediaType{"*/*": {}})
+	}}, reflect.TypeFor[ticketInput](), untyped("*/*"))
 }
 
 // issueTicket checks what it can in advance, because a page cannot read the error of a link.
@@ -151,11 +149,11 @@ func (a *API) issueTicket(t *Table, c *call, q DownloadRequest) (DownloadTicket,
 	if err := a.identify(file, op.Access, console.Claim{}); err != nil {
 		return DownloadTicket{}, err
 	}
-	if _, err := op.input.bind(file.request); err != nil {
+	if _, err := op.input().bind(file.request); err != nil {
 		return DownloadTicket{}, err
 	}
 	k.header.Set(SecretHeader, c.request.Header.Get(SecretHeader))
-	for _, p := range op.input.parameters {
+	for _, p := range op.input().parameters {
 		if p.In == "header" {
 			k.header[http.CanonicalHeaderKey(p.Name)] = c.request.Header.Values(p.Name)
 		}
