@@ -174,8 +174,7 @@ func (w *lane) disconnected() {
 // connection close would conclude that this node had died.
 func (w *lane) write(c, old net.Conn) (next net.Conn) {
 	talk := sockio.Direct(c)
-	prober := newProber(w.id.kind, w.l.began, &w.used, &w.l.peerCount, w.probes)
-	prober.acknowledged = func() bool { return sockio.Acknowledged(c) }
+	prober := newProber(w.id.kind, w.l.began, &w.used, &w.l.peerCount, w.probes, func() bool { return sockio.Acknowledged(c) })
 	defer func() { w.probes = prober.stop() }()
 	failed := make(chan struct{})
 	w.l.running.Add(1)

@@ -69,14 +69,13 @@ type prober struct {
 
 // newProber returns the prober for a connection on which the first probe is about to be sent. The
 // caller is notified of the first response.
-func newProber(k kind, origin time.Time, used *atomic.Bool, peers *atomic.Int32, history probes) *prober {
+func newProber(k kind, origin time.Time, used *atomic.Bool, peers *atomic.Int32, history probes, acknowledged func() bool) *prober {
 	now, interval := time.Now(), probeInterval[k]
 	return &prober{
 		interval: interval, origin: origin, used: used,
 		quietInterval: func() time.Duration { return quietInterval(k, int(peers.Load())) },
 		timer:         time.NewTimer(interval), answers: make(chan struct{}, 1), slowMax: idleMax,
-		acknowledged: func() bool { return false },
-		probes:       history, last: now, busyUntil: now.Add(quietAfter), notify: true,
+		acknowledged: acknowledged, probes: history, last: now, busyUntil: now.Add(quietAfter), notify: true,
 	}
 }
 

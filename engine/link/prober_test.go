@@ -15,7 +15,7 @@ import (
 func probed(d, messageInterval time.Duration, responds func(time.Duration) bool) (alone, accompanied []time.Duration, silentAt time.Duration) {
 	var used atomic.Bool
 	began := time.Now()
-	p := newProber(kindUrgent, began, &used, new(atomic.Int32), probes{})
+	p := newProber(kindUrgent, began, &used, new(atomic.Int32), probes{}, func() bool { return false })
 	defer p.stop()
 	messages := time.NewTicker(messageInterval)
 	defer messages.Stop()
@@ -135,9 +135,8 @@ func TestQuietProbesDoNotGrowWithTheCluster(t *testing.T) {
 func heartbeats(interval, pace, cut time.Duration, kernelAcknowledges bool) (responses int, silentAt time.Duration) {
 	var used atomic.Bool
 	began, lost := time.Now(), false
-	p := newProber(kindUrgent, began, &used, new(atomic.Int32), probes{pace: pace})
+	p := newProber(kindUrgent, began, &used, new(atomic.Int32), probes{pace: pace}, func() bool { return kernelAcknowledges && !lost })
 	defer p.stop()
-	p.acknowledged = func() bool { return kernelAcknowledges && !lost }
 	messages := time.NewTicker(interval)
 	defer messages.Stop()
 	for silent := false; !silent && time.Since(began) < time.Minute; {

@@ -66,7 +66,7 @@ func (j *Journal) submit(r flushRequest) bool {
 // the segment's name. The caller holds l.mu.
 func (s *logJournal) journalable() (from int64, ok bool) {
 	l := s.log
-	from, limit := l.hint.position, int64(l.dir.cfg.Limits.JournalEntryBytesMax)
+	from, limit := l.durableEnd.position, int64(l.dir.cfg.Limits.JournalEntryBytesMax)
 	if l.dir.cfg.bugs[JournalAfterGap] {
 		from = max(from, l.view.tail.size-limit)
 	}
@@ -77,7 +77,7 @@ func (s *logJournal) journalable() (from int64, ok bool) {
 // truncation, or other files. The caller holds l.mu.
 func (s *logJournal) needsSync() bool {
 	l := s.log
-	return l.hint.files != l.view.segs[len(l.view.segs)-1].files || len(l.dirtyNames) > 0 || l.dirtyDir || l.dirtyRoot
+	return l.durableEnd.files != l.view.segs[len(l.view.segs)-1].files || len(l.dirtyNames) > 0 || l.dirtyDir || l.dirtyRoot
 }
 
 // appended tells the committer that a waiting flush request has grown.
@@ -99,7 +99,7 @@ type commitResult struct {
 // which keeps out direct flushes and barriers.
 type staged struct {
 	flushRequest
-	end hint
+	end location
 }
 
 // errDirect and errNoRoom say why a log's records were not added to a frame.
@@ -171,7 +171,7 @@ func (j *Journal) stage(frame *journal.Frame, r flushRequest) (s staged, err err
 	}()
 	l.mu.Lock()
 	from, ok := l.journal.journalable()
-	s = staged{r, hint{files: l.hint.files, offset: l.view.end, position: l.view.tail.size}}
+	s = staged{r, location{files: l.durableEnd.files, offset: l.view.end, position: l.view.tail.size}}
 	to := journal.Target{Partition: journal.Partition(l.tp), TopicID: l.id, Base: l.view.tail.base, Position: from}
 	l.mu.Unlock()
 	n := s.end.position - from
@@ -216,7 +216,7 @@ func (j *Journal) complete(all []staged, err error, writeBehind bool) (due []*Lo
 		if err == nil {
 			l.mu.Lock()
 			l.flushedEnd.Store(s.end.offset)
-			l.hint = s.end
+			l.durableEnd = s.end
 			if writeBehind && !l.journal.due && s.end.position&^(writeBehindBytes-1) > l.journal.writtenBack {
 				l.journal.due, due = true, append(due, l)
 			}

@@ -84,7 +84,7 @@ type pendingFlush struct {
 	segments  []dirtySegment
 	names     []string
 	dir, root bool
-	end       hint
+	end       location
 	cuts      int
 	bytes     int64
 }
@@ -107,7 +107,7 @@ func (j *flushJob) begin() (pendingFlush, error) {
 	}
 	p := pendingFlush{
 		segments: l.dirty, names: l.dirtyNames, dir: l.dirtyDir, root: l.dirtyRoot,
-		end:  hint{files: l.view.segs[len(l.view.segs)-1].files, offset: l.view.end, position: l.view.tail.size},
+		end:  location{files: l.view.segs[len(l.view.segs)-1].files, offset: l.view.end, position: l.view.tail.size},
 		cuts: l.view.cuts, bytes: l.unflushed,
 	}
 	l.dirty, l.dirtyNames, l.dirtyDir, l.dirtyRoot, l.unflushed = nil, nil, false, false, 0
@@ -130,7 +130,7 @@ func (j *flushJob) end(p *pendingFlush, err error) error {
 	l.mu.Lock()
 	if l.view.cuts == p.cuts && p.end.offset > l.journal.synced {
 		l.flushedEnd.Store(p.end.offset)
-		l.hint = p.end
+		l.durableEnd = p.end
 		l.journal.synced, l.journal.writtenBack = p.end.offset, p.end.position&^(writeBehindBytes-1)
 	}
 	l.mu.Unlock()

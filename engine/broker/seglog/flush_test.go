@@ -41,7 +41,7 @@ func TestJournalTakesOnlySmallAppendsToDurableFiles(t *testing.T) {
 		"at the limit":     func(*Log) {},
 		"one byte more":    func(l *Log) { l.dir.cfg.Limits.JournalEntryBytesMax-- },
 		"a deleted log":    func(l *Log) { l.deleted = true },
-		"another segment":  func(l *Log) { l.hint.files = nil },
+		"another segment":  func(l *Log) { l.durableEnd.files = nil },
 		"an unsynced file": func(l *Log) { l.dirtyNames = []string{"file"} },
 		"an unsynced name": func(l *Log) { l.dirtyDir = true },
 		"a new log":        func(l *Log) { l.dirtyRoot = true },
@@ -61,7 +61,7 @@ func TestAnyUnsyncedChangeNeedsAFlush(t *testing.T) {
 		"a file":         func(l *Log) { l.dirtyNames = []string{"file"} },
 		"a name":         func(l *Log) { l.dirtyDir = true },
 		"the log's name": func(l *Log) { l.dirtyRoot = true },
-		"a segment that the journal does not cover": func(l *Log) { l.hint.files = nil },
+		"a segment that the journal does not cover": func(l *Log) { l.durableEnd.files = nil },
 	} {
 		l := played(t, vfs.NewMem(), oneSegment+journaled, withJournal(9)).l
 		change(l)

@@ -90,7 +90,7 @@ type logJournal struct {
 	// synced is the offset below which the segments themselves are durable. Between synced and
 	// Log.flushedEnd, records are durable only in the journal.
 	synced      int64
-	writtenBack int64 // position in the segment of Log.hint up to which pages were written back
+	writtenBack int64 // position in the segment of Log.durableEnd up to which pages were written back
 	due         bool  // the log is queued for write-behind
 }
 

@@ -19,7 +19,7 @@ func (s *logJournal) syncTo(end int64) error {
 		l.mu.Unlock()
 		return nil
 	}
-	segments, durable, cuts, bytes := l.dirty, l.hint, l.view.cuts, l.unflushed
+	segments, durable, cuts, bytes := l.dirty, l.durableEnd, l.view.cuts, l.unflushed
 	l.dirty, l.unflushed = nil, 0
 	l.mu.Unlock()
 

@@ -62,9 +62,9 @@ type Log struct {
 
 	// mu protects the fields below, which the writing goroutine shares with readers and flushes.
 	// Code that holds mu calls nothing but the open-file cache.
-	mu   sync.Mutex
-	view View // changed only by the writing goroutine, which may read it without mu
-	hint hint // the durable end
+	mu         sync.Mutex
+	view       View // changed only by the writing goroutine, which may read it without mu
+	durableEnd location
 	// dirty lists the segments with unsynced data, oldest first. Each entry keeps the file open
 	// until it is synced, because the kernel might not report a failed write-back to a file
 	// descriptor that was opened later.
@@ -131,8 +131,8 @@ func (l *Log) SetConfig(cfg Config) error {
 	return nil
 }
 
-// hint is an offset with its position in a segment.
-type hint struct {
+// location is an offset with its position in a segment.
+type location struct {
 	files            *segmentFiles
 	offset, position int64
 }

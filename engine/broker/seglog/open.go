@@ -529,7 +529,7 @@ func (o *opening) finish(files foundFiles) error {
 	l.flushedEnd.Store(end)
 	l.journal.synced, l.journal.writtenBack = end, l.tail.size&^(writeBehindBytes-1)
 	l.recoveryPoint = min(o.point, end)
-	l.hint = hint{files: l.active, offset: end, position: l.tail.size}
+	l.durableEnd = location{files: l.active, offset: end, position: l.tail.size}
 	// After a crash, drop the producer snapshots at or beyond the recovery point. The log is
 	// replayed from the newest remaining snapshot, and that replay also rebuilds the transaction
 	// index, which is reliable only below the recovery point. A snapshot exactly at the recovery

@@ -366,7 +366,7 @@ func (d *Dir) lowerPoint(l *Log, end, start int64) error {
 		l.flushedEnd.Store(end)
 		l.journal.synced = end
 	}
-	l.hint = hint{}
+	l.durableEnd = location{}
 	return nil
 }
 

@@ -106,8 +106,8 @@ func (s *logJournal) writeBack(all bool) error {
 	s.writing.Lock()
 	defer s.writing.Unlock()
 	l.mu.Lock()
-	files, from, to := l.hint.files, s.writtenBack, l.hint.position&^(writeBehindBytes-1)
-	clean := l.deleted || files == nil || s.synced >= l.hint.offset
+	files, from, to := l.durableEnd.files, s.writtenBack, l.durableEnd.position&^(writeBehindBytes-1)
+	clean := l.deleted || files == nil || s.synced >= l.durableEnd.offset
 	s.writtenBack, s.due = max(from, to), s.due && all
 	l.mu.Unlock()
 	if all {

@@ -2,17 +2,18 @@ package wire
 
 import "encoding/binary"
 
-// encoder appends fields in the encoding of a message version. From version flexibleFrom on, it
-// uses compact lengths and tagged fields.
+// flexibleFetch is the first version of Fetch with compact lengths and tagged fields.
+const flexibleFetch = 12
+
+// encoder appends fields in the encoding of a Fetch version.
 type encoder struct {
-	buf          []byte
-	version      int16
-	flexibleFrom int16
+	buf     []byte
+	version int16
 }
 
 // nodes writes the NodeEndpoints tagged field that ends a Fetch response.
-func (e *encoder) nodes(key byte, nodes []FetchNode) {
-	body := encoder{version: e.version, flexibleFrom: e.flexibleFrom}
+func (e *encoder) nodes(nodes []FetchNode) {
+	body := encoder{version: e.version}
 	body.count(len(nodes))
 	for _, n := range nodes {
 		body.int32(n.ID)
@@ -21,12 +22,12 @@ func (e *encoder) nodes(key byte, nodes []FetchNode) {
 		body.nullable(n.Rack)
 		body.noTags()
 	}
-	e.buf = append(e.buf, 1, key)
+	e.buf = append(e.buf, 1, 0) // one tagged field, with tag 0
 	e.uvarint(uint32(len(body.buf)))
 	e.buf = append(e.buf, body.buf...)
 }
 
-func (e *encoder) flexible() bool { return e.version >= e.flexibleFrom }
+func (e *encoder) flexible() bool { return e.version >= flexibleFetch }
 
 func (e *encoder) int16(v int16)    { e.buf = binary.BigEndian.AppendUint16(e.buf, uint16(v)) }
 func (e *encoder) int32(v int32)    { e.buf = binary.BigEndian.AppendUint32(e.buf, uint32(v)) }
