@@ -2,18 +2,17 @@ package wire
 
 import "encoding/binary"
 
-// flexibleFetch is the first version of Fetch with compact lengths and tagged fields.
-const flexibleFetch = 12
-
-// encoder appends fields in the encoding of a Fetch version.
+// encoder appends fields in the encoding of a message version. From version flexibleFrom on, it
+// uses compact lengths and tagged fields.
 type encoder struct {
-	buf     []byte
-	version int16
+	buf          []byte
+	version      int16
+	flexibleFrom int16
 }
 
 // nodes writes the NodeEndpoints tagged field that ends a Fetch response.
-func (e *encoder) nodes(nodes []FetchNode) {
-	body := encoder{version: e.version}
+func (e *encoder) nodes(key byte, nodes []FetchNode) {
+	body := encoder{version: e.version, flexibleFrom: e.flexibleFrom}
 	body.count(len(nodes))
 	for _, n := range nodes {
 		body.int32(n.ID)
@@ -22,12 +21,12 @@ func (e *encoder) nodes(nodes []FetchNode) {
 		body.nullable(n.Rack)
 		body.noTags()
 	}
-	e.buf = append(e.buf, 1, 0) // one tagged field, with tag 0
+	e.buf = append(e.buf, 1, key)
 	e.uvarint(uint32(len(body.buf)))
 	e.buf = append(e.buf, body.buf...)
 }
 
-func (e *encoder) flexible() bool { return e.version >= flexibleFetch }
+func (e *encoder) flexible() bool { return e.version >= e.flexibleFrom }
 
 func (e *encoder) int16(v int16)    { e.buf = binary.BigEndian.AppendUint16(e.buf, uint16(v)) }
 func (e *encoder) int32(v int32)    { e.buf = binary.BigEndian.AppendUint32(e.buf, uint32(v)) }

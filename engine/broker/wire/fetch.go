@@ -98,7 +98,7 @@ type fetchCut struct {
 func (e *FetchEncoder) Begin(version int16, correlation int32, errorCode int16, session int32, topics int) {
 	clear(e.cuts)
 	clear(e.parts)
-	e.version, e.cuts, e.parts, e.records = version, e.cuts[:0], e.parts[:0], 0
+	e.version, e.flexibleFrom, e.cuts, e.parts, e.records = version, 12, e.cuts[:0], e.parts[:0], 0
 	e.buf = appendResponseHeader(e.buf[:0], correlation, e.flexible())
 	e.int32(e.Throttle)
 	e.Throttle = 0
@@ -216,7 +216,7 @@ func (e *FetchEncoder) End(nodes []FetchNode) ([]sockio.Part, error) {
 	case e.version < 16 || len(nodes) == 0:
 		e.noTags()
 	default:
-		e.nodes(nodes)
+		e.nodes(0, nodes)
 	}
 	return e.frame()
 }
