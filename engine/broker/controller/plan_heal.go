@@ -349,8 +349,9 @@ func newHealing(s *catalog.Snapshot, f *facts, t *catalog.Topic) *healing {
 // no change is possible:
 //
 //   - Each lost replica is replaced, at the same position, by a broker that has no replica yet.
-//   - A lost replica without a replacement is dropped if a reassignment was still adding it. It is
-//     also dropped if its node was removed and the topic's replication factor is automatic.
+//   - Without such a broker, the addition of a lost replica is undone: the replica that it was to
+//     replace stays, or else it is dropped.
+//   - A lost replica is also dropped if its node was removed and the replication factor is automatic.
 //   - If the partition needs more replicas, they are appended. The broker that leads the fewest of
 //     the topic's partitions may then move to the front, so that a topic created on one node ends
 //     up led by all nodes.
@@ -377,9 +378,13 @@ func (h *healing) target(one *candidate, f *facts) []int32 {
 	changed := false
 	for _, id := range one.lost {
 		i := slices.Index(target, id)
+		adding, original := slices.Contains(p.Adding, id), p.Original()
 		if other, ok := take(); ok {
 			target[i], changed = other, true
-		} else if len(target) > 1 && (slices.Contains(p.Adding, id) || one.topic.AutoReplication && f.gone(location{broker: id})) {
+		} else if adding && len(target) <= len(original) {
+			replaced := without(original, func(id int32) bool { return slices.Contains(target, id) })
+			target[i], changed = replaced[0], true
+		} else if len(target) > 1 && (adding || one.topic.AutoReplication && f.gone(location{broker: id})) {
 			target, changed = slices.Delete(target, i, i+1), true
 		}
 	}
