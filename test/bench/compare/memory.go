@@ -17,6 +17,9 @@ import (
 // cgroupsMiB are the memory limits that the search can try.
 var cgroupsMiB = []int{12, 16, 20, 24, 28, 32, 40, 48, 64, 128, 256, 384, 512, 768, 1024}
 
+// memoryTrials is the number of trials of which the best counts: one pause of the machine must not decide.
+const memoryTrials = 2
+
 func memoryRows() []row {
 	return []row{{id: "memory", table: "memory", title: "1,000 records/s, 12 partitions, one consumer", kind: confined,
 		scenario: scenario{"memory", false, 1}, systems: []system{cairn, kafkaDefault, natsDefault},
@@ -28,14 +31,14 @@ func memoryRows() []row {
 // a limit. A cell gets the sample without a limit, and then the one in that cgroup.
 func (b *bench) searchMemory(ctx context.Context, r row, cells []*results.Cell) {
 	for i, cell := range cells {
-		unlimited, err := b.confinedTrial(ctx, r.systems[i], r, 0)
+		unlimited, err := b.unlimitedSample(ctx, r.systems[i], r)
 		if err != nil {
 			cell.Error = err.Error()
 			continue
 		}
 		progress("  %-18s no limit: %s", cell.System, describe(unlimited))
 		sort.Search(len(cgroupsMiB), func(size int) bool {
-			for range 2 { // one pause of the machine must not decide
+			for range memoryTrials {
 				s, err := b.confinedTrial(ctx, r.systems[i], r, cgroupsMiB[size])
 				if err != nil {
 					progress("  %-18s %d MiB: %.100q", cell.System, cgroupsMiB[size], err)
@@ -53,6 +56,20 @@ func (b *bench) searchMemory(ctx context.Context, r row, cells []*results.Cell) 
 			cell.Error = "the system has failed in every cgroup"
 		}
 	}
+}
+
+// unlimitedSample returns the trial without a limit that has the lowest p99.
+func (b *bench) unlimitedSample(ctx context.Context, sys system, r row) (best results.Sample, err error) {
+	for i := range memoryTrials {
+		s, err := b.confinedTrial(ctx, sys, r, 0)
+		if err != nil {
+			return s, err
+		}
+		if i == 0 || s.P99 < best.P99 {
+			best = s
+		}
+	}
+	return best, nil
 }
 
 // confinedTrial starts a server in a new cgroup, and measures one trial. 0 means no limit.
