@@ -23,11 +23,13 @@ UNOPTIMIZED := -gcflags='github.com/leodido/go-syslog/v4/rfc3164=-N -dwarf=false
 # GOFLAGS also reaches the tests that run the go command.
 GOTEST    = CGO_ENABLED=0 GOFLAGS="$$($(GO) env GOFLAGS) $(COMPILE)" $(GO) test $(UNOPTIMIZED) $(TESTFLAGS)
 # The compiler and the linker are faster with a larger heap, which the tests do not inherit. Lint runs vet.
-QUICKTEST = GOGC=off GOMEMLIMIT=1GiB $(GOTEST) -short -timeout 30m -vet=off -exec 'env -u GOGC -u GOMEMLIMIT'
+LARGEHEAP := GOGC=off GOMEMLIMIT=1GiB
+QUICK    := -vet=off -exec 'env -u GOGC -u GOMEMLIMIT'
+QUICKTEST = $(LARGEHEAP) $(GOTEST) -short -timeout 30m $(QUICK)
 # The simulation runs apart from the other tests, with a runtime that replays a seed exactly.
 SIMULATION := -overlay bin/replay/overlay.json ./engine/sim
 OTHERS    = $$($(GO) list -e $(PACKAGES) | grep -vx cairn/engine/sim)
-RACE     := -race -tags invariants -timeout 20m -parallel 4
+RACETEST  = $(LARGEHEAP) CGO_ENABLED=1 $(GO) test $(TESTFLAGS) $(QUICK) -race -tags invariants -timeout 20m -parallel 4
 # Whole nodes, the connector runtime, and the event loops and listeners below them.
 CONCURRENT := ./engine/node ./engine/internal/services/connect ./engine/broker ./engine/ensemble \
 	./engine/link ./platform/door ./platform/mailbox ./platform/syncer
@@ -121,12 +123,12 @@ test-long: replay-overlay ## Run all tests, with all their seeds and crash point
 
 .PHONY: race
 race: ## Run the tests with the race detector and invariant checks (needs a C compiler)
-	CGO_ENABLED=1 $(GO) test $(TESTFLAGS) $(RACE) -short $$($(GO) list $(PACKAGES) | grep -vx cairn/engine/node)
-	CGO_ENABLED=1 $(GO) test $(TESTFLAGS) $(RACE) ./engine/node
+	$(RACETEST) -short $$($(GO) list $(PACKAGES) | grep -vx cairn/engine/node)
+	$(RACETEST) ./engine/node
 
 .PHONY: race-short
 race-short: ## Run the race detector on the packages that share the most state between goroutines
-	CGO_ENABLED=1 $(GO) test $(TESTFLAGS) $(RACE) -short $(CONCURRENT)
+	$(RACETEST) -short $(CONCURRENT)
 
 .PHONY: check
 check: ## Run lint, test-long, race and 100 seeds of the simulation

@@ -161,18 +161,21 @@ func (d *dispatcher) waiting() (jobs []schedule.Job) {
 			job.Class = schedule.Alone
 		case s.Background:
 			job.Class = schedule.Background
+		case d.run.Gate:
+			job.Class = schedule.Ordered
 		}
 		jobs = append(jobs, job)
 	}
 	return jobs
 }
 
-func (d *dispatcher) oneAtATime() bool { return d.run.Serial || len(d.run.Suites) == 1 }
+func (d *dispatcher) oneAtATime() bool { return d.run.Serial && !d.run.Gate || len(d.run.Suites) == 1 }
 
 func (d *dispatcher) start(ctx context.Context, job schedule.Job) {
 	a := attempt{
 		args: strings.Fields(d.suites[job.Name].Command), env: d.env, dir: d.source,
-		log: d.run.Log(job.Name, len(d.run.Attempts[job.Name])), follow: d.oneAtATime(), deadline: d.deadline(job),
+		log: d.run.Log(job.Name, len(d.run.Attempts[job.Name])), deadline: d.deadline(job),
+		follow: d.oneAtATime() || job.Class == schedule.Ordered,
 	}
 	if job.Class == schedule.Background {
 		a.args = slices.Concat(lowestPriority, a.args)

@@ -1,7 +1,8 @@
 // Command runner runs the suites of .ci/suites. Start it with .ci/run, which installs its tools and
 // sets its environment. docs/develop/testing.md describes its use.
 //
-// The gate runs in the checkout, one suite at a time. Any other run takes these steps:
+// The gate runs in the checkout, one suite at a time, beside its background suites. Any other run
+// takes these steps:
 //
 //  1. It copies the checkout, so that later edits do not reach it (source.go).
 //  2. It builds bin/cairn there, for all suites.

@@ -72,6 +72,7 @@ func TestResults(t *testing.T) {
 		"gate":                           {".ci/run", "a passed; " + b, 0, `=== b\n--- SKIP: TestB\n`},
 		"gate ignores stored results":    {".ci/run --limit 1ns >/dev/null || .ci/run >/dev/null; .ci/run", "a passed; " + b, 0, "2 of 2 suites to go"},
 		"gate does not retry":            {failOnce + "sed -i 's/true/sh c/' .ci/suites; .ci/run", "a FAILED; " + b, 1, ""},
+		"gate has a background":          {"echo 'cat ~/pipe' >c; echo 'echo >~/pipe' >d; sed -i 's/in:d | true/background | sh c/; s/echo --- SKIP.*/sh d/' .ci/suites; .ci/run --limit 5m", "a passed; b passed", 0, ""},
 		"gate out of time":               {".ci/run --limit 1ns", "a NOT RUN before the time limit; b NOT RUN before the time limit", 1, ""},
 		"no limit":                       {".ci/run --no-limit --limit 1ns", "a passed; " + b, 0, ""},
 		"full":                           {".ci/run --full", "c FAILED; d passed; " + e, 1, `failures of c, from .*c\.2\.log`},

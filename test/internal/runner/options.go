@@ -17,7 +17,7 @@ import (
 const usage = `Usage: .ci/run [OPTION…] [SELECTION]
 
 Selections:
-  (none)            the gate: the same suites for every commit, one at a time, in 45 minutes
+  (none)            the gate: the same suites for every commit, in 45 minutes
   NAME…             these suites
   --no-emulator     all suites that need no emulator
   --full [SHARD]    all suites outside the gate, or one shard of them

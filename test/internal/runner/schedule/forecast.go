@@ -32,7 +32,7 @@ func speeds(running []Job, cpus int) (speed [Alone + 1]float64) {
 		demand[j.Class] += float64(j.CPU) / float64(max(j.Wall, 1))
 	}
 	free := float64(cpus)
-	for _, class := range []Class{Alone, Shared, Background} {
+	for _, class := range []Class{Alone, Ordered, Shared, Background} {
 		speed[class] = 1
 		if demand[class] > free {
 			speed[class] = free / demand[class]

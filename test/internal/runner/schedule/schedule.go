@@ -25,6 +25,7 @@ type Class int
 const (
 	Shared     Class = iota // runs beside others, within the capacity of the CPUs
 	Background              // has no deadlines in real time, and runs at the lowest priority
+	Ordered                 // runs with no other job but one in the background
 	Alone                   // runs with no other job
 )
 
@@ -44,7 +45,7 @@ type Machine struct {
 }
 
 // Next returns the index of the waiting job to start now, or -1. If no job is running, it always
-// chooses one. Jobs of the class Alone come last, in their given order.
+// chooses one. Jobs of the classes Ordered and Alone come last, in their given order.
 func Next(waiting, running []Job, m Machine) int {
 	next := -1
 	for i, job := range waiting {
@@ -61,6 +62,8 @@ func (j Job) fits(running []Job, m Machine) bool {
 		return len(running) == 0
 	case j.Class == Background:
 		return !has(running, Background)
+	case j.Class == Ordered || has(running, Ordered):
+		return !has(running, Ordered) && !has(running, Shared)
 	}
 	sum, count := j.reservation(m.CPUs), 1
 	for _, other := range running {
@@ -81,7 +84,7 @@ func (j Job) reservation(cpus int) int {
 func (j Job) load() int { return int(loadPerCPU * j.CPU / max(j.Wall, 1)) }
 
 func (j Job) urgency() time.Duration {
-	if j.Class == Alone {
+	if j.Class == Ordered || j.Class == Alone {
 		return -1
 	}
 	return j.Wall

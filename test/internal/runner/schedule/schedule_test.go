@@ -21,7 +21,7 @@ func named(jobs []Job) []Job {
 }
 
 var anyJobs = rapid.Map(rapid.SliceOfN(rapid.Custom(func(t *rapid.T) Job {
-	class := rapid.SampledFrom([]Class{Shared, Shared, Shared, Background, Alone}).Draw(t, "class")
+	class := rapid.SampledFrom([]Class{Shared, Shared, Shared, Background, Ordered, Alone}).Draw(t, "class")
 	return job(class, rapid.IntRange(1, 60).Draw(t, "wall"), rapid.IntRange(0, 120).Draw(t, "cpu"))
 }), 0, 30), named)
 
@@ -42,7 +42,7 @@ func TestEveryJobRunsWithinTheLimits(t *testing.T) {
 				t.Fatalf("nothing runs while %v wait", waiting)
 			}
 			for _, class := range []Class{Shared, Background} {
-				if has(waiting, class) && !has(running, class) {
+				if has(waiting, class) && !has(running, class) && (class == Background || !has(running, Ordered)) {
 					t.Fatalf("%v wait needlessly for %v", waiting, running)
 				}
 			}
@@ -64,6 +64,8 @@ func checkLimits(t *rapid.T, running []Job, m Machine) {
 	switch {
 	case count[Alone] > 0 && len(running) > 1:
 		t.Fatalf("a job is not alone: %v", running)
+	case count[Ordered] > 0 && count[Ordered]+count[Shared] > 1:
+		t.Fatalf("an ordered job shares the foreground: %v", running)
 	case count[Background] > 1, count[Shared] > 3*m.CPUs:
 		t.Fatalf("too many jobs: %v", running)
 	case m.Busy && running[len(running)-1].Class == Shared && count[Shared] > m.CPUs:
@@ -98,6 +100,7 @@ func TestDurationsOnTwoCPUs(t *testing.T) {
 		"the longest starts first":      {[]Job{half, half, job(Shared, 20, 20)}, 20},
 		"background uses what is left":  {[]Job{half, job(Background, 10, 20)}, 15},
 		"a light job joins a heavy one": {[]Job{job(Shared, 10, 18), light}, 10},
+		"background joins ordered jobs": {[]Job{job(Ordered, 10, 10), job(Ordered, 10, 10), job(Background, 10, 20)}, 20},
 		"alone":                         {[]Job{light, job(Alone, 10, 0), light}, 20},
 	} {
 		if got := Forecast(named(c.jobs), 2); got.Seconds() != c.seconds {
