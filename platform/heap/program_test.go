@@ -5,6 +5,7 @@ import (
 	"io"
 	"os"
 	"regexp"
+	"syscall"
 	"testing"
 	"time"
 )
@@ -56,6 +57,27 @@ func TestTheProgramIsGivenBackAndGoesOn(t *testing.T) {
 	}
 	if after := mapped(t); after > before-256 {
 		t.Errorf("%d KB of files are mapped, and were %d", after, before)
+	}
+}
+
+func TestOnlyAnExecutableThatExceedsTheMemoryIsReadPageByPage(t *testing.T) {
+	program, err := os.Stat("/proc/self/exe")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { adviseProgram(syscall.MADV_NORMAL) })
+	for _, memory := range []int64{program.Size(), program.Size() - 1} {
+		if err := FitProgram(uint64(memory)); err != nil {
+			t.Fatal(err)
+		}
+		smaps, err := os.ReadFile("/proc/self/smaps")
+		if err != nil {
+			t.Fatal(err)
+		}
+		random := regexp.MustCompile(`(?m)^VmFlags:.* ex .* rr `).Match(smaps)
+		if random != (memory < program.Size()) {
+			t.Errorf("with %d bytes of memory for %d bytes, random reads are %v", memory, program.Size(), random)
+		}
 	}
 }
 

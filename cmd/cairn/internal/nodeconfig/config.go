@@ -24,6 +24,7 @@ import (
 	"cairn/engine/node"
 	"cairn/platform/clock"
 	"cairn/platform/descriptors"
+	"cairn/platform/heap"
 	"cairn/platform/host"
 	"cairn/platform/mailbox"
 	"cairn/platform/observe"
@@ -93,6 +94,9 @@ func Node(cfg *configs.Config, log *slog.Logger) (node.Config, error) {
 	}
 	if os.Getenv("GOMEMLIMIT") == "" {
 		debug.SetMemoryLimit(int64(bounds.Memory))
+	}
+	if err := heap.FitProgram(facts.MemoryBytes); err != nil {
+		log.Debug("failed to turn off the executable's read-ahead", "error", err)
 	}
 	log.Debug("memory", "bytes", bounds.Memory, "of", facts.MemoryBytes, "from", facts.MemoryFrom, "cpus", facts.CPUs)
 	data, err := filepath.Abs(cfg.Data)
