@@ -30,7 +30,7 @@ func Derive(memory uint64) Limits {
 	memory = max(memory, MemoryMin)
 	return Limits{
 		Memory:          memory,
-		GarbageBytesMax: clamp(memory/16, 8<<20, 48<<20),
+		GarbageBytesMax: clamp(memory/16, 8<<20, 32<<20),
 
 		Kafka:     deriveKafka(memory),
 		ZooKeeper: deriveZooKeeper(memory),
