@@ -15,6 +15,7 @@ import (
 	"cairn/engine/broker/catalog"
 	"cairn/engine/ensemble/znode"
 	"cairn/engine/internal/control/backup/ownstate"
+	"cairn/engine/internal/plural"
 	"cairn/engine/internal/storage/archive"
 )
 
@@ -35,6 +36,8 @@ type topicRestore struct {
 	marker  *marker
 	// schemasOf is the ID of the backup's cluster if that had a schema registry.
 	schemasOf string
+	// groupNotes say which committed offsets the backup has for the topic.
+	groupNotes []string
 }
 
 // RestoreTopic restores one topic of a full backup as a new topic, whose name the caller must have
@@ -63,7 +66,7 @@ func (s *Service) RestoreTopic(ctx context.Context, file io.Reader, topic, as st
 		return nil, s.failed("/restore/topic", r.undo(context.WithoutCancel(ctx), err))
 	}
 	s.deps.Log.Info("restored a topic", "topic", topic, "as", as, "remote", remote)
-	return append(r.plan.notes, topicNotes(r.in.Manifest.Topics[0])...), nil
+	return slices.Concat(r.plan.notes, r.groupNotes, topicNotes(r.in.Manifest.Topics[0])), nil
 }
 
 // topicNotes returns what is left to do for a restored topic. Brokers do not know at which offsets
@@ -74,6 +77,29 @@ func topicNotes(t archive.Topic) (notes []string) {
 			" --to start` before you start its workers; otherwise it reports the offsets below the restored records as waiting, and then as expired")
 	}
 	return append(notes, "topic "+t.Name+" keeps its records until you set retention.ms or retention.bytes")
+}
+
+// groupNotes returns the committed offsets that a backup has for one of its topics. They are not
+// restored, because the groups may be running, and may have read further since.
+func groupNotes(m *archive.Manifest, topic int, as string) []string {
+	const groupsMax = 10
+	offsets := map[string][]string{}
+	for _, g := range m.Offsets {
+		for _, o := range g.Offsets {
+			if int(o.Topic) == topic {
+				offsets[string(g.Group)] = append(offsets[string(g.Group)], fmt.Sprintf("%d in partition %d", o.Offset, o.Index))
+			}
+		}
+	}
+	if len(offsets) == 0 {
+		return nil
+	}
+	notes := []string{"the committed offsets of " + plural.Count(len(offsets), "group") + " are not restored, so consumers start where " +
+		"auto.offset.reset says. To continue from the backup, first run `cairn group reset GROUP --topic " + as + " --partition N --to OFFSET`"}
+	for _, group := range slices.Sorted(maps.Keys(offsets))[:min(len(offsets), groupsMax)] {
+		notes = append(notes, fmt.Sprintf("group %.300q was at offset %s", group, plural.List(offsets[group])))
+	}
+	return notes
 }
 
 // UnfinishedTopics returns the topics whose restore is running or was interrupted.
@@ -117,6 +143,7 @@ func (r *topicRestore) open(file io.Reader, topic string) error {
 	if hasSchemas(in.Manifest) {
 		r.schemasOf = in.Manifest.Header.ClusterID
 	}
+	r.groupNotes = groupNotes(in.Manifest, i, r.name)
 	t := in.Manifest.Topics[i] // shares the partitions, whose start offsets Next may raise
 	t.Name, t.Settings = r.name, map[string]string{}
 	maps.Copy(t.Settings, in.Manifest.Topics[i].Settings)

@@ -38,3 +38,22 @@ func TestRestoreOfATrimmedTopicAdvisesToResetShareGroups(t *testing.T) {
 		}
 	}
 }
+
+func TestRestoreOfOneTopicReportsItsGroupsOffsets(t *testing.T) {
+	at := func(topic, partition int32, offset int64) []archive.Offset {
+		return []archive.Offset{{Partition: archive.Partition{Topic: topic, Index: partition}, Offset: offset}}
+	}
+	m := &archive.Manifest{Offsets: []archive.GroupOffsets{
+		{Group: []byte("billing"), Offsets: at(1, 0, 7)},
+		{Group: []byte("other"), Offsets: at(0, 0, 8)},
+		{Group: []byte("billing"), Offsets: at(1, 2, 9)},
+	}}
+	notes := groupNotes(m, 1, "orders")
+	if len(notes) != 2 || !strings.Contains(notes[0], "of 1 group are not restored") || !strings.Contains(notes[0], "--topic orders") ||
+		notes[1] != `group "billing" was at offset 7 in partition 0, 9 in partition 2` {
+		t.Errorf("got the notes %q", notes)
+	}
+	if notes := groupNotes(m, 2, "unread"); notes != nil {
+		t.Errorf("a topic without groups has the notes %q", notes)
+	}
+}
