@@ -85,6 +85,8 @@ func (r *Repository) Select(ctx context.Context, number int64, at time.Time) (Se
 		return Selection{Run: newest, skipped: skipped}, err
 	case skipped != nil:
 		return Selection{}, fmt.Errorf("%w; no intact run precedes it, but --series and --run may select another", skipped[0].cause)
+	case !at.IsZero():
+		return Selection{}, fmt.Errorf("no run matches, because none is from %s or earlier; `cairn backup list` shows the runs", at.UTC().Format(time.RFC3339))
 	}
 	return Selection{}, errors.New("no run matches; `cairn backup list` shows the runs")
 }
