@@ -86,6 +86,7 @@ func TestDiagnosis(t *testing.T) {
 			f.Cluster.Members = f.Cluster.Members[:2]
 			f.Cluster.Members[1].State = "observer"
 		}, Note, "one of 2 nodes is a voter"},
+		"replaced":        {func(f *Facts) { f.Cluster.Members[2].Peer, f.Cluster.Members[2].Alive = "node-3.invalid:9601", false }, Bad, "cairn cluster remove 3"},
 		"never there":     {func(f *Facts) { f.Cluster.Members[2].State, f.Cluster.Members[2].Alive = "waiting", false }, Note, "cairn cluster remove 3"},
 		"joining":         {func(f *Facts) { f.Cluster.Members[2].State = "joining" }, Note, "node 3 is joining"},
 		"slow":            {func(f *Facts) { f.Cluster.Members[2].Behind = 5000 }, Note, "5000 raft log entries behind"},

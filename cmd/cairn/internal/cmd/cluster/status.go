@@ -139,12 +139,15 @@ func printActs(out cli.Printer, got clusterState) error {
 // summarize returns the first line of the status, for a reader who does not know raft.
 func summarize(c ensemble.Cluster) string {
 	var down []string
+	total := 0
 	for _, m := range c.Members {
-		if !m.Alive {
+		if m.State == "leaving" { // it was removed, so the cluster does not need it
+			continue
+		}
+		if total++; !m.Alive {
 			down = append(down, strconv.FormatUint(m.Server, 10))
 		}
 	}
-	total := len(c.Members)
 	switch {
 	case c.Trouble != "" || c.Leader == 0:
 		return "The cluster is not working, as seen from this node. `cairn doctor` says what to do."
