@@ -56,6 +56,7 @@ type Runner struct {
 	waits        map[string]string // why the order makes no progress
 	working      map[string]bool   // a goroutine serves this kind
 	stalled      map[string]bool   // the last attempt has failed
+	hasTurn      map[string]bool   // an attempt is running, and no other order has blocked it
 	pollFailures int
 	pollError    string
 }
@@ -70,7 +71,8 @@ type arrival struct {
 func Open(cfg service.Config, env *service.Env, settings *table.Settings, link Link) (_ *Runner, err error) {
 	r := &Runner{
 		node: cfg.NodeID, modelBytesMax: max(limits.ModelBytesMax, int64(cfg.Limits.Memory/8)), env: env, link: link, settings: settings, store: newStore(env),
-		arrived: map[string]*arrival{}, rejected: map[string]api.FleetOrder{}, waits: map[string]string{}, working: map[string]bool{}, stalled: map[string]bool{},
+		arrived: map[string]*arrival{}, rejected: map[string]api.FleetOrder{}, waits: map[string]string{},
+		working: map[string]bool{}, stalled: map[string]bool{}, hasTurn: map[string]bool{},
 	}
 	if _, err := env.Ensemble.Subscribe(catalog.ClusterIDPath, r.followClusterID); err != nil {
 		return nil, err

@@ -121,7 +121,8 @@ func (r *Runner) run(ctx context.Context, kind string, rec record) (record, erro
 		return rec, err
 	}
 	accepts, err := r.acceptsOrders()
-	switch blocker := r.blocker(kind); {
+	defer r.endTurn(kind)
+	switch blocker := r.takeTurn(kind, r.updates().Running()); {
 	case err != nil:
 	case !accepts || body.Cancels(kind):
 		rec.end(order.Cancelled, "an admin at the site has turned orders off")
@@ -146,12 +147,24 @@ func (r *Runner) acceptsOrders() (bool, error) {
 
 func (r *Runner) updates() service.Updates { return offer.Find[service.Updates](r.env.Offers) }
 
-// blocker returns what an order must wait for, or "". A reboot would disturb a trial, and a revert
-// would undo a rotation, so a site file takes turns with the other kinds.
-func (r *Runner) blocker(kind string) string {
-	updating := r.updates().Running()
+// takeTurn returns what an order must wait for. If that is "", the order has its turn until endTurn.
+func (r *Runner) takeTurn(kind string, updating bool) (blocker string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	blocker = r.blocker(kind, updating)
+	r.hasTurn[kind] = blocker == ""
+	return blocker
+}
+
+func (r *Runner) endTurn(kind string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	delete(r.hasTurn, kind)
+}
+
+// blocker requires r.mu. A reboot would disturb a trial, and a revert would undo a rotation, so a
+// site file takes turns with the other kinds.
+func (r *Runner) blocker(kind string, updating bool) string {
 	own := r.stored[kind]
 	switch {
 	case own.state() == order.Trial, kind == order.Update && updating:
@@ -162,11 +175,12 @@ func (r *Runner) blocker(kind string) string {
 	for _, other := range order.Kinds() {
 		rec, a := r.stored[other], r.arrived[other]
 		excludes := other != kind && (order.HasTrial(kind) || order.HasTrial(other)) && !order.IsQuery(other)
+		begun := excludes && (rec.state() == order.Trial || r.hasTurn[other])
 		switch {
-		case kind == order.Link && rec.state() != order.Trial && r.stalled[other]: // it may need the new link
+		case kind == order.Link && r.stalled[other] && !begun: // it may need the new link
 		case a != nil && !order.IsQuery(other) && a.Serial < own.Serial: // a rotation may retire its key
 			return fmt.Sprintf("order %d (%s) comes first", a.Serial, other)
-		case excludes && rec.active() && (rec.Serial < own.Serial || rec.state() == order.Trial):
+		case excludes && rec.active() && (rec.Serial < own.Serial || begun):
 			return fmt.Sprintf("order %d (%s) comes first", rec.Serial, other)
 		}
 	}

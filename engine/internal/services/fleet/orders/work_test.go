@@ -26,3 +26,27 @@ func TestOnlyANewerOrderOutsideATrialIsStored(t *testing.T) {
 		}
 	}
 }
+
+// A link order may overtake an order that fails, but never runs beside the retry of that order.
+func TestALinkOrderAndARetryTakeTurns(t *testing.T) {
+	for _, failing := range []string{order.Apply, order.Update, order.Rotate} {
+		checking := trial.State{Phase: trial.Checking}
+		r := Runner{
+			stored:  map[string]record{failing: {Serial: 1, State: checking}, order.Link: {Serial: 2, State: checking}},
+			stalled: map[string]bool{}, hasTurn: map[string]bool{},
+		}
+		if r.takeTurn(order.Link, false) == "" {
+			t.Errorf("the link order overtakes a %s order that has not failed", failing)
+		}
+		r.stalled[failing] = true
+		for _, kinds := range [][2]string{{failing, order.Link}, {order.Link, failing}} {
+			if blocker := r.takeTurn(kinds[0], false); blocker != "" {
+				t.Errorf("%v: the first order waits: %s", kinds, blocker)
+			}
+			if r.takeTurn(kinds[1], false) == "" {
+				t.Errorf("%v run at the same time", kinds)
+			}
+			r.endTurn(kinds[0])
+		}
+	}
+}
