@@ -251,7 +251,7 @@ func (d *diagnosis) members(c ensemble.Cluster) {
 			d.addf(Note, codeNodeNotJoined, about(m.Server),
 				"node %d at %s has not joined the ensemble: start it, see its own findings if it runs, or remove it with `cairn cluster remove %d`", m.Server, m.Peer, m.Server)
 		case m.State == "leaving":
-		case !m.Alive && strings.Contains(m.Peer, quorum.Nowhere+":"):
+		case !m.Alive && quorum.IsDisplaced(m.Peer):
 			d.addf(Bad, codeNodeUnreachable, about(m.Server),
 				"node %d is unreachable, and another machine has its address: start it, or if it was replaced, remove it with `cairn cluster remove %[1]d`", m.Server)
 		case !m.Alive:

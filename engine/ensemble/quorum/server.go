@@ -39,6 +39,12 @@ const Nowhere = ".invalid"
 // Displaced reports whether another machine has taken over the server's address.
 func (s Server) Displaced() bool { return strings.HasSuffix(s.Host, Nowhere) }
 
+// IsDisplaced reports whether a host:port address is that of a displaced server.
+func IsDisplaced(address string) bool {
+	host, _, _ := net.SplitHostPort(address)
+	return Server{Host: host}.Displaced()
+}
+
 // PeerAddress returns the address at which other servers reach this server.
 func (s Server) PeerAddress() string { return hostPort(s.Host, s.PeerPort) }
 

@@ -127,7 +127,7 @@ func (b *addressBook) peers() map[uint64][]string {
 				addresses = append(slices.Clip(addresses), address)
 			}
 		}
-		if strings.Contains(addresses[0], quorum.Nowhere+":") && len(addresses) > 1 {
+		if quorum.IsDisplaced(addresses[0]) && len(addresses) > 1 {
 			addresses = addresses[1:]
 		}
 		peers[node] = addresses
