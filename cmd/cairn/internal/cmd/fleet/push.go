@@ -22,9 +22,9 @@ import (
 func pushCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "push FILE [SITE...]", Short: "Apply a site file at sites, with a trial and in stages", Args: cobra.MinimumNArgs(1),
-		Long: "Each site tests changed links, applies the file, and reverts its settings if something that worked\n" +
-			"fails. It makes irreversible changes last. ${site} is the site's name, and DIR/SITE.toml has its\n" +
-			"other variables.\n\n" + rolloutHelp,
+		Long: "Each site tests changed connections, applies the file, and reverts its settings if something that\n" +
+			"worked fails. It makes irreversible changes last. ${site} is the site's name, and DIR/SITE.toml\n" +
+			"has its other variables.\n\n" + rolloutHelp,
 		Example: "  cairn fleet push site.toml shop7\n  cairn fleet push site.toml --all --stages 1,10%,100% --soak 30m",
 	}
 	r, source := &rollout{kind: order.Apply}, &siteSource{}

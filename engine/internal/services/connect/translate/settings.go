@@ -25,7 +25,7 @@ const (
 // Settings returns the settings for translation.
 func Settings() []settings.Setting {
 	return []settings.Setting{
-		{Name: URLSetting, Destination: true, Check: checkURL, Doc: "The remote cluster's schema registry. If set, the link registers each record's schema in the target, and replaces its ID."},
+		{Name: URLSetting, Destination: true, Check: checkURL, Doc: "The remote cluster's schema registry. If set, the connector registers each record's schema in the target, and replaces its ID."},
 		{Name: userSetting, Doc: "The user for that registry."},
 		{Name: passwordSetting, Secret: true, Doc: "That user's password."},
 		{Name: trustSetting, Kind: settings.Duration, Default: "0", Max: int64(time.Hour), Doc: "How long to use a translated ID before confirming that the target still has it. A longer time saves requests."},

@@ -12,7 +12,7 @@ import (
 	"cairn/engine/internal/services/connect/task"
 )
 
-// The target's registry has lost a schema that a link had translated to, through a permanent
+// The target's registry has lost a schema that a connector had translated to, through a permanent
 // deletion or a restore. The records that were delivered with its ID cannot be decoded. Grade: bad.
 const codeSchemaLost task.Code = "link-schema-lost"
 

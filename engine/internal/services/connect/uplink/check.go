@@ -86,7 +86,7 @@ func checkBrokers(ctx context.Context, remote *kafkaclient.Client) task.Check {
 
 // checkTime never fails, because the link works without the target's time.
 func checkTime(ctx context.Context, env *task.Env, target *kafkaclient.Client) task.Check {
-	check := task.Check{Name: "compare the clocks", Note: "the target does not tell its time, so the link cannot notice that this site's time is behind"}
+	check := task.Check{Name: "compare the clocks", Note: "the target does not tell its time, so the connector cannot notice that this site's time is behind"}
 	milli, err := targetTime(ctx, target)
 	switch k := newSkew(env.Clock.Now(), milli); {
 	case k.large():

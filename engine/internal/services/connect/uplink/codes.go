@@ -10,46 +10,47 @@ import (
 // The codes of conditions.
 const (
 	// An uplink or downlink cannot reach the remote cluster, or cannot authenticate. Records wait.
-	// It is bad after an hour, or at once if the link has never worked or a retry cannot help.
+	// It is bad after an hour, or at once if the connector has never worked or a retry cannot help.
 	// Grade: note or bad.
 	codeDown task.Code = "link-down"
-	// The link has used up `max.bytes.per.month`. Records wait for the next month or a higher
+	// The connector has used up `max.bytes.per.month`. Records wait for the next month or a higher
 	// limit. Grade: bad.
 	codeMonthLimit task.Code = "link-month-limit"
-	// The link is not sending, and the disk has room for less than a day of its backlog.
+	// The connector is not sending, and the disk has room for less than a day of its backlog.
 	// Grade: bad.
 	codeDiskFilling task.Code = "link-disk-filling"
-	// Unsent records have been deleted while the link is not sending. They count as `input-deleted`
-	// once it continues. Grade: bad.
+	// Unsent records have been deleted while the connector is not sending. They count as
+	// `input-deleted` once it continues. Grade: bad.
 	codeBacklogDeleted task.Code = "link-backlog-deleted"
-	// A topic cannot be read or written, and the link retries. Its other topics continue. It is bad
-	// after ten failures, or at once if a retry cannot help. Grade: note or bad.
+	// A topic cannot be read or written, and the connector retries. Its other topics continue. It
+	// is bad after ten failures, or at once if a retry cannot help. Grade: note or bad.
 	codeTopicWaiting task.Code = "link-topic-waiting"
 	// A selected source topic does not exist, or no topic matches the setting `topics`. It is bad
 	// after a day. Grade: note or bad.
 	codeTopicMissing task.Code = "link-topic-missing"
-	// The link cannot list or follow source topics, for example because a permission is missing. It
-	// is bad after an hour, or at once if a retry cannot help. Grade: note or bad.
+	// The connector cannot list or follow source topics, for example because a permission is
+	// missing. It is bad after an hour, or at once if a retry cannot help. Grade: note or bad.
 	codeTopicNotCopied task.Code = "link-topic-not-copied"
-	// The link has no idempotent producer, so a record can arrive twice after a failure.
+	// The connector has no idempotent producer, so a record can arrive twice after a failure.
 	// Grade: note.
 	codeAtLeastOnce task.Code = "link-at-least-once"
-	// In the last day, the link has replaced timestamps that the target would refuse. Check the
-	// clocks. Grade: note.
+	// In the last day, the connector has replaced timestamps that the target would refuse. Check
+	// the clocks. Grade: note.
 	codeRestamped task.Code = "link-timestamps-replaced"
 )
 
 // The codes of events that have harmed no record.
 const (
-	// In the last week, a topic or the remote cluster of a link was deleted or replaced. Events
-	// that an older release has recorded have this code too. It is bad only for a loss that an
-	// older release has recorded. Grade: note or bad.
+	// In the last week, a topic or the remote cluster of a connector was deleted or replaced.
+	// Events that an older release has recorded have this code too. It is bad only for a loss that
+	// an older release has recorded. Grade: note or bad.
 	codeChanged task.Code = "link-changed"
-	// In the last week, a link has created a target topic without a setting that the target
+	// In the last week, a connector has created a target topic without a setting that the target
 	// refuses, or with fewer than three replicas. Grade: note.
 	codeSettingRefused task.Code = "link-setting-refused"
-	// In the last week, a link has copied records again that its target had lost: an uplink after a
-	// restore of the target, or a downlink after a power cut with `cairn.durability=replicated`.
+	// In the last week, a connector has copied records again that its target had lost: an uplink
+	// after a restore of the target, or a downlink after a power cut with
+	// `cairn.durability=replicated`.
 	// Grade: note.
 	codeTargetRefilled task.Code = "link-target-refilled"
 )
@@ -62,24 +63,24 @@ const (
 	// Partitions of a compacted topic share a target partition, and the order of a key that moved
 	// between them is uncertain. Produce the current values again. Grade: bad.
 	codeKeyOrder task.Code = "link-key-order"
-	// A link with `start.from=latest` has resumed from a backup without positions, and has skipped
-	// the records that were waiting. Grade: bad.
+	// A connector with `start.from=latest` has resumed from a backup without positions, and has
+	// skipped the records that were waiting. Grade: bad.
 	codeRestoreSkipped task.Code = "link-restore-skipped"
-	// A link's target has lost acknowledged records that the link does not copy again by itself, for
-	// example in an unclean leader election, or because its target topic was deleted. Lower the
-	// connector's offsets to copy them again. After a restore of an uplink's target, it counts the
-	// records that the site no longer has. Grade: bad.
+	// A connector's target has lost acknowledged records that the connector does not copy again by
+	// itself, for example in an unclean leader election, or because its target topic was deleted.
+	// Lower the connector's offsets to copy them again. After a restore of an uplink's target, it
+	// counts the records that the site no longer has. Grade: bad.
 	codeTargetGap task.Code = "link-target-gap"
-	// A link has sent records that are older than the target topic's retention, so the target may
-	// delete them at once. Without `DescribeConfigs` on that topic, the link assumes seven days.
-	// An uplink measures their age by the target's time. If that is unknown and the site's time is a
-	// guess, it counts all records. Grade: bad.
+	// A connector has sent records that are older than the target topic's retention, so the target
+	// may delete them at once. Without `DescribeConfigs` on that topic, the connector assumes seven
+	// days. An uplink measures their age by the target's time. If that is unknown and the site's
+	// time is a guess, it counts all records. Grade: bad.
 	codeOldRecords task.Code = "link-old-records"
 	// An uplink has replaced timestamps that are too old or too new for the target topic to accept.
 	// Correct the site's time or the producer's clock, or raise the topic's limit. Grade: bad.
 	codeTimestampsRefused task.Code = "link-timestamps-refused"
-	// A copy of this cluster's disk has run the same link. Records from before the copy can arrive
-	// twice. Grade: bad.
+	// A copy of this cluster's disk has run the same connector. Records from before the copy can
+	// arrive twice. Grade: bad.
 	codeCloned task.Code = "link-cloned"
 )
 
@@ -119,7 +120,7 @@ func (r *runner) reportRepeats() {
 	if n := r.sender.PossiblyTwice - r.tally.repeated; n > 0 {
 		text := "a request got no response, and its outcome is unknown; unless the link was too slow, grant Read on the target topics"
 		if !r.target.Idempotent {
-			text = "a request failed, and the link has no idempotent producer"
+			text = "a request failed, and the connector has no idempotent producer"
 		}
 		r.env.Incident(task.Incident{Code: task.CodeDeliveryRepeated, Effect: task.Repeated, Allowed: !r.target.Idempotent, Records: n, Text: text})
 		r.dirty, r.urgent = true, true

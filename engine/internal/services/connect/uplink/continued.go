@@ -51,7 +51,7 @@ func (r *runner) continueRestored(ctx context.Context, t *topic, meta *kafkaclie
 			s.inherit(was.Streams[i], c.Shared[i])
 		}
 	}
-	text := fmt.Sprintf("topic %s was restored, and the link continues where it was", t.name)
+	text := fmt.Sprintf("topic %s was restored, and the connector continues where it was", t.name)
 	if c.Recovered > 0 {
 		r.Lost -= min(c.Recovered, r.Lost)
 		text += "; the restore has brought back " + plural.Count(c.Recovered, "unsent record")

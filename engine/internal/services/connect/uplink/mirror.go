@@ -19,9 +19,9 @@ import (
 	"cairn/engine/limits"
 )
 
-// A link does not copy into the topic `_schemas`, because the target's registry has other schemas,
-// whose IDs could collide, or versions that a restore has lost. Translate the IDs instead, or
-// import those versions. It is bad once the refusal has lasted. Grade: note or bad.
+// A connector does not copy into the topic `_schemas`, because the target's registry has other
+// schemas, whose IDs could collide, or versions that a restore has lost. Translate the IDs instead,
+// or import those versions. It is bad once the refusal has lasted. Grade: note or bad.
 const codeMirrorRefused task.Code = "link-mirror-refused"
 
 var (
@@ -153,7 +153,7 @@ func (r *runner) guardRegistry(ctx context.Context, s *stream, meta *kafkaclient
 		err = t.inspected.former.guard(ctx, r.env.Schemas, r.Former, func(c *copies) error { return r.inspect(ctx, t, c) })
 	}
 	if delivery.Withheld(err) {
-		return fmt.Errorf("the topic has records that cannot be read (%w), so the link assumes that %w", err, errTargetSchemas)
+		return fmt.Errorf("the topic has records that cannot be read (%w), so the connector assumes that %w", err, errTargetSchemas)
 	}
 	return err
 }

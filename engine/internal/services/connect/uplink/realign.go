@@ -216,17 +216,17 @@ func (r *runner) move(s *stream, m move, targetEnd int64) {
 func (m move) describe(s *stream, targetEnd int64) string {
 	text := fmt.Sprintf("target partition %s-%d was replaced, and ends at offset %d", s.topic.target, s.partition, targetEnd)
 	if m.resent > 0 {
-		text += fmt.Sprintf("; the link refills it with offsets %d to %d of %s (%s)", m.to.Offset, s.At.Offset-1, &s.Cursor, plural.Count(m.resent, "record"))
+		text += fmt.Sprintf("; the connector refills it with offsets %d to %d of %s (%s)", m.to.Offset, s.At.Offset-1, &s.Cursor, plural.Count(m.resent, "record"))
 	}
 	if m.expired > 0 {
-		text += fmt.Sprintf("; the link omits %s that the target's retention would delete", plural.Count(m.expired, "record"))
+		text += fmt.Sprintf("; the connector omits %s that the target's retention would delete", plural.Count(m.expired, "record"))
 	}
 	return text
 }
 
 func (r *runner) reportAlignment(s *stream, found align.Result) {
 	cause := fmt.Sprintf("target partition %s-%d was replaced", s.topic.target, s.partition)
-	r.countRepeats(task.CodeRestoreRepeated, found.Doubtful, cause+", and the link cannot tell whether it has these records")
+	r.countRepeats(task.CodeRestoreRepeated, found.Doubtful, cause+", and the connector cannot tell whether it has these records")
 	switch {
 	case found.Uncertain:
 		r.gaps.reportGap(found.Lost, cause+", has other producers, and could not be compared with the source")

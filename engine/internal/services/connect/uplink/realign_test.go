@@ -53,7 +53,7 @@ func (c refill) run(t *testing.T, s *scene) {
 	st := l.await(sent(41 + 40 - from))
 	s.center.want(s.target, slices.Concat(values[:c.kept], others, values[from:])...)
 	l.wantIncident("link-target-gap", int64(from-c.kept))
-	if st.says("the link refills it") != (from < 40) {
+	if st.says("the connector refills it") != (from < 40) {
 		t.Errorf("the status is %+v", st)
 	}
 }

@@ -23,12 +23,13 @@ const (
 	surveyTimeout = time.Second
 )
 
-// A link copies schema IDs unchanged, and they can mean other schemas in the target cluster. Mirror
-// the registry or translate the IDs. If both clusters use one registry, set `schema.check=false`.
+// A connector copies schema IDs unchanged, and they can mean other schemas in the target cluster.
+// Mirror the registry or translate the IDs. If both clusters use one registry, set
+// `schema.check=false`.
 // Grade: bad.
 const codeSchemaIDs task.Code = "link-schema-ids"
 
-var errAudited = errors.New("the topic is audited, and its proofs would not match records with other schema IDs; copy it with a link that does not translate")
+var errAudited = errors.New("the topic is audited, and its proofs would not match records with other schema IDs; copy it with a connector that does not translate")
 
 // schemaError is why a record's schema cannot be translated yet. The link itself works.
 type schemaError struct{ error }
@@ -50,7 +51,7 @@ func schemaSettings() []settings.Setting {
 
 func validateSchemas(c settings.Config) error {
 	if c.Has(translate.URLSetting) && copiesRegistry(c) {
-		return settings.Invalid(translate.URLSetting, "a link that mirrors the registry's topic must not also translate schema IDs")
+		return settings.Invalid(translate.URLSetting, "a connector that mirrors the registry's topic must not also translate schema IDs")
 	}
 	return translate.Validate(c)
 }

@@ -63,7 +63,7 @@ func copySettings(template string) []settings.Setting {
 		{Name: "site", Kind: settings.Topic, Doc: "The name of this site, for topic.template."},
 		{Name: "topic.template", Default: template, Doc: "The name of the target topic. {site} and {topic} are replaced."},
 		{Name: "start.from", Default: "earliest", OneOf: []string{"earliest", "latest"}, Doc: "Where to start in the topics that exist when the connector first runs."},
-		{Name: "relay", Kind: settings.Bool, Default: "false", Doc: "Also copy records that another link has delivered, unless they have passed the target cluster."},
+		{Name: "relay", Kind: settings.Bool, Default: "false", Doc: "Also copy records that another connector has delivered, unless they have passed the target cluster."},
 		{Name: "create.topics", Kind: settings.Bool, Default: "true", Doc: "Create a missing target topic when its first record is due."},
 		{Name: "linger.ms", Kind: settings.Duration, Default: "1000", Max: int64(time.Hour), Doc: "How long to gather records when there is no backlog. A longer time saves bytes on the link and writes to the disk. " +
 			"If it is not set, `cairn.flash.life.years` adds up to 5 s for an uplink."},

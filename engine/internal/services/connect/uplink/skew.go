@@ -75,7 +75,7 @@ func (k skew) refusalText(topic string, r replacedTimestamp, now clock.Now) stri
 	if !k.known {
 		advice = setTimeAdvice + "; otherwise " + advice
 	}
-	return fmt.Sprintf("target topic %s refuses %s, so the link replaced them, and kept the originals in the header %s; %s", topic, which, timestampHeader, advice)
+	return fmt.Sprintf("target topic %s refuses %s, so the connector replaced them, and kept the originals in the header %s; %s", topic, which, timestampHeader, advice)
 }
 
 // lagText formats a difference between two times, such as "3 h ahead of".

@@ -212,7 +212,7 @@ func (st *status) report() task.Report {
 	switch {
 	case v.exhausted:
 		parts[0] = "the month's limit is reached"
-		findings = append(findings, task.Finding{Code: codeMonthLimit, Bad: true, Text: fmt.Sprintf("the link has carried %d bytes this month, and waits for the next month; raise max.bytes.per.month to continue", d.MonthBytes)})
+		findings = append(findings, task.Finding{Code: codeMonthLimit, Bad: true, Text: fmt.Sprintf("the connector has carried %d bytes this month, and waits for the next month; raise max.bytes.per.month to continue", d.MonthBytes)})
 	case d.Error != "":
 		parts[0] = "disconnected for " + roughly(int64(time.Since(v.downSince)/time.Second))
 		findings = append(findings, task.Finding{Code: codeDown, Bad: v.linkBad || d.RemoteCluster == "", BadAfter: doctor.Transient, Text: "the link is down: " + d.Error})
