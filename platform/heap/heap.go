@@ -70,6 +70,9 @@ type Keeper struct {
 // process allocates less than garbageMin in that time.
 const restAfter = 30 * time.Second
 
+// periodicMin is just below the two minutes after which the runtime forces a collection.
+const periodicMin = 115 * time.Second
+
 // remappedMax is how many bytes of the executable may be mapped again before an idle process releases
 // them. A periodic task that runs for a millisecond can map 15 MB, because each page fault maps 64 KiB.
 const remappedMax = 8 << 20
@@ -81,7 +84,7 @@ const remappedMax = 8 << 20
 //
 // After 30 seconds without a collection, the Keeper returns unused heap and the mapped pages of the
 // executable to the operating system. While the process stays idle, it releases the executable again
-// if much of it has been mapped, but at most every 30 seconds.
+// if much of it has been mapped, and after each periodic collection.
 func Keep(garbageMax uint64) *Keeper { return keep(garbageMax, restAfter, remappedMax) }
 
 func keep(garbageMax uint64, restAfter time.Duration, remappedMax int64) *Keeper {
@@ -154,7 +157,7 @@ func (k *Keeper) collected() {
 		garbageMax, least = garbageMax/2, percentBuilding
 	}
 	allocated, now := read(allocatedMetric), time.Now()
-	most := garbageFor(allocated-k.allocated, now.Sub(k.at))
+	most, rest := garbageFor(allocated-k.allocated, now.Sub(k.at)), k.restFor(now)
 	k.allocated, k.at = allocated, now
 	if k.tight.Load() {
 		garbageMax, most = garbageMax/tightPart, most/tightPart
@@ -165,9 +168,18 @@ func (k *Keeper) collected() {
 	}
 	if !k.settled.CompareAndSwap(true, false) {
 		k.released.Store(false)
-		k.rest.Reset(k.restAfter)
+		k.rest.Reset(rest)
 	}
 	runtime.SetFinalizer(&sentinel{k}, func(s *sentinel) { s.keeper.collected() })
+}
+
+// restFor returns the delay of the idle timer after a collection. The runtime's periodic collection
+// does not end an idle period, but maps much of the executable, which is therefore released at once.
+func (k *Keeper) restFor(now time.Time) time.Duration {
+	if k.released.Load() && now.Sub(k.at) >= periodicMin {
+		return 0
+	}
+	return k.restAfter
 }
 
 // garbageFor returns the garbage that a tiny heap may accumulate, given the bytes allocated between

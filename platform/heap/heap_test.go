@@ -143,3 +143,16 @@ func collections() uint32 {
 	runtime.ReadMemStats(&s)
 	return s.NumGC
 }
+
+func TestOnlyAPeriodicCollectionLeavesAProcessIdle(t *testing.T) {
+	for _, c := range []struct {
+		idle          bool
+		elapsed, want time.Duration
+	}{{true, 2 * time.Minute, 0}, {true, time.Minute, restAfter}, {false, 2 * time.Minute, restAfter}} {
+		k := Keeper{restAfter: restAfter, at: time.Now()}
+		k.released.Store(c.idle)
+		if got := k.restFor(k.at.Add(c.elapsed)); got != c.want {
+			t.Errorf("%+v: got %v", c, got)
+		}
+	}
+}

@@ -39,7 +39,7 @@ func (s *suite) idle(ctx context.Context, dir string) ([]figure, error) {
 	if err != nil {
 		return nil, err
 	}
-	var most measure.Memory // it takes more for half a minute after each of Go's own collections
+	var most measure.Memory // periodic tasks map pages of the binary until the node releases them
 	began, watched := time.Now(), s.watched(2*time.Minute, 10*time.Minute)
 	for time.Since(began) < watched {
 		if err := pause(ctx, time.Second); err != nil {
