@@ -53,7 +53,9 @@ func TestSchemathesis(t *testing.T) {
 }
 
 func schemathesis(t *testing.T, configuration string, flags ...string) {
-	n := newNode(t, append(withAuthorizer(t), "--mqtt-listen", harness.Address(t), "--schema-registry-listen", harness.Address(t))...).start()
+	// A small budget refuses topics with so many partitions that a busy machine would time out.
+	n := newNode(t, append(withAuthorizer(t), "--memory", "64MiB",
+		"--mqtt-listen", harness.Address(t), "--schema-registry-listen", harness.Address(t))...).start()
 	n.fill()
 	n.becomeAdmin()
 	n.want(201, "POST", "/users", `{"name":"other","password":"another one"}`)
