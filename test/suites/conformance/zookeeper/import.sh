@@ -79,10 +79,13 @@ next_name() { sed -n 's|^/app .* created=\([0-9]*\) .*|\1|p' "$1" | xargs printf
 churned() {
 	local at=$work/churned churn
 	zookeeper "$1" "$at" 150 && "$work/carry" fill "127.0.0.1:$port" 8000 || return 1
-	"$work/carry" churn "127.0.0.1:$port" 3 &
-	churn=$!
-	started+=("$churn")
-	wait "$churn" || return 1
+	for _ in {1..20}; do # a busy machine needs several rounds
+		"$work/carry" churn "127.0.0.1:$port" 3 &
+		churn=$!
+		started+=("$churn")
+		wait "$churn" || return 1
+		[ "$(find "$at/data" -name 'snapshot.*' | wc -l)" -lt 8 ] || break
+	done
 	killed "$server_id"
 	zookeeper "$1" "$at" 100000 && "$work/carry" quiet "127.0.0.1:$port" && "$work/carry" print "127.0.0.1:$port" >"$at/tree" && killed "$server_id"
 }
