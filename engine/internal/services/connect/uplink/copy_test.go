@@ -282,7 +282,7 @@ func testMonthLimit(t *testing.T, s *scene) {
 	l := s.start(nil, limited)
 	st := l.await(says("raise max.bytes.per.month"))
 	if used := s.proxy.bytes.Load(); st.MonthBytes != used || used > limit+3000 || st.Sent < 80 {
-		t.Errorf("the connector has carried %d bytes, and the status is %+v", used, st)
+		t.Errorf("the link has carried %d bytes, and the status is %+v", used, st)
 	}
 	state, requests := l.shutDown(), s.proxy.requests.Load()
 	s.clock = clock.NewVirtual(time.UnixMilli(0))
@@ -348,7 +348,7 @@ func testDownlink(t *testing.T, s *scene) {
 	l := s.start(nil, nil)
 	l.await(sent(len(values)))
 	if carried := s.proxy.bytes.Load(); carried > 6_000_000 {
-		t.Errorf("the connector has carried %d bytes for 4 MB", carried)
+		t.Errorf("the link has carried %d bytes for 4 MB", carried)
 	}
 	s.proxy.cut()
 	l.await(says("the link is down"))

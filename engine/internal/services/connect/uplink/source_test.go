@@ -37,7 +37,7 @@ func (c batchShape) run(t *testing.T, s *scene) {
 	}
 	start().await(sent(total))
 	if percent := s.proxy.bytes.Load() * 100 / int64(total*c.recordBytes); percent > 105 {
-		t.Errorf("the connector has carried %d %% of the records' bytes", percent)
+		t.Errorf("the link has carried %d %% of the records' bytes", percent)
 	}
 }
 
