@@ -75,6 +75,8 @@ imported_offline() { # VERSION
 
 next_name() { sed -n 's|^/app .* created=\([0-9]*\) .*|\1|p' "$1" | xargs printf '/app/seq-%010d\n'; }
 
+snapshots_min=8
+
 # churned VERSION: a real ZooKeeper writes snapshots while many clients change the same nodes, dies, and starts once more.
 churned() {
 	local at=$work/churned churn
@@ -84,7 +86,7 @@ churned() {
 		churn=$!
 		started+=("$churn")
 		wait "$churn" || return 1
-		[ "$(find "$at/data" -name 'snapshot.*' | wc -l)" -lt 8 ] || break
+		[ "$(find "$at/data" -name 'snapshot.*' | wc -l)" -lt "$snapshots_min" ] || break
 	done
 	killed "$server_id"
 	zookeeper "$1" "$at" 100000 && "$work/carry" quiet "127.0.0.1:$port" && "$work/carry" print "127.0.0.1:$port" >"$at/tree" && killed "$server_id"
@@ -94,7 +96,7 @@ churned() {
 imported_fuzzy() {
 	local all n name
 	mapfile -t all < <(cd "$work/churned/data/version-2" && ls snapshot.* | sort -t. -k2)
-	[ "${#all[@]}" -ge 8 ] || { echo "only ${#all[@]} snapshots"; return 1; }
+	[ "${#all[@]}" -ge "$snapshots_min" ] || { echo "only ${#all[@]} snapshots"; return 1; }
 	for n in 3 5 $((${#all[@]} / 2)); do
 		name=${all[$n]}
 		rm -rf "$work/fuzzy"
