@@ -104,7 +104,8 @@ type Recovery struct {
 	Verified int64
 	// AbortedUnchecked is true if the transaction indexes must be rebuilt from the log before use
 	// (Salvage.RewriteAborted). This happens if Kafka or an older release wrote them without
-	// checksums, or if a repair was interrupted after it had changed the log.
+	// checksums, if a segment with transactions has lost all its indexes, or if a repair was
+	// interrupted after it had changed the log.
 	AbortedUnchecked bool
 	// Damaged is the path of a segment whose repair was started but not finished, or empty.
 	Damaged string
@@ -334,7 +335,7 @@ func (o *opening) readSegments(bases []int64, found foundFiles) error {
 			o.segs = append(o.segs, &segment{base: base, end: next, size: size, files: files})
 			continue
 		}
-		end, err := o.readSegment(files, base, next, size, whole, found.index[base])
+		end, err := o.readSegment(files, found, base, next, whole)
 		if err != nil {
 			return err
 		}
@@ -350,8 +351,8 @@ func (o *opening) readSegments(bases []int64, found foundFiles) error {
 
 // readSegment loads one segment, repairs its files and appends it to o.segs. It returns the
 // segment's end offset.
-func (o *opening) readSegment(files *segmentFiles, base, next, size int64, whole, indexed bool) (int64, error) {
-	d, l := o.d, o.l
+func (o *opening) readSegment(files *segmentFiles, found foundFiles, base, next int64, whole bool) (int64, error) {
+	d, l, size, indexed := o.d, o.l, found.logs[base], found.index[base]
 	p := loadPlan{base: base, size: size, verify: o.point, durable: min(o.must, next), before: next, epochs: o.collect, previous: &o.collected}
 	p.epochsBelow = l.cfg.EpochsBelow
 	p.opens, p.gapsBelow = true, l.gapless.gapsBelow(l, o.point)
@@ -397,11 +398,7 @@ func (o *opening) readSegment(files *segmentFiles, base, next, size int64, whole
 	// An active segment that is unchanged since the checkpoint needs no write and no sync.
 	o.changed = o.changed || got.cut != nil || got.tail.size != size || sealed || !indexed
 	o.beyond = o.beyond || got.tail.next != o.point
-	commit := func() error { return d.commitTail(files, &got.tail, size, sealed) }
-	if sealed && !indexed {
-		commit = func() error { return d.commitRebuilt(files, &got.tail, size) }
-	}
-	if err := d.retryWithBallast(commit); err != nil {
+	if err := o.commitSegment(files, found, &got, sealed); err != nil {
 		if errors.Is(err, vfs.ErrNoSpace) {
 			err = fmt.Errorf("%w: repair indexes of %s: %w", ErrFull, files.logName, err)
 		}
@@ -422,6 +419,24 @@ func (o *opening) readSegment(files *segmentFiles, base, next, size int64, whole
 	o.segs = append(o.segs, s)
 	o.last = got
 	return got.tail.next, nil
+}
+
+// commitSegment makes a segment's files match the result of its scan.
+func (o *opening) commitSegment(files *segmentFiles, found foundFiles, got *loaded, sealed bool) error {
+	d, base := o.d, got.tail.base
+	size, indexed := found.logs[base], found.index[base]
+	if !indexed && got.markers && found.rowBytes[base] == 0 {
+		// The transaction index may have been deleted with the other two, and Kafka rebuilds all
+		// three (LogLoader.recoverSegment). Record that first: rebuilt indexes look complete.
+		o.report.AbortedUnchecked = true
+		if err := d.retryWithBallast(o.l.markAbortsStale); err != nil {
+			return err
+		}
+	}
+	if sealed && !indexed {
+		return d.retryWithBallast(func() error { return d.commitRebuilt(files, &got.tail, size) })
+	}
+	return d.retryWithBallast(func() error { return d.commitTail(files, &got.tail, size, sealed) })
 }
 
 func (o *opening) noteCut(file string, position, bytes int64, cause error) {
@@ -517,7 +532,8 @@ func (o *opening) finish(files foundFiles) error {
 	if d.clean {
 		torn = -1
 	}
-	o.report.AbortedUnchecked, o.report.HasLosses = files.uncheckedAborts(o.segs, torn), len(files.losses) > 0
+	o.report.AbortedUnchecked = o.report.AbortedUnchecked || files.uncheckedAborts(o.segs, torn)
+	o.report.HasLosses = len(files.losses) > 0
 	for _, s := range o.segs {
 		s.files.rows.Store(files.rowBytes[s.base] / abortedSize)
 	}

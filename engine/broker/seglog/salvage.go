@@ -249,7 +249,7 @@ func (s *Salvage) Commit(same bool) error {
 		if same && len(s.pending) == 1 {
 			return nil
 		}
-		return s.markAbortsStale()
+		return l.markAbortsStale()
 	})
 	if err == nil {
 		err = s.swap()
@@ -329,8 +329,7 @@ func (s *Salvage) ResetCleaned() error {
 	return d.writePoints(now)
 }
 
-func (s *Salvage) markAbortsStale() error {
-	l := s.view.log
+func (l *Log) markAbortsStale() error {
 	if err := writeFile(l.dir.fs, l.path+"/"+nameStaleAborts, nil); err != nil {
 		return err
 	}
@@ -342,7 +341,7 @@ func (s *Salvage) markAbortsStale() error {
 // segment.
 func (s *Salvage) RewriteAborted(rows func(segment int, add func(AbortedTxn) error) error) error {
 	l := s.view.log
-	if err := l.dir.retryWithBallast(s.markAbortsStale); err != nil {
+	if err := l.dir.retryWithBallast(l.markAbortsStale); err != nil {
 		return l.dir.check("rebuild transaction indexes", err)
 	}
 	for i, seg := range s.view.segs {

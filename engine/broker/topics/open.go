@@ -141,7 +141,7 @@ func (w *opening) run() (*replica.Replica, error) {
 
 // rebuildAborted closes a log, rebuilds its transaction indexes, and opens it again.
 func (w *opening) rebuildAborted(log *seglog.Log) (*seglog.Log, error) {
-	w.reports.observer.Log.Info("rebuilding transaction indexes that have no checksums", "topic", w.tp.Topic, "partition", w.tp.Partition)
+	w.reports.observer.Log.Info("rebuilding transaction indexes that are missing or have no checksums", "topic", w.tp.Topic, "partition", w.tp.Partition)
 	if err := log.Close(); err != nil {
 		return nil, err
 	}

@@ -332,6 +332,32 @@ func TestIndexWithoutChecksumsIsRebuilt(t *testing.T) {
 	n.isWhole(h, 0, "after an upgrade")
 }
 
+// Operators delete all index files to have them rebuilt, as they would with Kafka. The power may fail
+// at any point of that rebuild.
+func TestDeletedIndexesAreRebuilt(t *testing.T) {
+	h := newHistory(6, 60)
+	for cut := 1; ; cut++ {
+		n := newNodes(t, 1, h)[0]
+		n.stop()
+		for _, f := range n.files() {
+			if slices.Contains([]string{".index", ".timeindex", ".txnindex", ".txnsum"}, path.Ext(f.Name)) {
+				n.must(n.mem.Remove(f.Name))
+				n.must(n.mem.SyncDir(path.Dir(f.Name)))
+			}
+		}
+		plan := vfs.NewPlan()
+		n.bootOn(n.mem, vfs.WithErrors(n.mem, plan))
+		plan.Arm(vfs.Fault{Ops: vfs.OpSync | vfs.OpSyncDir, Nth: cut, Sticky: true})
+		finished := n.open() == nil
+		n.boot(n.mem.Crash(rand.New(rand.NewPCG(uint64(cut), 7))))
+		n.must(n.open())
+		n.isWhole(h, 0, fmt.Sprintf("power cut at sync %d", cut))
+		if finished {
+			return
+		}
+	}
+}
+
 // Files that lose their end or their name are repaired like those with flipped bits.
 func TestTruncatedAndDeletedFiles(t *testing.T) {
 	h := newHistory(8, 60)
