@@ -55,7 +55,7 @@ func (r *release) buildShared() error {
 	if err := r.listManual(); err != nil {
 		return err
 	}
-	changelog := fmt.Sprintf("cairn (%s) stable; urgency=medium\n\n  * Built from commit %s. Changed behaviour by release: docs/release-notes.md.\n\n -- %s  %s\n",
+	changelog := fmt.Sprintf("cairn (%s) stable; urgency=medium\n\n  * Built from commit %s.\n  * Changed behaviour by release: docs/release-notes.md.\n\n -- %s  %s\n",
 		r.version, r.commit, maintainer, r.time.Format("Mon, 02 Jan 2006 15:04:05 -0700"))
 	entry := fmt.Sprintf("- semver: %s\n  date: %s\n  packager: %s\n  changes:\n    - note: Built from commit %s. Changed behaviour by release is in docs/release-notes.md.\n",
 		r.version, r.time.Format(time.RFC3339), maintainer, r.commit)
