@@ -59,12 +59,10 @@ type Keeper struct {
 	// settled is true if the idle timer has forced the next collection. That collection must not
 	// restart the timer, or an idle process would keep collecting.
 	settled atomic.Bool
-	// released is true from the start of an idle period until the next collection, and mapped is
-	// mappedBytes just after the executable was last released.
-	released    atomic.Bool
-	mapped      atomic.Int64
-	remappedMax int64
 }
+
+// idle is true from the Keeper's idle timer until the next collection.
+var idle atomic.Bool
 
 // restAfter is the time without a collection after which the process counts as idle. An idle
 // process allocates less than garbageMin in that time.
@@ -73,45 +71,44 @@ const restAfter = 30 * time.Second
 // periodicMin is just below the two minutes after which the runtime forces a collection.
 const periodicMin = 115 * time.Second
 
-// remappedMax is how many bytes of the executable may be mapped again before an idle process releases
-// them. A periodic task that runs for a millisecond can map 15 MB, because each page fault maps 64 KiB.
-const remappedMax = 8 << 20
-
 // Keep starts adjusting GOGC so that garbage stays below about garbageMax bytes or a fifth of the
 // live heap, whichever is greater. Both bounds are halved until Keeper.Built signals the end of
 // startup. A small heap may accumulate a few megabytes of garbage. Because GOGC is process-wide,
 // only one Keeper may run at a time.
 //
 // After 30 seconds without a collection, the Keeper returns unused heap and the mapped pages of the
-// executable to the operating system. While the process stays idle, it releases the executable again
-// if much of it has been mapped, and after each periodic collection.
-func Keep(garbageMax uint64) *Keeper { return keep(garbageMax, restAfter, remappedMax) }
+// executable to the operating system. While the process stays idle, it does so again after each
+// periodic collection.
+func Keep(garbageMax uint64) *Keeper { return keep(garbageMax, restAfter) }
 
-func keep(garbageMax uint64, restAfter time.Duration, remappedMax int64) *Keeper {
-	k := &Keeper{garbageMax: garbageMax, restAfter: restAfter, remappedMax: remappedMax}
+func keep(garbageMax uint64, restAfter time.Duration) *Keeper {
+	k := &Keeper{garbageMax: garbageMax, restAfter: restAfter}
 	k.rest = time.AfterFunc(math.MaxInt64, k.atRest) // collected starts it, once k.rest is set
 	k.collected()
 	return k
 }
 
 // atRest returns memory to the operating system. The idle timer calls it when no collection has run
-// for restAfter, and then periodically.
+// for restAfter.
 func (k *Keeper) atRest() {
 	if k.stopped.Load() {
 		return
 	}
-	if !k.released.Swap(true) {
-		k.settled.Store(true)
-		if !settle(restMin) {
-			k.settled.Store(false)
-		}
-	} else if mappedBytes()-k.mapped.Load() < k.remappedMax {
-		k.rest.Reset(k.restAfter / 3)
-		return
+	idle.Store(true)
+	k.settled.Store(true)
+	if !settle(restMin) {
+		k.settled.Store(false)
 	}
-	_ = releaseProgram() // on failure the pages just stay mapped
-	k.mapped.Store(mappedBytes())
-	k.rest.Reset(k.restAfter)
+	ReleaseIfIdle()
+}
+
+// ReleaseIfIdle unmaps the pages of the executable if the Keeper considers the process idle. Call it
+// after a periodic task that runs much code. Such a task can map 15 MB in a millisecond, because each
+// page fault maps 64 KiB.
+func ReleaseIfIdle() {
+	if idle.Load() {
+		_ = releaseProgram() // on failure the pages just stay mapped
+	}
 }
 
 // Built is called when startup has finished loading data, so the live heap will grow only slowly
@@ -142,6 +139,7 @@ func (k *Keeper) Tight(is bool) {
 func (k *Keeper) Stop() {
 	k.stopped.Store(true)
 	k.rest.Stop()
+	idle.Store(false)
 }
 
 // sentinel is an unreachable object whose finalizer signals that a collection has run.
@@ -167,7 +165,7 @@ func (k *Keeper) collected() {
 		debug.SetGCPercent(percent)
 	}
 	if !k.settled.CompareAndSwap(true, false) {
-		k.released.Store(false)
+		idle.Store(false)
 		k.rest.Reset(rest)
 	}
 	runtime.SetFinalizer(&sentinel{k}, func(s *sentinel) { s.keeper.collected() })
@@ -176,7 +174,7 @@ func (k *Keeper) collected() {
 // restFor returns the delay of the idle timer after a collection. The runtime's periodic collection
 // does not end an idle period, but maps much of the executable, which is therefore released at once.
 func (k *Keeper) restFor(now time.Time) time.Duration {
-	if k.released.Load() && now.Sub(k.at) >= periodicMin {
+	if idle.Load() && now.Sub(k.at) >= periodicMin {
 		return 0
 	}
 	return k.restAfter

@@ -113,7 +113,7 @@ func TestSettleGivesBack(t *testing.T) {
 // What a burst leaves behind is given back some time after it, and nothing more is collected then.
 func TestRestGivesBack(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(100))
-	k := keep(256<<20, 50*time.Millisecond, remappedMax)
+	k := keep(256<<20, 50*time.Millisecond)
 	defer k.Stop()
 	pieces := make([][]byte, 64)
 	for i := range pieces {
@@ -145,12 +145,13 @@ func collections() uint32 {
 }
 
 func TestOnlyAPeriodicCollectionLeavesAProcessIdle(t *testing.T) {
+	defer idle.Store(false)
 	for _, c := range []struct {
 		idle          bool
 		elapsed, want time.Duration
 	}{{true, 2 * time.Minute, 0}, {true, time.Minute, restAfter}, {false, 2 * time.Minute, restAfter}} {
 		k := Keeper{restAfter: restAfter, at: time.Now()}
-		k.released.Store(c.idle)
+		idle.Store(c.idle)
 		if got := k.restFor(k.at.Add(c.elapsed)); got != c.want {
 			t.Errorf("%+v: got %v", c, got)
 		}

@@ -61,12 +61,3 @@ func adviseProgram(advice uintptr) error {
 	}
 	return nil
 }
-
-// mappedBytes returns the resident memory that is backed by files (proc_pid_statm(5)), or 0 if that
-// is unknown.
-func mappedBytes() int64 {
-	var size, resident, shared int64
-	text, _ := os.ReadFile("/proc/self/statm")
-	_, _ = fmt.Sscan(string(text), &size, &resident, &shared)
-	return shared * int64(os.Getpagesize())
-}

@@ -8,5 +8,3 @@ func releaseProgram() error { return errors.ErrUnsupported }
 
 // FitProgram has an effect only on Linux.
 func FitProgram(uint64) error { return nil }
-
-func mappedBytes() int64 { return 0 }

@@ -81,14 +81,19 @@ func TestOnlyAnExecutableThatExceedsTheMemoryIsReadPageByPage(t *testing.T) {
 	}
 }
 
-func TestAnIdleProcessReleasesOnlyAMuchRemappedExecutable(t *testing.T) {
-	for limit, want := range map[int64]bool{4 << 10: true, 1 << 30: false} {
-		k := &Keeper{rest: time.NewTimer(time.Hour), restAfter: time.Hour, remappedMax: limit}
-		k.atRest()
-		k.mapped.Store(0) // as if all pages had been mapped since that release
-		k.atRest()
-		if released := k.mapped.Load() > 0; released != want {
-			t.Errorf("with a limit of %d bytes, released is %v", limit, released)
+func TestOnlyAnIdleProcessReleasesTheExecutableAfterATask(t *testing.T) {
+	k := &Keeper{rest: time.NewTimer(time.Hour)}
+	for _, step := range []struct {
+		name string
+		do   func()
+		want bool
+	}{{"the idle timer", k.atRest, true}, {"Stop", k.Stop, false}} {
+		step.do()
+		readProgram(t)
+		before := mapped(t)
+		ReleaseIfIdle()
+		if after := mapped(t); (after <= before-256) != step.want {
+			t.Errorf("after %s, %d KB of files are mapped, and were %d", step.name, after, before)
 		}
 	}
 }

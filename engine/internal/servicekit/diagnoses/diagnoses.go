@@ -16,6 +16,7 @@ import (
 	"cairn/engine/doctor"
 	"cairn/engine/internal/servicekit/host"
 	"cairn/platform/clock"
+	"cairn/platform/heap"
 )
 
 const (
@@ -120,6 +121,7 @@ func (v *View) Latest() (_ Diagnosis, blocked bool) {
 func (v *View) Close() { v.wait(context.Background(), closeTimeout) }
 
 func (v *View) run() {
+	defer heap.ReleaseIfIdle()
 	d := v.Diagnose()
 	v.mu.Lock()
 	defer v.mu.Unlock()
