@@ -104,8 +104,8 @@ type Recovery struct {
 	Verified int64
 	// AbortedUnchecked is true if the transaction indexes must be rebuilt from the log before use
 	// (Salvage.RewriteAborted). This happens if Kafka or an older release wrote them without
-	// checksums, if a segment with transactions has lost all its indexes, or if a repair was
-	// interrupted after it had changed the log.
+	// checksums, if a segment with abort markers lacks its transaction index and another index,
+	// or if a repair was interrupted after it had changed the log.
 	AbortedUnchecked bool
 	// Damaged is the path of a segment whose repair was started but not finished, or empty.
 	Damaged string
@@ -368,6 +368,12 @@ func (o *opening) readSegment(files *segmentFiles, found foundFiles, base, next 
 	if whole {
 		p.verify, p.epochs = math.MaxInt64, nil
 	}
+	if !indexed && found.rowBytes[base] == 0 {
+		// After a crash, the owner replays the markers from the recovery point on.
+		if p.abortsBelow = p.point; d.clean || d.closedCleanly(l.tp) {
+			p.abortsBelow = math.MaxInt64
+		}
+	}
 	if !indexed {
 		o.report.Rebuilt++
 		d.rebuilt.Inc()
@@ -425,7 +431,7 @@ func (o *opening) readSegment(files *segmentFiles, found foundFiles, base, next 
 func (o *opening) commitSegment(files *segmentFiles, found foundFiles, got *loaded, sealed bool) error {
 	d, base := o.d, got.tail.base
 	size, indexed := found.logs[base], found.index[base]
-	if !indexed && got.markers && found.rowBytes[base] == 0 {
+	if got.aborts {
 		// The transaction index may have been deleted with the other two, and Kafka rebuilds all
 		// three (LogLoader.recoverSegment). Record that first: rebuilt indexes look complete.
 		o.report.AbortedUnchecked = true

@@ -62,6 +62,19 @@ func (r *batchReader) next() (bool, error) {
 	return true, nil
 }
 
+// mayAbort reports whether the current batch is an abort marker, or a marker that cannot be read.
+func (r *batchReader) mayAbort() bool {
+	if !r.h.Attributes.Control() || r.h.Count == 0 {
+		return false
+	}
+	b, err := r.bytes(int(min(r.size, int64(len(r.buf)))))
+	if err != nil {
+		return true
+	}
+	marker, err := batch.ReadMarker(&r.h, b)
+	return err != nil || marker.Type == batch.Abort
+}
+
 // nextBaseOffset returns the unverified base offset of the batch after the current one. It does not
 // change the buffer.
 func (r *batchReader) nextBaseOffset() (offset int64, ok bool) {

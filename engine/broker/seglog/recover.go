@@ -38,6 +38,8 @@ type loadPlan struct {
 	point       int64
 	gapsBelow   int64
 	epochsBelow int32 // Config.EpochsBelow
+	// abortsBelow is the offset below which the scan looks for abort markers.
+	abortsBelow int64
 }
 
 // loaded is the result of scanning a segment with Dir.load.
@@ -49,8 +51,8 @@ type loaded struct {
 	verified int64
 	// unrecorded is true if a scanned batch follows a gap, and has no offsetRow.
 	unrecorded bool
-	// markers is true if a scanned batch below the recovery point ends a transaction.
-	markers bool
+	// aborts is true if a scanned batch below loadPlan.abortsBelow may be an abort marker.
+	aborts bool
 }
 
 // load finds the end of a segment, and rebuilds the untrusted part of its indexes in memory. It
@@ -71,7 +73,7 @@ func (d *Dir) load(files *segmentFiles, interval int, p loadPlan) (loaded, error
 	// The variable epoch holds the previous batch's leader epoch. The variable moved holds that
 	// batch's file position if its base offset or leader epoch looks too high, and -1 otherwise.
 	epoch, moved := int32(-1), int64(-1)
-	offsets, unrecorded, markers := files.offsetCursor(), false, false
+	offsets, unrecorded, aborts := files.offsetCursor(), false, false
 	for {
 		ok, err := r.next()
 		confirmed := false
@@ -85,7 +87,7 @@ func (d *Dir) load(files *segmentFiles, interval int, p loadPlan) (loaded, error
 			if repairs && p.opens && t.next < p.before && isFlipped(h.File(), r.pos, p.size) {
 				return loaded{}, &CorruptionError{files.logName, r.pos, errors.New("the batch's offsets overlap the next segment")}
 			}
-			return loaded{t, fmt.Errorf("offset %d is beyond the truncation point", r.h.LastOffset()), verified, unrecorded, markers}, nil
+			return loaded{t, fmt.Errorf("offset %d is beyond the truncation point", r.h.LastOffset()), verified, unrecorded, aborts}, nil
 		}
 		if err == nil && ok && r.h.LastOffset() >= p.verify {
 			err = r.verify()
@@ -102,16 +104,16 @@ func (d *Dir) load(files *segmentFiles, interval int, p loadPlan) (loaded, error
 		case (err != nil || !ok) && repairs && moved >= 0:
 			return loaded{}, &CorruptionError{files.logName, moved, errors.New("the last batch has a wrong base offset or leader epoch")}
 		case err != nil:
-			return loaded{t, err, verified, unrecorded, markers}, nil
+			return loaded{t, err, verified, unrecorded, aborts}, nil
 		case !ok:
-			return loaded{t, nil, verified, unrecorded, markers}, nil
+			return loaded{t, nil, verified, unrecorded, aborts}, nil
 		}
 		moved, unrecorded = -1, unrecorded || (r.h.BaseOffset > t.next && !confirmed)
 		if p.opens && (p.before == math.MaxInt64 && !confirmed && movedUp(&r.h, t.next, p.point, t.next < p.gapsBelow) ||
 			r.h.LastOffset() >= p.verify && epochRaised(r.h.LeaderEpoch, max(epoch, p.lastEpoch()), p.epochsBelow)) {
 			moved = r.pos
 		}
-		epoch, markers = r.h.LeaderEpoch, markers || r.h.Attributes.Control() && r.h.BaseOffset < p.point
+		epoch, aborts = r.h.LeaderEpoch, aborts || r.h.BaseOffset < p.abortsBelow && r.mayAbort()
 		t.add(&r.h, interval)
 		// Collect the batch's leader epoch. Below the recovery point, rely on the checkpointed
 		// epochs instead, because the CRC does not protect the epoch in a batch header.

@@ -335,26 +335,53 @@ func TestIndexWithoutChecksumsIsRebuilt(t *testing.T) {
 // Operators delete all index files to have them rebuilt, as they would with Kafka. The power may fail
 // at any point of that rebuild.
 func TestDeletedIndexesAreRebuilt(t *testing.T) {
+	rebuildWithout(t, "index", ".txnsum")
+	rebuildWithout(t, "index", ".txnsum", "recovery-point-offset-checkpoint")
+}
+
+// removeFiles deletes the files whose names have one of the suffixes.
+func (n *node) removeFiles(suffixes ...string) {
+	for _, f := range n.files() {
+		if slices.ContainsFunc(suffixes, func(suffix string) bool { return strings.HasSuffix(f.Name, suffix) }) {
+			n.must(n.mem.Remove(f.Name))
+			n.must(n.mem.SyncDir(path.Dir(f.Name)))
+		}
+	}
+}
+
+func rebuildWithout(t *testing.T, suffixes ...string) {
 	h := newHistory(6, 60)
 	for cut := 1; ; cut++ {
 		n := newNodes(t, 1, h)[0]
 		n.stop()
-		for _, f := range n.files() {
-			if slices.Contains([]string{".index", ".timeindex", ".txnindex", ".txnsum"}, path.Ext(f.Name)) {
-				n.must(n.mem.Remove(f.Name))
-				n.must(n.mem.SyncDir(path.Dir(f.Name)))
-			}
-		}
+		n.removeFiles(suffixes...)
 		plan := vfs.NewPlan()
 		n.bootOn(n.mem, vfs.WithErrors(n.mem, plan))
 		plan.Arm(vfs.Fault{Ops: vfs.OpSync | vfs.OpSyncDir, Nth: cut, Sticky: true})
 		finished := n.open() == nil
+		if finished {
+			n.isWhole(h, 0, fmt.Sprintf("without %q", suffixes))
+		}
 		n.boot(n.mem.Crash(rand.New(rand.NewPCG(uint64(cut), 7))))
 		n.must(n.open())
-		n.isWhole(h, 0, fmt.Sprintf("power cut at sync %d", cut))
+		n.isWhole(h, 0, fmt.Sprintf("without %q, power cut at sync %d", suffixes, cut))
 		if finished {
 			return
 		}
+	}
+}
+
+// A repair removes these two indexes itself. A rebuild from the whole log would keep the partition
+// offline for longer, and would fail at damage in any other segment.
+func TestSegmentsWithOnlyCommitsNeedNoTransactionIndex(t *testing.T) {
+	n := newNodes(t, 1, newHistory(6, 60))[0]
+	n.stop()
+	n.removeFiles(".index", ".timeindex")
+	n.boot(n.mem)
+	log, err := n.dir.Open(testTP, n.cfg)
+	n.must(err)
+	if r := log.Recovery(); r.Rebuilt == 0 || r.AbortedUnchecked {
+		t.Errorf("recovery: %+v", r)
 	}
 }
 
