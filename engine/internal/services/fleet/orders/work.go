@@ -3,6 +3,7 @@ package orders
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -23,26 +24,42 @@ const (
 	retryMax = 2 * time.Minute
 )
 
+// errBlocked means that an order waits for its turn.
+var errBlocked = errors.New("the order waits for its turn")
+
 // work serves one kind until it has no active order.
 func (r *Runner) work(ctx context.Context, kind string) {
-	for delay := pollInterval; ctx.Err() == nil && r.continues(kind); {
+	for retry := pollInterval; ctx.Err() == nil && r.continues(kind); {
 		var err error
 		if order.IsQuery(kind) {
 			r.reply(ctx, kind)
 		} else {
 			r.env.WhileLeader(ctx, func(ctx context.Context) { err = r.advance(ctx, kind) })
 		}
+		failed := err != nil && !errors.Is(err, errBlocked)
 		r.mu.Lock()
-		r.stalled[kind] = err != nil
+		r.stalled[kind] = failed
 		r.mu.Unlock()
-		delay = min(2*delay, retryMax)
-		if err == nil {
-			delay = pollInterval
-		} else {
+		if failed {
 			r.setWait(kind, err.Error())
 		}
+		var delay time.Duration
+		delay, retry = delayAfter(err, retry)
 		r.pause(ctx, kind, delay)
 	}
+}
+
+// delayAfter returns the delay after an attempt, and the new backoff. A blocked order keeps its
+// backoff, because two failing orders that take turns would otherwise retry without a pause.
+func delayAfter(err error, retry time.Duration) (delay, next time.Duration) {
+	switch {
+	case err == nil:
+		return pollInterval, pollInterval
+	case errors.Is(err, errBlocked):
+		return pollInterval, retry
+	}
+	retry = min(2*retry, retryMax)
+	return retry, retry
 }
 
 // pause waits for the duration, or until another order of the kind arrives.
@@ -129,6 +146,7 @@ func (r *Runner) run(ctx context.Context, kind string, rec record) (record, erro
 		err = r.updates().CancelOrder(ctx)
 	case blocker != "":
 		r.setWait(kind, blocker)
+		err = errBlocked
 	case order.HasTrial(kind):
 		err = r.runTrial(ctx, kind, rec, &body)
 	case kind == order.Update:

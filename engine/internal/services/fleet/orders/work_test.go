@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"time"
 
 	"cairn/engine/api/fleet/order"
 	"cairn/engine/internal/services/fleet/trial"
@@ -47,6 +48,19 @@ func TestALinkOrderAndARetryTakeTurns(t *testing.T) {
 				t.Errorf("%v run at the same time", kinds)
 			}
 			r.endTurn(kinds[0])
+		}
+	}
+}
+
+func TestOnlyASuccessResetsTheBackoff(t *testing.T) {
+	failure, retry := errors.New("timeout"), pollInterval
+	for i, c := range []struct {
+		err     error
+		seconds time.Duration
+	}{{failure, 2}, {failure, 4}, {errBlocked, 1}, {errBlocked, 1}, {failure, 8}, {nil, 1}, {failure, 2}} {
+		var delay time.Duration
+		if delay, retry = delayAfter(c.err, retry); delay != c.seconds*time.Second {
+			t.Errorf("attempt %d (%v): the delay is %v", i, c.err, delay)
 		}
 	}
 }
