@@ -80,6 +80,7 @@ func New(version string, deps Deps) *View {
 
 // Diagnose diagnoses this node now, which can take seconds. Service.Findings must not call it.
 func (v *View) Diagnose() Diagnosis {
+	defer heap.ReleaseIfIdle()
 	facts := v.deps.Facts()
 	return Diagnosis{facts, v.deps.Diagnose(facts)}
 }
@@ -121,7 +122,6 @@ func (v *View) Latest() (_ Diagnosis, blocked bool) {
 func (v *View) Close() { v.wait(context.Background(), closeTimeout) }
 
 func (v *View) run() {
-	defer heap.ReleaseIfIdle()
 	d := v.Diagnose()
 	v.mu.Lock()
 	defer v.mu.Unlock()
