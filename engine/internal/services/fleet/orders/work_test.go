@@ -56,10 +56,10 @@ func TestOnlyASuccessResetsTheBackoff(t *testing.T) {
 	failure, retry := errors.New("timeout"), pollInterval
 	for i, c := range []struct {
 		err     error
-		seconds time.Duration
+		seconds float64
 	}{{failure, 2}, {failure, 4}, {errBlocked, 1}, {errBlocked, 1}, {failure, 8}, {nil, 1}, {failure, 2}} {
 		var delay time.Duration
-		if delay, retry = delayAfter(c.err, retry); delay != c.seconds*time.Second {
+		if delay, retry = delayAfter(c.err, retry); delay.Seconds() != c.seconds {
 			t.Errorf("attempt %d (%v): the delay is %v", i, c.err, delay)
 		}
 	}
