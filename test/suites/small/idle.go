@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"path/filepath"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -17,7 +18,12 @@ const idleRest = 75 * time.Second
 
 // idle looks at a node that has served a few clients and that nobody uses now.
 func (s *suite) idle(ctx context.Context, dir string) ([]figure, error) {
-	node, err := s.start(ctx, dir, nil, nil)
+	disk, err := mount(ctx, dir) // a node logs a warning if other programs fill its disk
+	if err != nil {
+		return nil, err
+	}
+	defer disk.unmount()
+	node, err := s.start(ctx, filepath.Join(disk.at, "idle"), nil, nil)
 	if err != nil {
 		return nil, err
 	}
