@@ -370,7 +370,7 @@ func (o *opening) readSegment(files *segmentFiles, found foundFiles, base, next 
 	}
 	if !indexed && found.rowBytes[base] == 0 {
 		// After a crash, the owner replays the markers from the recovery point on.
-		if p.abortsBelow = p.point; d.clean || d.closedCleanly(l.tp) {
+		if p.abortsBelow = p.point; d.closedCleanly(l.tp) {
 			p.abortsBelow = math.MaxInt64
 		}
 	}
@@ -560,7 +560,7 @@ func (o *opening) finish(files foundFiles) error {
 	switch {
 	case recreated:
 		last = -1
-	case !d.clean && !d.closedCleanly(l.tp):
+	case !d.closedCleanly(l.tp):
 		last = min(end, max(o.point-1, start))
 	}
 	if err := o.keepSnapshots(files.snapshots, last); err != nil {

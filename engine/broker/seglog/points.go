@@ -301,12 +301,13 @@ func (d *Dir) pointsOf(tp TopicPartition) (start, point int64) {
 	return d.stored[starts][tp], d.stored[points][tp]
 }
 
-// closedCleanly reports whether a log was closed cleanly since the directory was opened.
+// closedCleanly reports whether a log was closed cleanly, either by the last shutdown or since the
+// directory was opened.
 func (d *Dir) closedCleanly(tp TopicPartition) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	_, ok := d.finals[tp]
-	return ok
+	return d.clean || ok
 }
 
 // cleanedOf returns the checkpointed offset below which a log is compacted.
