@@ -2,6 +2,7 @@ package seglog
 
 import (
 	"errors"
+	"slices"
 	"testing"
 	"time"
 
@@ -173,4 +174,28 @@ func TestAFullFollowerReachesTheMarker(t *testing.T) {
 		t.Errorf("a portion of %d bytes, and the marker has %d", n, len(marker))
 	}
 	x.endAll()
+}
+
+// Recovery scans old segments without their CRCs, and one bit separates an abort from a commit.
+func TestADamagedCommitMarkerMayBeAnAbort(t *testing.T) {
+	x := newTxnLog(t)
+	commit := x.marker(0)
+	mayAbort := func(raw []byte) bool {
+		r := newBatchReader(nil, 0, int64(len(raw)), raw)
+		r.bufLen = len(raw)
+		if ok, err := r.next(); !ok {
+			t.Fatal(err)
+		}
+		return r.mayAbort()
+	}
+	if mayAbort(commit) {
+		t.Error("an intact commit marker counts as an abort")
+	}
+	for bit := batch.HeaderSize * 8; bit < len(commit)*8; bit++ {
+		damaged := slices.Clone(commit)
+		damaged[bit/8] ^= 1 << (bit % 8)
+		if !mayAbort(damaged) {
+			t.Errorf("a marker with bit %d flipped counts as a commit", bit)
+		}
+	}
 }

@@ -62,7 +62,7 @@ func (r *batchReader) next() (bool, error) {
 	return true, nil
 }
 
-// mayAbort reports whether the current batch is an abort marker, or a marker that cannot be read.
+// mayAbort reports whether the current batch is an abort marker, or a damaged marker.
 func (r *batchReader) mayAbort() bool {
 	if !r.h.Attributes.Control() || r.h.Count == 0 {
 		return false
@@ -72,7 +72,7 @@ func (r *batchReader) mayAbort() bool {
 		return true
 	}
 	marker, err := batch.ReadMarker(&r.h, b)
-	return err != nil || marker.Type == batch.Abort
+	return err != nil || marker.Type == batch.Abort || batch.VerifyCRC(b) != nil
 }
 
 // nextBaseOffset returns the unverified base offset of the batch after the current one. It does not
