@@ -29,7 +29,8 @@ var errBlocked = errors.New("the order waits for its turn")
 
 // work serves one kind until it has no active order.
 func (r *Runner) work(ctx context.Context, kind string) {
-	for retry := pollInterval; ctx.Err() == nil && r.continues(kind); {
+	pace := pacing{retry: pollInterval}
+	for ctx.Err() == nil && r.continues(kind) {
 		var err error
 		if order.IsQuery(kind) {
 			r.reply(ctx, kind)
@@ -43,23 +44,28 @@ func (r *Runner) work(ctx context.Context, kind string) {
 		if failed {
 			r.setWait(kind, err.Error())
 		}
-		var delay time.Duration
-		delay, retry = delayAfter(err, retry)
-		r.pause(ctx, kind, delay)
+		stored, _ := r.latest(kind)
+		r.pause(ctx, kind, pace.delayAfter(stored.Serial, err))
 	}
 }
 
-// delayAfter returns the delay after an attempt, and the new backoff. A blocked order keeps its
-// backoff, because two failing orders that take turns would otherwise retry without a pause.
-func delayAfter(err error, retry time.Duration) (delay, next time.Duration) {
-	switch {
-	case err == nil:
-		return pollInterval, pollInterval
-	case errors.Is(err, errBlocked):
-		return pollInterval, retry
+// pacing is the backoff of one order.
+type pacing struct {
+	serial int64
+	retry  time.Duration
+}
+
+// delayAfter returns the delay after an attempt at an order. A blocked order keeps its backoff,
+// because two failing orders that take turns would otherwise retry without a pause.
+func (p *pacing) delayAfter(serial int64, err error) time.Duration {
+	if err == nil || serial != p.serial {
+		*p = pacing{serial, pollInterval}
 	}
-	retry = min(2*retry, retryMax)
-	return retry, retry
+	if err == nil || errors.Is(err, errBlocked) {
+		return pollInterval
+	}
+	p.retry = min(2*p.retry, retryMax)
+	return p.retry
 }
 
 // pause waits for the duration, or until another order of the kind arrives.

@@ -52,14 +52,17 @@ func TestALinkOrderAndARetryTakeTurns(t *testing.T) {
 	}
 }
 
-func TestOnlyASuccessResetsTheBackoff(t *testing.T) {
-	failure, retry := errors.New("timeout"), pollInterval
+func TestOnlyASuccessOrANewOrderResetsTheBackoff(t *testing.T) {
+	failure, pace := errors.New("timeout"), pacing{retry: pollInterval}
 	for i, c := range []struct {
+		serial  int64
 		err     error
-		seconds float64
-	}{{failure, 2}, {failure, 4}, {errBlocked, 1}, {errBlocked, 1}, {failure, 8}, {nil, 1}, {failure, 2}} {
-		var delay time.Duration
-		if delay, retry = delayAfter(c.err, retry); delay.Seconds() != c.seconds {
+		seconds time.Duration
+	}{
+		{7, failure, 2}, {7, failure, 4}, {7, errBlocked, 1}, {7, errBlocked, 1}, {7, failure, 8},
+		{7, nil, 1}, {7, failure, 2}, {7, failure, 4}, {8, errBlocked, 1}, {8, failure, 2},
+	} {
+		if delay := pace.delayAfter(c.serial, c.err); delay != c.seconds*time.Second {
 			t.Errorf("attempt %d (%v): the delay is %v", i, c.err, delay)
 		}
 	}
