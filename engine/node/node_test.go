@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -131,14 +132,15 @@ func TestRealClientsAcrossARestart(t *testing.T) {
 }
 
 // consume reads count records as a group, the first of which must hold from, and commits them.
-func consume(t *testing.T, n *Node, group string, from, count int) {
+// It keeps polling after the tolerated errors.
+func consume(t *testing.T, n *Node, group string, from, count int, tolerated ...error) {
 	t.Helper()
 	ctx := inTime(t)
 	c := kafkaClient(t, n, kgo.ConsumerGroup(group), kgo.ConsumeTopics("t"), kgo.DisableAutoCommit(), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	defer c.Close()
 	for got := 0; got < count; {
 		fetches := c.PollRecords(ctx, count-got)
-		if err := fetches.Err(); err != nil {
+		if err := fetches.Err(); err != nil && !slices.ContainsFunc(tolerated, func(e error) bool { return errors.Is(err, e) }) {
 			t.Fatalf("after %d of %d: %v", got, count, err)
 		}
 		for _, r := range fetches.Records() {

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cairn/platform/vfs"
@@ -71,7 +72,8 @@ func TestAShortageAtTheNthOperation(t *testing.T) {
 					}
 				}
 				if !read && ctx.Err() == nil {
-					consume(t, n, "g", 3*round, 3)
+					// A coordinator that fails to store a new member forgets it, and the client joins again.
+					consume(t, n, "g", 3*round, 3, kerr.UnknownMemberID)
 					read = true
 				}
 			})
