@@ -240,3 +240,16 @@ func (a *topicAdmin) verify() {
 		}
 	}
 }
+
+// verifyOrphans checks that no node has set a log aside as an orphan, unless its topic may have been
+// deleted. The other replicas would hide the loss of that copy.
+func (k *kafka) verifyOrphans() {
+	for _, id := range k.w.brokers {
+		files, _ := k.w.boxes[id].mem.List(topicsDir) // a missing directory has none
+		for _, f := range files {
+			if strings.HasSuffix(f.Name, ".orphan-stray") && !strings.HasPrefix(f.Name, changingTopic) {
+				k.w.failf("node %d has set %s aside, although its topic was never deleted", id, f.Name)
+			}
+		}
+	}
+}

@@ -463,6 +463,7 @@ func (k *kafka) judge() {
 	k.events.verify()
 	k.shares.judge()
 	k.ordinary.verify()
+	k.verifyOrphans()
 	for _, p := range slices.Concat(k.partitions, k.changingPartitions()) {
 		var boxes []uint64
 		var start int64 // from where on all have it
