@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"testing"
-	"time"
 
 	"cairn/engine/api/fleet/order"
 	"cairn/engine/internal/services/fleet/trial"
@@ -57,12 +56,12 @@ func TestOnlyASuccessOrANewOrderResetsTheBackoff(t *testing.T) {
 	for i, c := range []struct {
 		serial  int64
 		err     error
-		seconds time.Duration
+		seconds float64
 	}{
 		{7, failure, 2}, {7, failure, 4}, {7, errBlocked, 1}, {7, errBlocked, 1}, {7, failure, 8},
 		{7, nil, 1}, {7, failure, 2}, {7, failure, 4}, {8, errBlocked, 1}, {8, failure, 2},
 	} {
-		if delay := pace.delayAfter(c.serial, c.err); delay != c.seconds*time.Second {
+		if delay := pace.delayAfter(c.serial, c.err); delay.Seconds() != c.seconds {
 			t.Errorf("attempt %d (%v): the delay is %v", i, c.err, delay)
 		}
 	}
