@@ -478,7 +478,8 @@
 //  3. The node that received the request waits until the new offset is durable on every replica
 //     that is online or could be elected when it returns (broker/trim). It uses metadata that is
 //     at least as recent as the deletion. It does not wait for replicas that only an unclean
-//     election could choose.
+//     election could choose. Such a replica checkpoints the offset before it joins the ISR, or asks
+//     for an election (topics/diverged.go).
 //  4. That node responds to the client.
 //
 // Two more rules keep deleted records from reappearing. An out-of-sync replica reports no durable

@@ -34,6 +34,7 @@ type cluster struct {
 	down      bool                         // nobody is reached
 	slow      func(Question) time.Duration // what an answer with something in it takes on its way; nil: nothing
 	err       error
+	diverged  []replica.Divergence
 }
 
 type box struct {
@@ -69,12 +70,16 @@ func newCluster(t *testing.T, seed uint64, boxes int32) *cluster {
 		}
 		b.dir = dir
 		b.shards = replica.NewShards(replica.ShardsConfig{Count: 2, QueueMax: 1000, StageBytesMax: 4096, WaitersMax: 100},
-			replica.Deps{Runtime: c.sched, Vouched: func(r *replica.Replica) { b.fetcher.Vouched(r) }})
+			replica.Deps{Runtime: c.sched, Vouched: func(r *replica.Replica) { b.fetcher.Vouched(r) }, Diverged: c.onDiverged})
 		b.fetcher = New(Config{BrokerID: id}, Deps{Runtime: c.sched, Leaders: b})
 		b.fetcher.Registered(b.epoch)
 		c.boxes[id] = b
 	}
 	return c
+}
+
+func (c *cluster) onDiverged(_ *replica.Replica, d replica.Divergence) {
+	c.diverged = append(c.diverged, d)
 }
 
 // open makes a partition on all boxes, led by one of them, with all in sync.
@@ -437,6 +442,28 @@ func TestALostVoucherIsSaidAgain(t *testing.T) {
 	c.sched.RunFor(10 * time.Second)
 	if n := c.vouchers - vouchers; n < 8 || n > 12 {
 		t.Fatalf("a follower out of sync says %d vouchers in 10 s", n)
+	}
+}
+
+func TestADivergedFollowerIsElectableOnlyAfterAFetchInItsRegistration(t *testing.T) {
+	c := newCluster(t, 5, 2)
+	c.open(0, 1)
+	c.produce(0, 1)
+	b, key := c.boxes[1], Key{seglog.ID{7}, 0}
+	c.boxes[2].fetcher.Follow(c.boxes[2].replicas[key], NoLeader, true)
+	c.sched.RunFor(time.Second)
+	b.replicas[key].Append(t.Context(), &replica.AppendRequest{Batch: record(t, c), Acks: 1, ExpectedEpoch: replica.Any, Done: func(*replica.AppendRequest) {}})
+	c.sched.RunFor(time.Second)
+	b.fetcher.Registered(0)
+	c.lead(0, 2, 2, false)
+	c.sched.RunFor(time.Second)
+	if len(c.diverged) == 0 || slices.ContainsFunc(c.diverged, func(d replica.Divergence) bool { return !d.Unelectable }) {
+		t.Fatalf("while unregistered: %+v", c.diverged)
+	}
+	b.fetcher.Registered(999)
+	c.sched.RunFor(time.Second)
+	if last := c.diverged[len(c.diverged)-1]; last.Unelectable {
+		t.Fatalf("after the registration: %+v", last)
 	}
 }
 

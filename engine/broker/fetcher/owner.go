@@ -326,12 +326,15 @@ func (o *owner) copy(p *part, a *Answer) {
 		o.throttle.Took(o.now, rate, len(a.Batches))
 	}
 	post, release := o.post, a.Release
-	p.replica.Copy(&replica.CopyRequest{Asked: a.Position, Answer: a.Answer, Batches: a.Batches, Behind: p.source.behind, Done: func(c *replica.CopyRequest) {
+	q := &replica.CopyRequest{Asked: a.Position, Answer: a.Answer, Batches: a.Batches, Behind: p.source.behind}
+	q.Unregistered = o.brokerEpoch == 0 || p.round < p.since
+	q.Done = func(c *replica.CopyRequest) {
 		if c.Batches = nil; release != nil {
 			release()
 		}
 		post(message{kind: msgCopied, part: p, copied: c})
-	}})
+	}
+	p.replica.Copy(q)
 }
 
 // throttled returns the rate limit of a partition, if it has one

@@ -213,7 +213,14 @@ func (s *State) Fetched(leaderHighWatermark int64) bool {
 	if s.leader {
 		return false
 	}
-	s.matched, s.leaderHW = true, max(s.leaderHW, leaderHighWatermark)
+	s.matched = true
+	return s.Committed(leaderHighWatermark)
+}
+
+// Committed is called when a follower learns that the leader has committed its records below an
+// offset, even if the logs diverge later. It reports whether the high watermark advanced.
+func (s *State) Committed(offset int64) bool {
+	s.leaderHW = max(s.leaderHW, offset)
 	return s.advance()
 }
 

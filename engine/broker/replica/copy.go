@@ -95,6 +95,9 @@ type CopyRequest struct {
 	// Behind is true if the replica is not in the ISR. No producer then waits for the replica's
 	// flushes.
 	Behind bool
+	// Unregistered is true if the fetch was sent before this broker's current registration. A deletion
+	// after the response may then not have waited for this replica.
+	Unregistered bool
 	// Done is called exactly once, on the goroutine that owns the replica, and must not block. The
 	// Err field then holds the result:
 	//
@@ -416,6 +419,11 @@ func (s *shard) onStartFollowed(r *Replica, err error) {
 	}
 }
 
+// startPending reports whether a follower has yet to checkpoint its leader's log start offset.
+func (o *owned) startPending() bool {
+	return o.following > 0 || o.startDue || o.leadStart > o.state.Start()
+}
+
 // durableOffset returns the offset up to which the follower has flushed, and whether the follower
 // may report that offset to its leader.
 //
@@ -425,7 +433,7 @@ func (s *shard) onStartFollowed(r *Replica, err error) {
 // became leader.
 func (s *shard) durableOffset(o *owned) (offset int64, ok bool) {
 	offset, ok = o.state.Vouches()
-	if o.behind && (o.following > 0 || o.startDue || o.leadStart > o.state.Start()) {
+	if o.behind && o.startPending() {
 		ok = false
 	}
 	if s.cfg.bugs[VouchByPosition] {

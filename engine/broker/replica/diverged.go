@@ -19,6 +19,8 @@ type Divergence struct {
 	Unlikely bool
 	// LeaderOnly is true if the records are not committed, but some were acknowledged with acks=1.
 	LeaderOnly bool
+	// Unelectable is true while the follower may have records that DeleteRecords has deleted elsewhere.
+	Unelectable bool
 }
 
 // guard decides which truncations need permission. Package topics writes it, and the shard reads it.
@@ -101,6 +103,23 @@ func (s *shard) checkTruncation(r *Replica, c *CopyRequest, from int64) error {
 		r.guard.acked.Store(min(r.guard.acked.Load(), from))
 		return nil
 	}
-	s.deps.Diverged(r, Divergence{c.Asked, from, c.HighWatermark, !committed && !acked && u.Unlikely, !committed && !distrusted})
+	if err := s.followSharedStart(r, min(c.LogStart, from)); err != nil {
+		return err
+	}
+	s.deps.Diverged(r, Divergence{
+		Position: c.Asked, From: from, LeaderHighWatermark: c.HighWatermark,
+		Unlikely: !committed && !acked && u.Unlikely, LeaderOnly: !committed && !distrusted,
+		Unelectable: c.Unregistered || o.startPending(),
+	})
 	return fmt.Errorf("replicate %v at offset %d: %w", r.tp, from, partition.ErrDiverged)
+}
+
+// followSharedStart applies the leader's deletions to the part of a diverged log that both have.
+func (s *shard) followSharedStart(r *Replica, start int64) error {
+	o := &r.own
+	o.leadStart, o.changed = start, true
+	if o.state.Committed(start) {
+		s.acknowledged(r)
+	}
+	return s.followStart(r)
 }

@@ -40,13 +40,46 @@ func TestTruncationOfPossiblyCommittedRecordsIsReported(t *testing.T) {
 	} {
 		var want []Divergence
 		if c.reported {
-			want = []Divergence{{response.Asked, c.from, 9, c.unlikely, false}}
+			want = []Divergence{{response.Asked, c.from, 9, c.unlikely, false, false}}
 		}
 		*reports = nil
 		g.r.Distrust(c.distrust)
 		err := g.r.shard.checkTruncation(g.r, response, c.from)
 		if errors.Is(err, partition.ErrDiverged) != c.reported || !slices.Equal(*reports, want) {
 			t.Errorf("%s: got %v and %+v", c.name, err, *reports)
+		}
+	}
+}
+
+func TestADivergedFollowerIsElectableOnlyAfterTheLeadersDeletions(t *testing.T) {
+	g, reports := guarded(t)
+	if err := g.take(copied(t, g.r.View().Position(), 2, 3, 3)); err != nil {
+		t.Fatal(err)
+	}
+	g.r.Resign(6)
+	g.r.Distrust(Distrust{Epoch: 6})
+	g.sched.RunFor(time.Second)
+	for i, c := range []struct {
+		leaderStart  int64
+		unregistered bool
+		start        int64
+		unelectable  bool
+	}{
+		{0, false, 0, false},
+		{0, true, 0, true},
+		{3, false, 3, true}, // above the follower's high watermark
+		{3, false, 3, false},
+		{9, false, 4, true}, // the follower keeps what the leader lacks
+	} {
+		*reports = nil
+		response := Answer{HighWatermark: max(4, c.leaderStart), LogStart: c.leaderStart, Diverging: &partition.EpochEnd{Epoch: 3, End: 4}}
+		err := g.take(&CopyRequest{Asked: g.r.View().Position(), Answer: response, Behind: true, Unregistered: c.unregistered})
+		g.sched.RunFor(time.Second)
+		if !errors.Is(err, partition.ErrDiverged) || len(*reports) != 1 || (*reports)[0].Unelectable != c.unelectable {
+			t.Errorf("response %d: got %v and %+v", i, err, *reports)
+		}
+		if v := g.r.View(); v.Start != c.start || v.End != 5 || v.Vouches >= 0 {
+			t.Errorf("response %d: the log has offsets %d to %d, and vouches for %d", i, v.Start, v.End, v.Vouches)
 		}
 	}
 }

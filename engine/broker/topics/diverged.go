@@ -18,7 +18,7 @@ import (
 //  1. If the leader has the follower's last batch after all, only a leader epoch is corrupt. The
 //     follower truncates its log, and copies the records again.
 //  2. If the leader has committed nothing in their place, the follower asks for an election, once
-//     (controller.Contest). If it wins, nothing is lost.
+//     (controller.Contest). If it wins, nothing is lost. It applies the leader's deletions first.
 //  3. The records are copied to a directory beside the log, and then truncated. The loss is reported
 //     until an administrator acknowledges it. If the disk has no space for the copy, the follower
 //     waits for space or for the administrator.
@@ -125,6 +125,9 @@ func (w *resolution) run() outcome {
 		return truncate
 	}
 	if !w.lostElection && !w.LeaderOnly && w.LeaderHighWatermark <= w.From && w.deps.Contest != nil {
+		if w.Unelectable {
+			return retry
+		}
 		err := w.deps.Contest(w.topic, tp.Partition, w.Epoch)
 		if err == nil {
 			log.Warn("the leader lacks records that may be committed; requested an election")

@@ -95,6 +95,22 @@ func TestCommittedRecordsCauseAnElectionAndAreThenSetAside(t *testing.T) {
 	}
 }
 
+func TestNoElectionIsRequestedBeforeTheLeadersDeletionsAreDurable(t *testing.T) {
+	g, contested := aheadOfLeader(t)
+	g.topics.holding.owner.resolutions.start = func(work func()) { work() }
+	r := g.replicaOf("t")
+	for want := range 2 {
+		c := &replica.CopyRequest{Asked: r.View().Position(), Behind: true, Done: func(*replica.CopyRequest) {}}
+		c.HighWatermark, c.LogStart, c.Diverging = 5, 5, &partition.EpochEnd{End: 5}
+		r.Copy(c)
+		g.sched.RunFor(time.Second)
+		if len(*contested) != want || r.View().Start != 5 {
+			t.Errorf("after %d responses: elections in the epochs %v, start offset %d", want+1, *contested, r.View().Start)
+		}
+	}
+	g.wantEnd(8)
+}
+
 func TestALeaderThatHasCommittedKeepsItsLeadership(t *testing.T) {
 	g, contested := aheadOfLeader(t)
 	g.divergeAt(5, 6)
