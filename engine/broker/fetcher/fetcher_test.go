@@ -457,12 +457,12 @@ func TestADivergedFollowerIsElectableOnlyAfterAFetchInItsRegistration(t *testing
 	b.fetcher.Registered(0)
 	c.lead(0, 2, 2, false)
 	c.sched.RunFor(time.Second)
-	if len(c.diverged) == 0 || slices.ContainsFunc(c.diverged, func(d replica.Divergence) bool { return !d.Unelectable }) {
+	if len(c.diverged) == 0 || slices.ContainsFunc(c.diverged, func(d replica.Divergence) bool { return d.BrokerEpoch != 0 }) {
 		t.Fatalf("while unregistered: %+v", c.diverged)
 	}
 	b.fetcher.Registered(999)
 	c.sched.RunFor(time.Second)
-	if last := c.diverged[len(c.diverged)-1]; last.Unelectable {
+	if last := c.diverged[len(c.diverged)-1]; last.BrokerEpoch != 999 {
 		t.Fatalf("after the registration: %+v", last)
 	}
 }

@@ -327,7 +327,9 @@ func (o *owner) copy(p *part, a *Answer) {
 	}
 	post, release := o.post, a.Release
 	q := &replica.CopyRequest{Asked: a.Position, Answer: a.Answer, Batches: a.Batches, Behind: p.source.behind}
-	q.Unregistered = o.brokerEpoch == 0 || p.round < p.since
+	if p.round >= p.since {
+		q.BrokerEpoch = o.brokerEpoch
+	}
 	q.Done = func(c *replica.CopyRequest) {
 		if c.Batches = nil; release != nil {
 			release()

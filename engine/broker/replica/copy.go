@@ -95,9 +95,9 @@ type CopyRequest struct {
 	// Behind is true if the replica is not in the ISR. No producer then waits for the replica's
 	// flushes.
 	Behind bool
-	// Unregistered is true if the fetch was sent before this broker's current registration. A deletion
-	// after the response may then not have waited for this replica.
-	Unregistered bool
+	// BrokerEpoch is this broker's registration, or 0 if the fetch was sent before it. While that
+	// registration lasts, every deletion after the response waits for this replica.
+	BrokerEpoch int64
 	// Done is called exactly once, on the goroutine that owns the replica, and must not block. The
 	// Err field then holds the result:
 	//
@@ -304,6 +304,7 @@ func (s *shard) truncate(r *Replica, leader partition.EpochEnd, c *CopyRequest) 
 	if err := o.log.Truncate(to); err != nil {
 		return err
 	}
+	o.leadStart = -1 // the leader then responds to the next fetch at once, which confirms the match
 	if err := s.reload(r); err != nil {
 		return err
 	}

@@ -19,8 +19,9 @@ type Divergence struct {
 	Unlikely bool
 	// LeaderOnly is true if the records are not committed, but some were acknowledged with acks=1.
 	LeaderOnly bool
-	// Unelectable is true while the follower may have records that DeleteRecords has deleted elsewhere.
-	Unelectable bool
+	// BrokerEpoch is the registration in which the follower may ask for an election. It is 0 while the
+	// follower may have records that DeleteRecords has deleted elsewhere.
+	BrokerEpoch int64
 }
 
 // guard decides which truncations need permission. Package topics writes it, and the shard reads it.
@@ -106,15 +107,18 @@ func (s *shard) checkTruncation(r *Replica, c *CopyRequest, from int64) error {
 	if err := s.followSharedStart(r, min(c.LogStart, from)); err != nil {
 		return err
 	}
-	s.deps.Diverged(r, Divergence{
+	d := Divergence{
 		Position: c.Asked, From: from, LeaderHighWatermark: c.HighWatermark,
 		Unlikely: !committed && !acked && u.Unlikely, LeaderOnly: !committed && !distrusted,
-		Unelectable: c.Unregistered || o.startPending(),
-	})
+	}
+	if !o.startPending() {
+		d.BrokerEpoch = c.BrokerEpoch
+	}
+	s.deps.Diverged(r, d)
 	return fmt.Errorf("replicate %v at offset %d: %w", r.tp, from, partition.ErrDiverged)
 }
 
-// followSharedStart applies the leader's deletions to the part of a diverged log that both have.
+// followSharedStart applies the leader's deletions to a diverged log, up to the truncation point.
 func (s *shard) followSharedStart(r *Replica, start int64) error {
 	o := &r.own
 	o.leadStart, o.changed = start, true

@@ -40,7 +40,7 @@ func TestTruncationOfPossiblyCommittedRecordsIsReported(t *testing.T) {
 	} {
 		var want []Divergence
 		if c.reported {
-			want = []Divergence{{response.Asked, c.from, 9, c.unlikely, false, false}}
+			want = []Divergence{{response.Asked, c.from, 9, c.unlikely, false, 0}}
 		}
 		*reports = nil
 		g.r.Distrust(c.distrust)
@@ -60,27 +60,28 @@ func TestADivergedFollowerIsElectableOnlyAfterTheLeadersDeletions(t *testing.T) 
 	g.r.Distrust(Distrust{Epoch: 6})
 	g.sched.RunFor(time.Second)
 	for i, c := range []struct {
-		leaderStart  int64
-		unregistered bool
-		start        int64
-		unelectable  bool
+		leaderStart, start, brokerEpoch int64
 	}{
-		{0, false, 0, false},
-		{0, true, 0, true},
-		{3, false, 3, true}, // above the follower's high watermark
-		{3, false, 3, false},
-		{9, false, 4, true}, // the follower keeps what the leader lacks
+		{0, 0, 77},
+		{3, 3, 0}, // above the follower's high watermark
+		{3, 3, 77},
+		{9, 4, 0}, // the follower keeps what the leader lacks
 	} {
 		*reports = nil
 		response := Answer{HighWatermark: max(4, c.leaderStart), LogStart: c.leaderStart, Diverging: &partition.EpochEnd{Epoch: 3, End: 4}}
-		err := g.take(&CopyRequest{Asked: g.r.View().Position(), Answer: response, Behind: true, Unregistered: c.unregistered})
+		err := g.take(&CopyRequest{Asked: g.r.View().Position(), Answer: response, Behind: true, BrokerEpoch: 77})
 		g.sched.RunFor(time.Second)
-		if !errors.Is(err, partition.ErrDiverged) || len(*reports) != 1 || (*reports)[0].Unelectable != c.unelectable {
+		if !errors.Is(err, partition.ErrDiverged) || len(*reports) != 1 || (*reports)[0].BrokerEpoch != c.brokerEpoch {
 			t.Errorf("response %d: got %v and %+v", i, err, *reports)
 		}
 		if v := g.r.View(); v.Start != c.start || v.End != 5 || v.Vouches >= 0 {
 			t.Errorf("response %d: the log has offsets %d to %d, and vouches for %d", i, v.Start, v.End, v.Vouches)
 		}
+	}
+	g.r.Discard((*reports)[0])
+	err := g.take(&CopyRequest{Asked: g.r.View().Position(), Answer: Answer{Diverging: &partition.EpochEnd{Epoch: 3, End: 4}}})
+	if v := g.r.View(); err != nil || v.End != 4 || v.LeadStart != -1 {
+		t.Errorf("after the truncation: %v, end %d; the next fetch waits for a start other than %d", err, v.End, v.LeadStart)
 	}
 }
 

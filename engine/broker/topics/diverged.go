@@ -18,7 +18,7 @@ import (
 //  1. If the leader has the follower's last batch after all, only a leader epoch is corrupt. The
 //     follower truncates its log, and copies the records again.
 //  2. If the leader has committed nothing in their place, the follower asks for an election, once
-//     (controller.Contest). If it wins, nothing is lost. It applies the leader's deletions first.
+//     (controller.Contest). It applies the leader's deletions first. If it wins, it keeps the rest.
 //  3. The records are copied to a directory beside the log, and then truncated. The loss is reported
 //     until an administrator acknowledges it. If the disk has no space for the copy, the follower
 //     waits for space or for the administrator.
@@ -60,7 +60,8 @@ func (o *owner) onDiverged(r *replica.Replica, d replica.Divergence) {
 	if !p.follows.active || p.follows.epoch != d.Epoch || v.Position() != d.Position {
 		return
 	}
-	work := resolution{deps: &o.deps, to: &o.reports.tails, view: v.Log, topic: p.topicID, leader: p.follows.leader, Divergence: d}
+	work := resolution{deps: &o.deps, to: &o.reports.tails, view: v.Log, topic: p.topicID, Divergence: d}
+	work.self, work.leader = o.cfg.BrokerID, p.follows.leader
 	if c := p.diverged.contested; c != nil && c.Offset == d.Offset && c.LastEpoch == d.LastEpoch {
 		if c.Epoch == d.Epoch {
 			return // the metadata does not show the election yet
@@ -109,7 +110,7 @@ type resolution struct {
 	to           *tails
 	view         seglog.View
 	topic        catalog.UUID
-	leader       int32
+	self, leader int32
 	lostElection bool
 }
 
@@ -125,7 +126,8 @@ func (w *resolution) run() outcome {
 		return truncate
 	}
 	if !w.lostElection && !w.LeaderOnly && w.LeaderHighWatermark <= w.From && w.deps.Contest != nil {
-		if w.Unelectable {
+		if b := w.deps.Catalog.Current().Broker(w.self); b == nil || b.Epoch != w.BrokerEpoch {
+			log.Debug("cannot request an election before the leader's deletions are applied")
 			return retry
 		}
 		err := w.deps.Contest(w.topic, tp.Partition, w.Epoch)

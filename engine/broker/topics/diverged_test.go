@@ -36,13 +36,17 @@ func aheadOfLeader(t *testing.T) (*rig, *[]int32) {
 	return g, contested
 }
 
+func (g *rig) brokerEpoch() int64 {
+	return g.topics.holding.owner.deps.Catalog.Current().Broker(box).Epoch
+}
+
 // divergeAt gives the follower two responses, in which the leader's epoch 0 ends at an offset.
 func (g *rig) divergeAt(offset, highWatermark int64) {
 	g.t.Helper()
 	g.topics.holding.owner.resolutions.start = func(work func()) { work() }
 	for range 2 {
 		r, done := g.replicaOf("t"), false
-		c := &replica.CopyRequest{Asked: r.View().Position(), Behind: true, Done: func(*replica.CopyRequest) { done = true }}
+		c := &replica.CopyRequest{Asked: r.View().Position(), Behind: true, BrokerEpoch: g.brokerEpoch(), Done: func(*replica.CopyRequest) { done = true }}
 		c.HighWatermark, c.Diverging = highWatermark, &partition.EpochEnd{End: offset}
 		r.Copy(c)
 		g.until("the response is applied", func() bool { return done })
@@ -99,13 +103,14 @@ func TestNoElectionIsRequestedBeforeTheLeadersDeletionsAreDurable(t *testing.T) 
 	g, contested := aheadOfLeader(t)
 	g.topics.holding.owner.resolutions.start = func(work func()) { work() }
 	r := g.replicaOf("t")
-	for want := range 2 {
-		c := &replica.CopyRequest{Asked: r.View().Position(), Behind: true, Done: func(*replica.CopyRequest) {}}
+	// The first response moves the start offset, and the second is from an earlier registration.
+	for i, age := range []int64{0, 1, 0} {
+		c := &replica.CopyRequest{Asked: r.View().Position(), Behind: true, BrokerEpoch: g.brokerEpoch() - age, Done: func(*replica.CopyRequest) {}}
 		c.HighWatermark, c.LogStart, c.Diverging = 5, 5, &partition.EpochEnd{End: 5}
 		r.Copy(c)
 		g.sched.RunFor(time.Second)
-		if len(*contested) != want || r.View().Start != 5 {
-			t.Errorf("after %d responses: elections in the epochs %v, start offset %d", want+1, *contested, r.View().Start)
+		if len(*contested) != i/2 || r.View().Start != 5 {
+			t.Errorf("after %d responses: elections in the epochs %v, start offset %d", i+1, *contested, r.View().Start)
 		}
 	}
 	g.wantEnd(8)
@@ -251,7 +256,8 @@ func TestDivergedRecordsGoOnlyIfTheyAreKeptSomewhere(t *testing.T) {
 			return got, c.read
 		}
 		v := p.replica.View()
-		w := resolution{deps: &o.deps, to: &o.reports.tails, view: v.Log, leader: 2, Divergence: replica.Divergence{Position: v.Position()}}
+		w := resolution{deps: &o.deps, to: &o.reports.tails, view: v.Log, self: box, leader: 2}
+		w.Position, w.BrokerEpoch = v.Position(), g.brokerEpoch()
 		if got := w.run(); got != c.want || len(g.topics.Damage()) != c.reports {
 			t.Errorf("%s: outcome %d, with the reports %v", name, got, g.topics.Damage())
 		}
