@@ -193,8 +193,8 @@ func Bounds(ctx context.Context, client kmsg.Requestor, partitions map[string][]
 }
 
 // ListOffsets is kafkaread.ListOffsets for distinct partitions by topic, so it has results even
-// with an error. It retries briefly while a new leader's high watermark has not caught up
-// (KIP-207).
+// with an error. It retries briefly while a new leader opens its log, or its high watermark has not
+// caught up (KIP-207). franz-go retries the former for only one of several concurrent requests.
 func ListOffsets(ctx context.Context, client kmsg.Requestor, partitions map[string][]int32, q kafkaread.Query) (found Offsets, err error) {
 	var wanted []kafkaread.Partition
 	for topic, numbers := range partitions {
@@ -210,7 +210,7 @@ func ListOffsets(ctx context.Context, client kmsg.Requestor, partitions map[stri
 		var offsets []kafkaread.Offset
 		offsets, err = kafkaread.ListOffsets(ctx, client, wanted, q)
 		for i, o := range offsets {
-			behind = behind || errors.Is(o.Err, kerr.OffsetNotAvailable)
+			behind = behind || errors.Is(o.Err, kerr.OffsetNotAvailable) || errors.Is(o.Err, kerr.NotLeaderForPartition)
 			if key := (TopicPartition{wanted[i].Topic, wanted[i].Index}); o.Err == nil || found.Of(key) == Unknown {
 				found[key] = o
 			}

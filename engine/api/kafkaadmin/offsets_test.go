@@ -20,6 +20,7 @@ func TestListOffsetsWaitsForANewLeader(t *testing.T) {
 		lasts, waits  time.Duration
 	}{
 		"a leader catches up":    {kerr.OffsetNotAvailable, nil, time.Second, time.Second},
+		"a leader opens its log": {kerr.NotLeaderForPartition, nil, time.Second, time.Second},
 		"a leader stays behind":  {kerr.OffsetNotAvailable, kerr.OffsetNotAvailable, time.Hour, retry.Window},
 		"a partition is offline": {kerr.LeaderNotAvailable, kerr.LeaderNotAvailable, time.Hour, 0},
 	} {
