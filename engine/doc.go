@@ -478,13 +478,13 @@
 //  3. The node that received the request waits until the new offset is durable on every replica
 //     that is online or could be elected when it returns (broker/trim). It uses metadata that is
 //     at least as recent as the deletion. It does not wait for replicas that only an unclean
-//     election could choose. Such a replica checkpoints the offset before it joins the ISR, or asks
-//     for an election (topics/diverged.go).
+//     election could choose.
 //  4. That node responds to the client.
 //
 // Two more rules keep deleted records from reappearing. An out-of-sync replica reports no durable
 // offset until the leader's log start offset is durable on its own disk. A node that was offline
 // reports no durable offset until its leader has responded to it under its new registration.
+// Both rules also apply to a follower's request for an election (topics/diverged.go).
 //
 // # Deleting records for local space
 //

@@ -75,7 +75,7 @@ func TestADivergedFollowerIsElectableOnlyAfterTheLeadersDeletions(t *testing.T) 
 			t.Errorf("response %d: got %v and %+v", i, err, *reports)
 		}
 		if v := g.r.View(); v.Start != c.start || v.End != 5 || v.Vouches >= 0 {
-			t.Errorf("response %d: the log has offsets %d to %d, and vouches for %d", i, v.Start, v.End, v.Vouches)
+			t.Errorf("response %d: the log has offsets %d to %d, and reports the durable offset %d", i, v.Start, v.End, v.Vouches)
 		}
 	}
 	g.r.Discard((*reports)[0])
