@@ -222,7 +222,7 @@ func (w *lane) reach() net.Conn {
 			w.l.deps.Observer.Log.Info("cannot connect to another node", "box", w.id.to, "address", addresses[turn], "error", err)
 		}
 		if speaks && failed >= fastAttempts && time.Since(lostAt) >= w.l.extend(idleMax) {
-			w.l.abortPipes(w.id.to)
+			w.l.AbortPipes(w.id.to)
 		}
 		if turn < len(addresses)-1 {
 			continue // try the next address without a backoff

@@ -40,9 +40,10 @@ func (p *pipe) Close() error {
 	return p.Conn.Close()
 }
 
-// abortPipes resets the pipes to an unreachable node. A service would otherwise wait out its own
-// timeout, long after another node has taken over.
-func (l *Link) abortPipes(to uint64) {
+// AbortPipes resets the pipes to an unreachable node. A service would otherwise wait out its own
+// timeout, long after another node has taken over. The link calls it if the node is silent, and
+// package linkguard for the faults that heartbeats miss. It does not block.
+func (l *Link) AbortPipes(to uint64) {
 	for key := range l.pipes.Range {
 		if p := key.(*pipe); p.to == to {
 			l.pipes.Delete(p)

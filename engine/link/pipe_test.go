@@ -74,6 +74,9 @@ func TestPipes(t *testing.T) {
 			t.Fatalf("%s: the pipe lasts", what)
 		}
 	}
+	a.AbortPipes(2)
+	end(c, "it is aborted")
+	c = open(t, a, 2, "hello 1;")
 	b.SetPeers(Peers{})
 	end(c, "the node is no peer any more")
 	b.SetPeers(Peers{1: {a.Door().Address().String()}})

@@ -136,6 +136,9 @@ func (g *Guard) Step(at clock.Now, batch []input) time.Duration {
 	for _, out := range d.reports {
 		g.deps.Probes.SendReport(out.to, out.report.encode())
 	}
+	for _, id := range d.aborts {
+		g.deps.Probes.AbortPipes(id)
+	}
 	for id, p := range g.probers {
 		if g.monitor.peer(id) == nil {
 			p.cancel()

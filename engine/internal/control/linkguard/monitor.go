@@ -25,6 +25,9 @@ const (
 	// trialTime is how long the other nodes may fail to serve without this node. It then takes part
 	// for the same time, because they may need its log or its vote after all.
 	trialTime = 15 * time.Second
+	// abortInterval is how long a service's request may hang on a faulty link after the handover.
+	// Requests that do pass, as for a partition without another replica, have this long to complete.
+	abortInterval = 3 * time.Second
 )
 
 // sample is the state of this node's other components.
@@ -52,6 +55,7 @@ type decision struct {
 
 	probes  []probeStart
 	reports []outgoing
+	aborts  []uint64 // the peers to which the services' connections must be reset
 	wake    time.Duration
 }
 
@@ -74,7 +78,7 @@ type monitor struct {
 	steadySince, wakeAt     time.Duration
 	concernedUntil          time.Duration
 	askedUntil              time.Duration // a concerned peer may be unable to send its report
-	reportedAt              time.Duration
+	reportedAt, abortedAt   time.Duration
 	unservedSince, trialEnd time.Duration
 
 	// The result of the last step.
@@ -134,6 +138,7 @@ func (m *monitor) step(now time.Duration, in *sample) (d decision) {
 	d.replaceable = m.replaceable(now, own)
 	d.concerned = own.Concerned
 	d.reports, d.wake = m.sendReports(now, own)
+	d.aborts = m.abortPipes(now, in.node)
 	for _, p := range m.peers {
 		if p.report.Node == 0 && !p.troubled(now) && !in.impaired {
 			continue
@@ -243,6 +248,22 @@ func (m *monitor) replaceable(now time.Duration, own *report) bool {
 		returns := own.Withdrawn && r.Node < own.Node
 		return r != own && !r.Impaired && (!r.Withdrawn || returns)
 	})
+}
+
+// abortPipes returns the peers that have withdrawn and are behind a faulty link, once in each
+// abortInterval. A single reset would not do: a client with outdated metadata connects again, and a
+// link that drops only large packets lets it.
+func (m *monitor) abortPipes(now time.Duration, self uint64) (peers []uint64) {
+	if now < m.abortedAt+abortInterval {
+		return nil
+	}
+	faulty := linksOf(m.faults)
+	for _, p := range m.peers {
+		if p.report.Withdrawn && slices.Contains(faulty, linkOf(self, p.id)) {
+			peers, m.abortedAt = append(peers, p.id), now
+		}
+	}
+	return peers
 }
 
 // sendReports returns the reports that are due, and the time of the next.

@@ -77,6 +77,31 @@ func TestANodeWithFaultyLinksLosesItsRoles(t *testing.T) {
 	})
 }
 
+func TestServicesLoseOnlyTheirConnectionsOverAFaultyLink(t *testing.T) {
+	forSeeds(t, func(w *world) {
+		w.breakLink(1, 2, doctor.LosesLarge, doctor.LosesNothing)
+		w.run(detectionMax, nil)
+		for _, n := range w.nodes {
+			clear(n.aborts)
+		}
+		w.run(time.Minute, nil)
+		for _, n := range w.nodes {
+			for _, peer := range w.nodes {
+				var least, most int
+				if linkOf(n.in.node, peer.in.node) == (link{1, 2}) && peer.in.withdrawn {
+					least, most = int(time.Minute/(abortInterval+reportInterval)), int(time.Minute/abortInterval)
+				}
+				if got := n.aborts[peer.in.node]; got < least || got > most {
+					w.t.Fatalf("node %d has reset its connections to node %d %d times, want %d to %d", n.in.node, peer.in.node, got, least, most)
+				}
+			}
+		}
+		if len(w.away()) != 1 {
+			w.t.Fatalf("nodes %v are away, want one", w.away())
+		}
+	})
+}
+
 func TestOneEndOfAFaultyLinkLosesItsRoles(t *testing.T) {
 	forSeeds(t, func(w *world) {
 		order := w.random.Perm(len(w.nodes))

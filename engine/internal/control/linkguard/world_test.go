@@ -38,6 +38,7 @@ type node struct {
 	pausedUntil time.Duration
 	woken       bool
 	withdrawals int
+	aborts      map[uint64]int // how often it has reset its services' connections, by peer
 }
 
 type event struct {
@@ -53,7 +54,9 @@ func newWorld(t *testing.T, seed uint64, size int) *world {
 		ids = append(ids, id+1)
 	}
 	for _, id := range ids {
-		w.nodes = append(w.nodes, &node{in: sample{node: id, voters: ids, members: ids, factor: 1, serving: true, broker: true}})
+		w.nodes = append(w.nodes, &node{
+			in: sample{node: id, voters: ids, members: ids, factor: 1, serving: true, broker: true}, aborts: map[uint64]int{},
+		})
 	}
 	w.leader = w.pick().in.node
 	return w
@@ -111,6 +114,9 @@ func (w *world) step(n *node) {
 	}
 	for _, out := range n.decision.reports {
 		w.send(n, w.nodes[out.to-1], out.report.encode())
+	}
+	for _, id := range n.decision.aborts {
+		n.aborts[id]++
 	}
 	for _, start := range n.decision.probes {
 		result, took := w.probe(n, w.nodes[start.to-1], start.timeout)
@@ -171,7 +177,7 @@ func (w *world) away() (ids []uint64) {
 // checkQuiet fails the test if a running node reports or does anything.
 func (w *world) checkQuiet() {
 	for _, n := range w.nodes {
-		if !n.down && !n.old && (n.decision.faulty || len(n.faults) > 0) {
+		if !n.down && !n.old && (n.decision.faulty || len(n.faults) > 0 || len(n.decision.aborts) > 0) {
 			w.t.Fatalf("at %v, node %d has decided %+v because of %v", w.now, n.in.node, n.decision, n.faults)
 		}
 	}

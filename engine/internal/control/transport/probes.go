@@ -42,6 +42,17 @@ func (p *Probes) SendReport(to uint64, report []byte) {
 	p.raft.link.Send(link.Raft, to, append([]byte(reportPrefix), report...), true)
 }
 
+// AbortPipes is link.Link.AbortPipes. The method is optional, because programs implement node.Link.
+func (p *Probes) AbortPipes(to uint64) {
+	if l, ok := p.raft.link.(pipeAborter); ok {
+		l.AbortPipes(to)
+	}
+}
+
+type pipeAborter interface{ AbortPipes(to uint64) }
+
+var _ pipeAborter = (*link.Link)(nil)
+
 // SendsSnapshot reports whether this node is sending a snapshot to another.
 func (p *Probes) SendsSnapshot() bool {
 	p.raft.mu.Lock()
