@@ -12,15 +12,15 @@
 //     commits gives up its roles too, whatever the cause (stall.go).
 //  4. Package diskguard carries out the handover, and the return after the repair. The reports also
 //     tell it whether the other voters can replace a node whose disk has stalled.
-//  5. After the handover, the other nodes keep resetting their services' connections over the faulty
-//     links, so that those clients find the new leaders.
+//  5. After the handover, the other nodes keep resetting their services' connections over the
+//     faulty links, so that those clients find the new leaders.
 //
 // A node that is cut off, even in one direction, needs none of this: it loses its lease and its session.
 // The verdict is for the faults during which both ends of a link keep their leases.
 //
 // Releases before 5dc0186c drop the reports. They take over from a stalled disk, but not from a link.
 //
-// Safety does not depend on any of this, because it only drops messages and resets connections. The
-// rules are pure (monitor.go). One event loop owns their state, and must never block. Each probe in
-// progress has a goroutine.
+// Safety does not depend on any of this, because it only drops messages and resets connections.
+// The rules are pure (monitor.go). One event loop owns their state, and must never block. Each
+// probe in progress has a goroutine.
 package linkguard

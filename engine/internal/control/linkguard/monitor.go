@@ -26,7 +26,8 @@ const (
 	// for the same time, because they may need its log or its vote after all.
 	trialTime = 15 * time.Second
 	// abortInterval is how long a service's request may hang on a faulty link after the handover.
-	// Requests that do pass, as for a partition without another replica, have this long to complete.
+	// A shorter one would interrupt more of the requests that do pass, as for a partition without
+	// another replica.
 	abortInterval = 3 * time.Second
 )
 
