@@ -25,6 +25,10 @@ import (
 // CopySuffix is appended to a file's name to name its redundant copy.
 const CopySuffix = ".copy"
 
+// ownerRemedy replaces File.Remedy if permission is denied. The content is then probably intact, and
+// must not be given up.
+const ownerRemedy = "run cairn as the user that owns the data directory, or give that user all files in it with chown -R"
+
 // File describes one kind of protected file.
 type File struct {
 	Name     string
@@ -83,8 +87,12 @@ type state struct {
 func (f File) load(fs vfs.FS, dir string, remembered []byte) (s state, err error) {
 	name := path.Join(dir, f.Name)
 	file, readErr := readFromDevice(fs, name, f.BytesMax)
-	if errors.Is(readErr, vfs.ErrNotExist) || errors.Is(readErr, os.ErrPermission) {
+	switch {
+	case errors.Is(readErr, vfs.ErrNotExist):
 		return s, readErr
+	case errors.Is(readErr, os.ErrPermission):
+		s.fileCause = readErr.Error()
+		return s, fmt.Errorf("%w; %s", readErr, ownerRemedy)
 	}
 	s.file = file
 	s.stored, _ = readFromDevice(fs, name+CopySuffix, f.BytesMax+sha256.Size) // an unreadable copy counts as missing
@@ -172,6 +180,9 @@ func (d *Dir) Verify(files ...File) (result damage.Result) {
 		result.Files++
 		result.Bytes += int64(len(s.file) + len(s.stored))
 		if err != nil {
+			if errors.Is(err, os.ErrPermission) {
+				f.Remedy = ownerRemedy
+			}
 			result.Reports = append(result.Reports, damage.Report{Path: name, Cause: cmp.Or(s.fileCause, err.Error()), State: damage.Unrepairable, Detail: f.Remedy})
 			continue
 		}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"log/slog"
 	"math/rand/v2"
+	"os"
 	"strings"
 	"testing"
 
@@ -191,5 +192,21 @@ func TestOnlyDamageIsReplacedByTheCopy(t *testing.T) {
 		if v := resolve([]byte(file), encodeCopy([]byte(good)), func([]byte) error { return nil }); string(v.content) != want || v.copyCause != "" {
 			t.Errorf("%q: got %+q", file, v)
 		}
+	}
+}
+
+// deniedFS is a directory whose files belong to another user.
+type deniedFS struct{ vfs.FS }
+
+func (deniedFS) Open(string, vfs.Mode) (vfs.File, error) { return nil, os.ErrPermission }
+
+// The remedy for corruption gives the file up, which would destroy intact data here.
+func TestDeniedPermissionHasItsOwnRemedy(t *testing.T) {
+	fs := deniedFS{written(t)}
+	if _, err := file.Read(fs, "/"); !errors.Is(err, os.ErrPermission) || !strings.Contains(err.Error(), ownerRemedy) {
+		t.Errorf("Read: %v", err)
+	}
+	if reports := newDir(fs).Verify(file).Reports; len(reports) != 1 || reports[0].Detail != ownerRemedy {
+		t.Errorf("Verify: %+v", reports)
 	}
 }
