@@ -40,7 +40,7 @@ func (o *owner) directoryOf(p *part) (*seglog.Dir, error) {
 		if d := o.directory(p.placed); d != nil {
 			return d, d.Failed()
 		}
-		return nil, fmt.Errorf("the replica's log directory %s is missing from this node; restore the directory or remove the replica", p.placed)
+		return nil, fmt.Errorf("the replica's log directory %s is missing from this node; restore the directory, or wait until the cluster copies the replica from another node, after cairn.rebalance.away.ms", p.placed)
 	}
 	var best *seglog.Dir
 	var free uint64
