@@ -45,6 +45,7 @@ var cases = []struct {
 	{"builder", "rpm and the archive's installer enable the service in a chroot, under a strict umask", (*suite).imageBuilder},
 	{"three", "three nodes are upgraded in the same minute under load", (*suite).three},
 	{"rpm", "the same with rpm and dnf", (*suite).rpm},
+	{"sudo", "the service starts after root has joined or recovered its stopped node", (*suite).stoppedNode},
 	{"journal-deb", "a downgrade or a removal with apt leaves no live commit journal to the older version", (*suite).journalDeb},
 	{"journal-rpm", "the same with rpm", (*suite).journalRPM},
 	{"signed", "apt and dnf install from the signed repositories", (*suite).signed},

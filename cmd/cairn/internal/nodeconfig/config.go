@@ -2,7 +2,6 @@ package nodeconfig
 
 import (
 	"cmp"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -22,23 +21,12 @@ import (
 	"cairn/engine/ensemble/zkserver/zoocfg"
 	"cairn/engine/limits"
 	"cairn/engine/node"
-	"cairn/platform/clock"
 	"cairn/platform/descriptors"
 	"cairn/platform/heap"
 	"cairn/platform/host"
-	"cairn/platform/mailbox"
-	"cairn/platform/observe"
 	"cairn/platform/plaintext"
 	"cairn/platform/vfs"
 )
-
-// StoppedNode returns the configuration and dependencies for commands that work on the data
-// directory of a stopped node.
-func StoppedNode(data string) (node.Config, node.Deps) {
-	wall := clock.System()
-	return node.Config{Version: cli.Version, Data: data, Limits: limits.Derive(0)},
-		node.Deps{Runtime: mailbox.NewThreads(wall), Clock: wall, FS: vfs.OS(), Observer: observe.Discard(), Random: rand.Reader}
-}
 
 // Load merges the configuration file, the environment variables and the flags, in
 // increasing order of precedence.

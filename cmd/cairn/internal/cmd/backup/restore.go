@@ -212,10 +212,11 @@ func (r *restorer) offline() error {
 		return err
 	}
 	wall := clock.System()
-	r.zxid, err = node.RestoreOffline(nc, node.Deps{
-		Runtime: mailbox.NewThreads(wall), Clock: wall, FS: vfs.OS(), Observer: observe.New(log), Random: rand.Reader,
-	}, b)
-	return err
+	deps := node.Deps{Runtime: mailbox.NewThreads(wall), Clock: wall, FS: vfs.OS(), Observer: observe.New(log), Random: rand.Reader}
+	return nodeconfig.AsNodeUser(nc.Data, func() (err error) {
+		r.zxid, err = node.RestoreOffline(nc, deps, b)
+		return err
+	})
 }
 
 // sendFile uploads the file unchanged to a running node, which validates it.

@@ -217,6 +217,10 @@ clients can see two clusters. For a running node, use the console or cairn machi
 
 To proceed, add --i-know-that-data-may-be-lost.`
 
+// recoveredNext tells the user what to do after a recovery.
+const recoveredNext = "Start this node. Of the other nodes (%s), start those that have survived, one at a time: each archives its old log and rejoins. " +
+	"Keep the failed ones off, and remove them with `cairn cluster remove`."
+
 func clusterRecover() *cobra.Command {
 	c := &cobra.Command{
 		Use: "recover", Short: "Rebuild the cluster from one stopped node after the quorum is permanently lost (last resort)", Args: cobra.NoArgs,
@@ -229,16 +233,20 @@ func clusterRecover() *cobra.Command {
 		if !*sure {
 			return cli.Usage("%s", recoverWarning)
 		}
-		return recoverNode(cli.NewPrinter(c), *data, "Start this node. Then start servers %v one at a time, each after the previous one has become a follower. They archive their old logs and rejoin.")
+		return recoverNode(cli.NewPrinter(c), *data, recoveredNext)
 	}
 	return c
 }
 
 // recoverNode makes a stopped node the only voter of its ensemble and prints the result. The last
-// argument is a format string that tells the user what to do afterwards, with %v for the list of
-// other servers.
+// argument is a format string that tells the user what to do afterwards, with %s for the IDs of
+// the other nodes.
 func recoverNode(out cli.Printer, data, next string) error {
-	got, err := node.Recover(nodeconfig.StoppedNode(data))
+	var got ensemble.Recovery
+	err := nodeconfig.AsNodeUser(data, func() (err error) {
+		got, err = node.Recover(nodeconfig.StoppedNode(data))
+		return err
+	})
 	if err != nil {
 		return err
 	}
@@ -254,8 +262,11 @@ func printRecovery(out cli.Printer, got ensemble.Recovery, next string) error {
 		out.Line(fmt.Sprintf("Kept %s from its raft log that may never have been acknowledged.", cli.Count(got.Entries, "proposal")))
 	}
 	if len(got.ServersAway) > 0 {
-		slices.Sort(got.ServersAway)
-		out.Line(fmt.Sprintf(next, got.ServersAway))
+		var ids []string
+		for _, id := range slices.Sorted(slices.Values(got.ServersAway)) {
+			ids = append(ids, strconv.FormatUint(id, 10))
+		}
+		out.Line(fmt.Sprintf(next, strings.Join(ids, ", ")))
 	}
 	return nil
 }

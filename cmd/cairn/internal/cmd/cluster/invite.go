@@ -165,7 +165,7 @@ func JoinCommand() *cobra.Command {
 		if *data != "" {
 			cfg, deps := nodeconfig.StoppedNode(*data)
 			deps.Dial = new(discovery.Network).DialContext
-			if err := node.Enter(c.Context(), cfg, deps, q); err != nil {
+			if err := nodeconfig.AsNodeUser(*data, func() error { return node.Enter(c.Context(), cfg, deps, q) }); err != nil {
 				return err
 			}
 			return cli.NewPrinter(c).Result("This machine has joined the cluster. Start the node with the data directory "+*data+".",

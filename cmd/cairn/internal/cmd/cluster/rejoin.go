@@ -25,7 +25,7 @@ node, and choose what to do with its data:
 
 // keptNext tells the user what to do after --keep. The other nodes have their own data and never
 // discard it automatically.
-const keptNext = "Start this node. Servers %v keep running separately: stop each in turn, run `cairn cluster rejoin --discard` on it, and start it."
+const keptNext = "Start this node. The other nodes (%s) keep running separately: stop each in turn, run `cairn cluster rejoin --discard` on it, and start it."
 
 func clusterRejoin() *cobra.Command {
 	c := &cobra.Command{
@@ -43,7 +43,7 @@ func clusterRejoin() *cobra.Command {
 		case *keep:
 			return recoverNode(out, *data, keptNext)
 		default:
-			if err := node.Discard(nodeconfig.StoppedNode(*data)); err != nil {
+			if err := nodeconfig.AsNodeUser(*data, func() error { return node.Discard(nodeconfig.StoppedNode(*data)) }); err != nil {
 				return err
 			}
 			if out.JSON {

@@ -16,7 +16,7 @@ func TestKeptDataSaysWhatTheOthersNeed(t *testing.T) {
 	if err := printRecovery(cli.Printer{W: &out}, ensemble.Recovery{Box: 1, ServersAway: []uint64{3, 2}}, keptNext); err != nil {
 		t.Fatal(err)
 	}
-	if said := out.String(); !strings.Contains(said, "Servers [2 3]") || !strings.Contains(said, "rejoin --discard") {
+	if said := out.String(); !strings.Contains(said, "nodes (2, 3)") || !strings.Contains(said, "rejoin --discard") {
 		t.Error(said)
 	}
 }
