@@ -32,6 +32,16 @@ func noProgress(int64, float64) {}
 
 func (m *manifest) hasParts() bool { return len(m.Sections) > 0 && len(m.Sections) == len(m.Metadata) }
 
+// packsOf returns the packs of a section, or nil if the metadata is not divided into parts.
+func (m *manifest) packsOf(section string) (packs []Ref) {
+	for i, pack := range m.Metadata {
+		if m.hasParts() && m.Sections[i] == section {
+			packs = append(packs, pack)
+		}
+	}
+	return packs
+}
+
 // lostSections returns the sections of a run's metadata that need one of the damaged packs.
 func (m *manifest) lostSections(damaged func(Ref) bool) (lost []string) {
 	for i, pack := range m.Metadata {
@@ -50,7 +60,8 @@ func (m *manifest) lostSections(damaged func(Ref) bool) (lost []string) {
 	return lost
 }
 
-// readMetadata downloads and decodes a run's metadata, or only what describes its topics.
+// readMetadata downloads and decodes a run's metadata, or only what describes its topics. It also
+// decodes the other parts that have already been downloaded.
 func (c *cache) readMetadata(ctx context.Context, m *manifest, onlyTopics bool, damage *Damage) (*metadata, error) {
 	var packs []Ref
 	for i, pack := range m.Metadata {
@@ -137,6 +148,23 @@ func (c *cache) readParts(m *manifest, d *metadata) error {
 		}
 	}
 	return nil
+}
+
+// offsetsOf returns the committed offsets of a topic, for a manifest that has only that topic.
+func (d *metadata) offsetsOf(topic int) (groups []archive.GroupOffsets) {
+	for _, g := range d.Offsets {
+		kept := archive.GroupOffsets{Group: g.Group}
+		for _, o := range g.Offsets {
+			if int(o.Topic) == topic {
+				o.Topic = 0
+				kept.Offsets = append(kept.Offsets, o)
+			}
+		}
+		if kept.Offsets != nil {
+			groups = append(groups, kept)
+		}
+	}
+	return groups
 }
 
 // lacks reports whether some of a section is lost.

@@ -166,6 +166,13 @@ func (s *Snapshot) fitToPeriod() error {
 		}
 		t.Partitions[i], s.Gaps = v.kept, append(s.Gaps, v.gapsInPeriod()...)
 	}
+	for _, g := range s.metadata.Offsets {
+		for i, o := range g.Offsets {
+			if r := s.metadata.Range(o.Partition); r != nil { // a backup with an offset beyond the end is invalid
+				g.Offsets[i].Offset = min(o.Offset, r.End)
+			}
+		}
+	}
 	if last := s.manifest.Time; s.period.Until.After(last) || s.period.Since.After(last) {
 		s.notes = append(s.notes, "the period extends beyond the topic's last run, at "+last.UTC().Format(time.RFC3339))
 	}

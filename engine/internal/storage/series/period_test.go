@@ -24,7 +24,7 @@ func (s *site) runWith(at time.Time, topics ...archive.Topic) {
 		Store: s.store, Recipients: Recipients{s.identity.Recipient()}, SigningKey: "key", MergeIndexes: 3,
 		Save: func(*State) error { return nil }, Stored: func(int) {},
 	}, s.state)
-	must(0, w.Begin(&archive.Manifest{Header: archive.Header{Time: at}, Topics: topics}, strings.NewReader(""), 0))
+	must(0, w.Begin(&archive.Manifest{Header: archive.Header{Time: at}, Topics: topics, Offsets: s.offsets, State: s.own}, strings.NewReader(""), 0))
 	for _, t := range topics {
 		key, r := KeyOf(t.ID, 0), t.Partitions[0]
 		p, known := w.Position(key)

@@ -30,6 +30,7 @@ type site struct {
 	mergeIndexes int
 	compacted    bool
 	own          []archive.Znode
+	offsets      []archive.GroupOffsets // for runWith
 	uploaded     int
 }
 

@@ -109,8 +109,13 @@ func (s *Snapshot) fetch(ctx context.Context, r *Repository, skipped []skippedRu
 	return nil
 }
 
-// fetchMetadata omits all but the topic, if one is selected.
+// fetchMetadata omits all but the topic and its committed offsets, if a topic is selected.
 func (s *Snapshot) fetchMetadata(ctx context.Context, numbers []int64) (err error) {
+	if s.topic != "" { // its restore only prints the offsets, so their damage must not prevent it
+		if err := s.cache.download(ctx, s.manifest.packsOf(archive.SectionOffsets), new(Damage), noProgress); err != nil {
+			return err
+		}
+	}
 	if s.metadata, err = s.cache.readMetadata(ctx, s.manifest, s.topic != "", &s.Damage); err != nil {
 		return err
 	}
@@ -132,7 +137,11 @@ func (s *Snapshot) fetchMetadata(ctx context.Context, numbers []int64) (err erro
 			return fmt.Errorf("the run has no topic %q; if the topic was deleted, omit --run or choose an earlier run", s.topic)
 		}
 		m.Header.Znodes = 0
-		s.metadata = &metadata{Manifest: archive.Manifest{Header: m.Header, Topics: m.Topics[i : i+1]}, tree: noTree}
+		s.metadata = &metadata{Manifest: archive.Manifest{Header: m.Header, Topics: m.Topics[i : i+1], Offsets: m.offsetsOf(i)}, tree: noTree}
+		if slices.Contains(s.manifest.lostSections(func(pack Ref) bool { return !s.cache.intact[pack] }), archive.SectionOffsets) {
+			s.notes = append(s.notes, "some of this run's committed offsets cannot be read, so groups of topic "+s.topic+
+				" may not be listed; consumers start where auto.offset.reset says unless you reset their group")
+		}
 	}
 	if notes := s.raiseStarts(&s.metadata.Manifest); s.period.IsZero() {
 		s.notes = append(s.notes, notes...)
