@@ -36,19 +36,9 @@ func readLog(ctx context.Context, client kmsg.Requestor, topic string, only ...i
 	}
 	if !log.unknown {
 		log.starts, log.ends, err = kafkaadmin.Bounds(ctx, client, map[string][]int32{topic: log.partitions})
-		log.unknown = err != nil || anyFailed(log.starts) || anyFailed(log.ends)
+		log.unknown = err != nil || log.starts.Err() != nil || log.ends.Err() != nil
 	}
 	return log
-}
-
-// anyFailed reports whether a partition has an error, which a successful request can contain.
-func anyFailed(offsets kafkaadmin.Offsets) bool {
-	for _, o := range offsets {
-		if o.Err != nil {
-			return true
-		}
-	}
-	return false
 }
 
 // cut sets the loss to the records before an offset of each partition, and returns how many remain.
@@ -115,7 +105,7 @@ func OfChange(ctx context.Context, client kmsg.Requestor, topic string, was, nex
 	if next.Delete && next.RetentionBytes >= 0 && !log.unknown {
 		sizes, sizeErr = log.sizes(ctx, client)
 	}
-	log.unknown = log.unknown || timeErr != nil || anyFailed(kept) || sizeErr != nil
+	log.unknown = log.unknown || timeErr != nil || kept.Err() != nil || sizeErr != nil
 	l.Later = l.cut(log, func(p kafkaadmin.TopicPartition, start, end int64) int64 {
 		if size := sizes[p.Partition]; size > max(next.RetentionBytes, 0) { // assumes records of equal size
 			start = end - int64(float64(end-start)*float64(next.RetentionBytes)/float64(size))

@@ -180,6 +180,17 @@ func (o Offsets) Of(p TopicPartition) int64 {
 	return Unknown
 }
 
+// Err returns the error of the first partition that has one, in the order of topic and partition
+// number, or nil. A successful request can contain such errors.
+func (o Offsets) Err() error {
+	for _, p := range slices.SortedFunc(maps.Keys(o), comparePartitions) {
+		if err := o[p].Err; err != nil {
+			return fmt.Errorf("partition %s: %w", p, err)
+		}
+	}
+	return nil
+}
+
 // Bounds returns the start and end offsets of partitions, like ListOffsets.
 func Bounds(ctx context.Context, client kmsg.Requestor, partitions map[string][]int32) (starts, ends Offsets, _ error) {
 	var startErr error

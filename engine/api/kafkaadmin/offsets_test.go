@@ -3,6 +3,7 @@ package kafkaadmin
 import (
 	"context"
 	"errors"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -40,5 +41,18 @@ func TestListOffsetsWaitsForANewLeader(t *testing.T) {
 				t.Errorf("%s: got %v and %v after %v", name, err, listed, time.Since(began))
 			}
 		})
+	}
+}
+
+func TestOffsetsErrNamesTheFirstPartition(t *testing.T) {
+	offsets := Offsets{{"a", 0}: {Offset: 5}}
+	if err := offsets.Err(); err != nil {
+		t.Errorf("without a failure: %v", err)
+	}
+	for _, p := range []TopicPartition{{"b", 0}, {"a", 10}, {"a", 2}, {"a", 3}} {
+		offsets[p] = kafkaread.Offset{Err: kerr.KafkaStorageError}
+	}
+	if err := offsets.Err(); !errors.Is(err, kerr.KafkaStorageError) || !strings.HasPrefix(err.Error(), "partition a-2: ") {
+		t.Errorf("got %v", err)
 	}
 }
