@@ -2,6 +2,8 @@ package cli
 
 import (
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
@@ -31,6 +33,27 @@ func TestUnreachableAdvertisedAddressIsExplained(t *testing.T) {
 	for address, want := range map[string]bool{"seed:9092": false, "container:9092": true} {
 		if _, err := dial(t.Context(), "tcp", address); !errors.Is(err, syscall.ECONNREFUSED) || strings.Contains(err.Error(), "CAIRN_KAFKA_ADVERTISE") != want {
 			t.Errorf("%s: %v", address, err)
+		}
+	}
+}
+
+func TestStartAdviceIsOnlyForAnAddressWithoutAListener(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		err         error
+		start, asks bool // to start a node, and to use --ca
+	}{
+		{&net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}, true, false},
+		{&net.OpError{Op: "dial", Err: &net.OpError{Op: "read", Err: io.ErrClosedPipe}}, true, false}, // a name lookup
+		{context.DeadlineExceeded, true, false},
+		{&net.OpError{Op: "read", Err: errConnectionReset}, false, true},
+		{io.EOF, false, true},
+		{&tls.CertificateVerificationError{Err: x509.UnknownAuthorityError{}}, false, true},
+	} {
+		err := Unreachable("Kafka", "127.0.0.1:9092", "--bootstrap", fmt.Errorf("ping: %w", c.err))
+		exit, ok := errors.AsType[*ExitError](err)
+		if !ok || exit.Code != ExitUnready || strings.Contains(err.Error(), "cairn start") != c.start || strings.Contains(Advice(err), "--ca") != c.asks {
+			t.Errorf("%v: got %v and the advice %q", c.err, err, Advice(err))
 		}
 	}
 }

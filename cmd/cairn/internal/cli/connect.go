@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -214,12 +215,24 @@ func Unreachable(what, address, flag string, err error) error {
 	if request, ok := errors.AsType[*url.Error](err); ok && request.Op != "Get" && mayHaveArrived(err) {
 		return &ExitError{ExitUnready, fmt.Errorf("%s at %s did not respond (%w); the request may have taken effect, so check that before you repeat it", what, address, reason)}
 	}
+	if wasAccepted(err) {
+		return &ExitError{ExitUnready, fmt.Errorf("%s at %s accepted the connection, which then failed (%w)", what, address, reason)}
+	}
 	return &ExitError{ExitUnready, fmt.Errorf("cannot reach %s at %s (%w); %s, or set another address with --address or %s", what, address, reason, StartAdvice(address), flag)}
 }
 
 // mayHaveArrived reports whether a request has failed after its connection was established.
 func mayHaveArrived(err error) bool {
 	return !isDialError(err) && (errors.Is(err, io.EOF) || errors.Is(err, errConnectionReset) || errors.Is(err, context.DeadlineExceeded))
+}
+
+// wasAccepted reports whether an error shows that a listener has accepted the connection.
+func wasAccepted(err error) bool {
+	if op, ok := errors.AsType[*net.OpError](err); ok {
+		return op.Op == "read" || op.Op == "write" || op.Op == "remote error" // the last is a TLS alert
+	}
+	return errors.Is(err, io.EOF) || errors.Is(err, http.ErrSchemeMismatch) ||
+		errors.As(err, new(*tls.CertificateVerificationError)) || errors.As(err, new(tls.RecordHeaderError))
 }
 
 // StartAdvice says what to do if no node accepts connections at a list of addresses.
