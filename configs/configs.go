@@ -243,7 +243,7 @@ func (c *Config) Set(name, value string) error {
 	}
 	p, ok := c.switches()[name]
 	if !ok {
-		return unknown("setting", name, Names())
+		return unknownSetting(name)
 	}
 	on, err := strconv.ParseBool(value)
 	if err != nil {

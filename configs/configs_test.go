@@ -2,6 +2,7 @@ package configs
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -237,6 +238,17 @@ func TestSlowRequests(t *testing.T) {
 		c.SlowRequests = text
 		if err := c.Finish(); err == nil || !strings.Contains(err.Error(), "500ms") {
 			t.Errorf("%q: %v", text, err)
+		}
+	}
+}
+
+func TestOldNamesAreNotSuggested(t *testing.T) {
+	for _, name := range []string{"bogus", "boxx", "completely-different"} {
+		c := Defaults()
+		for _, err := range []error{c.Set(name, "1"), c.ReadFile(file(t, name+" = 1"))} {
+			if _, hint, _ := strings.Cut(fmt.Sprint(err), `"`+name+`"; `); hint == "" || strings.Contains(hint, "box") {
+				t.Errorf("%s: %v", name, err)
+			}
 		}
 	}
 }

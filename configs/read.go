@@ -69,7 +69,7 @@ func (c *Config) read(text string) error {
 		if strings.EqualFold(key[0], "kafka") || strings.EqualFold(key[0], "connector") {
 			continue // these tables are validated later, by the node
 		}
-		return cmp.Or(belongsInKafka(key), unknown("setting", key.String(), Names()))
+		return cmp.Or(belongsInKafka(key), unknownSetting(key.String()))
 	}
 	for key := range all {
 		c.given[strings.ToLower(key)] = true

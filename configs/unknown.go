@@ -2,10 +2,16 @@ package configs
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"cairn/engine/api/spelling"
 )
+
+// unknownSetting is like unknown for a node's setting. It never suggests box, the old name of node.
+func unknownSetting(name string) error {
+	return unknown("setting", name, slices.DeleteFunc(Names(), func(known string) bool { return known == "box" }))
+}
 
 // unknown returns the error for an unknown name. It suggests the closest known name.
 func unknown(what, name string, known []string) error {
