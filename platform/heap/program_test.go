@@ -1,62 +1,56 @@
 package heap
 
 import (
+	"bytes"
+	"debug/elf"
 	"fmt"
-	"io"
 	"os"
 	"regexp"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
 )
 
-// mapped is how much memory of this process is from files, in KB.
-func mapped(t *testing.T) (kilobytes int) {
+// isReleasedBy reports whether do unmaps the pages of the executable. It watches a mapping of its own,
+// because the running code faults its pages back in at once, up to megabytes at a time.
+func isReleasedBy(t *testing.T, do func()) bool {
 	t.Helper()
-	text, err := os.ReadFile("/proc/self/status")
+	program, err := os.Open("/proc/self/exe")
 	if err != nil {
 		t.Fatal(err)
 	}
-	m := regexp.MustCompile(`RssFile:\s+(\d+) kB`).FindSubmatch(text)
-	if m == nil {
-		t.Skip("a kernel before 4.5")
-	}
-	if _, err := fmt.Sscan(string(m[1]), &kilobytes); err != nil {
+	defer program.Close()
+	code, err := syscall.Mmap(int(program.Fd()), 0, 64<<10, syscall.PROT_READ|syscall.PROT_EXEC, syscall.MAP_PRIVATE)
+	if err != nil {
 		t.Fatal(err)
 	}
-	return kilobytes
+	defer func() { _ = syscall.Munmap(code) }()
+	if !bytes.HasPrefix(code, []byte(elf.ELFMAG)) || !isResident(t, code) {
+		t.Fatal("the executable is not mapped after a read")
+	}
+	do()
+	return !isResident(t, code)
 }
 
-// readProgram has the whole program mapped.
-func readProgram(t *testing.T) {
+func isResident(t *testing.T, mapping []byte) bool {
 	t.Helper()
-	maps, err := os.ReadFile("/proc/self/maps")
+	smaps, err := os.ReadFile("/proc/self/smaps")
 	if err != nil {
 		t.Fatal(err)
 	}
-	memory, err := os.Open("/proc/self/mem")
-	if err != nil {
-		t.Fatal(err)
+	start := strings.TrimPrefix(fmt.Sprintf("%p", mapping), "0x")
+	rss := regexp.MustCompile(`(?ms)^0*` + start + `-.*?^Rss: +(\d+) kB`).FindSubmatch(smaps)
+	if rss == nil {
+		t.Fatalf("smaps has no mapping at %s", start)
 	}
-	defer memory.Close()
-	var start, end int64
-	code := regexp.MustCompile(`(?m)^\w+-\w+ r-xp`).Find(maps)
-	if _, err := fmt.Sscanf(string(code), "%x-%x", &start, &end); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := io.Copy(io.Discard, io.NewSectionReader(memory, start, end-start)); err != nil {
-		t.Fatal(err)
-	}
+	return string(rss[1]) != "0"
 }
 
 func TestTheProgramIsGivenBackAndGoesOn(t *testing.T) {
-	readProgram(t)
-	before := mapped(t)
-	if err := releaseProgram(); err != nil {
-		t.Fatal(err)
-	}
-	if after := mapped(t); after > before-256 {
-		t.Errorf("%d KB of files are mapped, and were %d", after, before)
+	var err error
+	if !isReleasedBy(t, func() { err = releaseProgram() }) || err != nil {
+		t.Errorf("the executable is not released: %v", err)
 	}
 }
 
@@ -89,11 +83,8 @@ func TestOnlyAnIdleProcessReleasesTheExecutableAfterATask(t *testing.T) {
 		want bool
 	}{{"the idle timer", k.atRest, true}, {"Stop", k.Stop, false}} {
 		step.do()
-		readProgram(t)
-		before := mapped(t)
-		ReleaseIfIdle()
-		if after := mapped(t); (after <= before-256) != step.want {
-			t.Errorf("after %s, %d KB of files are mapped, and were %d", step.name, after, before)
+		if got := isReleasedBy(t, ReleaseIfIdle); got != step.want {
+			t.Errorf("after %s, released = %v", step.name, got)
 		}
 	}
 }
