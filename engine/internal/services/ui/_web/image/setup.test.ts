@@ -33,7 +33,7 @@ page.on('pageerror', (error) => problems.push(error.message))
 
 const click = (name: string | RegExp) => page.getByRole('button', { name, exact: true }).click()
 const fill = (label: string | RegExp, value = '') => page.getByLabel(label, { exact: true }).fill(value)
-const see = (text: string | RegExp) => page.getByText(text).first().waitFor()
+const see = (text: string | RegExp) => page.getByText(text).filter({ visible: true }).first().waitFor()
 
 async function shot(name: string) {
   for (const [device, width] of Object.entries({ phone: 360, desktop: 1100 })) {
