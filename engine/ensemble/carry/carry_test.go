@@ -413,6 +413,22 @@ func TestReservedPaths(t *testing.T) {
 	}
 }
 
+// The root of a tree is persistent. A snapshot that gives it an owner cannot become a valid backup.
+func TestRootWithAnOwnerIsRefused(t *testing.T) {
+	for name, owner := range map[string]int64{"ephemeral": 7, "container": znode.ContainerOwner, "TTL": znode.EncodeTTL(1000)} {
+		var out bytes.Buffer
+		err := zkdata.WriteSnapshot(&out, 1, func(visit func(string, *zkdata.Node) bool) {
+			visit("/", &zkdata.Node{ACL: jute.OpenACL(), Owner: owner})
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, _, err := Read(&out, 0); !errors.Is(err, zkdata.ErrDamaged) {
+			t.Errorf("%s: %v, want %v", name, err, zkdata.ErrDamaged)
+		}
+	}
+}
+
 func TestReadRefusals(t *testing.T) {
 	for name, c := range map[string]struct {
 		b    []byte

@@ -103,6 +103,8 @@ func (t *Tree) readNodes(s *source, lists map[int64][]jute.ACL) {
 			s.fail("duplicate znode %q", path)
 		case path != "/" && (!wholePath(path) || t.nodes[parentOf(path)] == nil):
 			s.fail("znode %q has no parent", path)
+		case path == "/" && n.Owner != 0:
+			s.fail("the root znode is not persistent")
 		}
 		t.put(path, n)
 		t.Zxid = max(t.Zxid, n.Czxid, n.Mzxid, n.Pzxid)
