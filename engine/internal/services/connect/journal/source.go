@@ -156,7 +156,8 @@ func (s *source) checkEnd(ctx context.Context, boot string, spans []span) error 
 	if !at.exists() || slices.ContainsFunc(spans, func(p span) bool { return p.last.boot == boot || p.first.follows(at) }) {
 		return nil
 	}
-	if last, err := s.last(ctx, boot); err != nil || last.same(at) {
+	// The boot may have grown since the spans were listed, so its last entry proves nothing.
+	if found, err := s.seek(ctx, boot, at); err != nil || found.same(at) || found.follows(at) {
 		return err
 	}
 	return s.reportGap(ctx, at, cursor{})

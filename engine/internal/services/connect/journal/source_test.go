@@ -174,6 +174,33 @@ func TestALostEndIsAGap(t *testing.T) {
 	}
 }
 
+func TestNewEntriesDoNotChangeWhetherAnEndIsLost(t *testing.T) {
+	for name, lost := range map[string]bool{"kept": false, "lost": true} {
+		t.Run(name, func(t *testing.T) {
+			r, ctx, boot := newRig(t, map[string]string{}), t.Context(), bootID(1)
+			r.add("other", 2, 9, "x")
+			r.add("one", 1, 10, "a")
+			s, err := newSource(r.env)
+			r.must(err)
+			r.must(s.begin(ctx, cursor{}))
+			if lost {
+				r.remove("one")
+			}
+			spans, err := s.unread(ctx, []string{boot})
+			r.must(err)
+			r.add("two", 1, 10, "b")
+			reported := false
+			s.send = func(_ context.Context, next step) error {
+				reported = next.gap != nil
+				return nil
+			}
+			if r.must(s.checkEnd(ctx, boot, spans)); reported != lost {
+				t.Errorf("a gap was reported: %v", reported)
+			}
+		})
+	}
+}
+
 func TestACleanRebootIsNoGapInAVolatileJournal(t *testing.T) {
 	for name, fields := range map[string]string{
 		"logind":     "_UID=0\n" + shutdownBegun,
