@@ -61,10 +61,11 @@ func TestWorkersOutlastAHungNode(t *testing.T) {
 			}
 			var latest atomic.Value
 			options := []kgo.Opt{kgo.ShareGroup("jobs"), kgo.ConsumeTopics("jobs"), kgo.FetchMaxWait(500 * time.Millisecond)}
-			if role == "both" {
-				// With its default, franz-go can miss the limit before it contacts any healthy node.
-				// docs/reference/queues.md states that, and recommends this option.
-				options = append(options, kgo.RequestTimeoutOverhead(5*time.Second))
+			if c.hung == 1 {
+				// franz-go needs new metadata to leave a hung leader, and picks the broker for that at
+				// random. It can pick the hung one three times in a row, so with its default timeout
+				// it misses the limit in one run of six. docs/reference/queues.md has this option.
+				options = append(options, kgo.RequestTimeoutOverhead(2*time.Second))
 			}
 			library := s.connect(options...)
 			go func() {
