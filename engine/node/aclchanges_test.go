@@ -87,9 +87,7 @@ func TestACLsAreTheClusters(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		for _, n := range s.nodes {
-			waitSoon(t, "the users to be known", func() bool { return n.accounts.Users.Any() && len(n.accounts.Users.All()) == 2 })
-		}
+		s.awaitAccounts(2, 0)
 		for id, n := range s.nodes {
 			at := n.Addresses()[KafkaLogin]
 			boss, anna := asUser(t, at, "boss"), asUser(t, at, "anna")

@@ -43,6 +43,7 @@ func TestACLsOfTheCluster(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+		s.awaitAccounts(3, 0)
 		s.eventually("a super user makes topics", func() bool {
 			_, err := as("root", 2).CreateTopic(ctx, 1, 3, nil, "readings")
 			return err == nil || errors.Is(err, kerr.TopicAlreadyExists)

@@ -47,18 +47,17 @@ func TestDelegationTokens(t *testing.T) {
 			return by(1, scram.Auth{User: name, Pass: "correct horse"}.AsSha256Mechanism())
 		}
 		anna, bert, boss := as("anna"), as("bert"), as("boss")
-		s.eventually("the users log in", func() bool { _, err := bert.ListBrokers(ctx); return err == nil })
+		s.awaitAccounts(3, 0)
 		token, err := anna.CreateDelegationToken(ctx, kadm.CreateDelegationToken{MaxLifetime: time.Hour * 24})
 		if err != nil || token.Owner.Name != "anna" || token.MaxTimestamp.Sub(token.IssueTimestamp) != 2*time.Hour || token.ExpiryTimestamp.Sub(token.IssueTimestamp) != time.Hour {
 			t.Fatalf("%+v %v", token, err)
 		}
 		program := scram.Auth{User: token.TokenID, Pass: base64.StdEncoding.EncodeToString(token.HMAC), IsToken: true}
-		var there *kadm.Client
-		s.eventually("a program logs in at another node", func() bool {
-			there = by(3, program.AsSha512Mechanism())
-			_, err := there.ListBrokers(ctx)
-			return err == nil
-		})
+		s.awaitAccounts(3, 1)
+		there := by(3, program.AsSha512Mechanism())
+		if _, err := there.ListBrokers(ctx); err != nil {
+			t.Fatalf("a program logs in at another node: %v", err)
+		}
 		if _, err := there.CreateDelegationToken(ctx, kadm.CreateDelegationToken{}); !errors.Is(err, kerr.DelegationTokenRequestNotAllowed) {
 			t.Errorf("a program makes a token: %v", err)
 		}
@@ -80,7 +79,7 @@ func TestDelegationTokens(t *testing.T) {
 		if err != nil || time.Until(short) > 2*time.Second {
 			t.Fatalf("renewed until %v: %v", short, err)
 		}
-		s.eventually("the token ends, and is gone", func() bool { return len(s.nodes[2].accounts.Tokens.Keys()) == 0 })
+		s.awaitAccounts(3, 0) // the token expires, and is deleted
 		if _, err := by(3, program.AsSha512Mechanism()).ListBrokers(ctx); err == nil {
 			t.Error("a token that has ended lets a program in")
 		}

@@ -23,6 +23,17 @@ import (
 
 const loginAnywhere = "SASL_PLAINTEXT://127.0.0.1:0"
 
+// awaitAccounts waits until every node has the given numbers of users and delegation tokens. A
+// change is acknowledged once a majority has it, and a client may send its next request to any node.
+func (s *servers) awaitAccounts(users, tokens int) {
+	s.t.Helper()
+	s.eventually(fmt.Sprintf("every node has %d users and %d tokens", users, tokens), func() bool {
+		return s.each(func(n *Node) bool {
+			return len(n.accounts.Users.All()) == users && len(n.accounts.Tokens.Keys()) == tokens
+		})
+	})
+}
+
 // brokersSeen is how many brokers a client that logs in is told of.
 func brokersSeen(t *testing.T, at net.Addr, m ...sasl.Mechanism) (int, error) {
 	t.Helper()
