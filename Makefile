@@ -7,7 +7,7 @@ LDFLAGS  := -s -w -X main.version=$(VERSION)
 # The tests use these flags too, so that they reuse the packages that the build has compiled.
 COMPILE  := -trimpath -tags=nethttpomithttp2
 BUILD    := CGO_ENABLED=0 $(GO) build $(COMPILE) -ldflags '$(LDFLAGS)'
-PACKAGES := ./cmd/... ./configs/... ./engine/... ./internal/... ./platform/... ./test/...
+PACKAGES := ./cmd/... ./configs/... ./engine/... ./platform/... ./test/...
 GOVULNCHECK := $(GO) run golang.org/x/vuln/cmd/govulncheck@v1.10.0
 FUZZTIME ?= 20s
 BOARDS   ?= amd64 arm64 pi
@@ -31,8 +31,8 @@ SIMULATION := -overlay bin/replay/overlay.json ./engine/sim
 OTHERS    = $$($(GO) list -e $(PACKAGES) | grep -vx cairn/engine/sim)
 RACETEST  = $(LARGEHEAP) CGO_ENABLED=1 $(GO) test $(TESTFLAGS) $(QUICK) -race -tags invariants -timeout 20m -parallel 4
 # Whole nodes, the connector runtime, and the event loops and listeners below them.
-CONCURRENT := ./engine/node ./engine/internal/services/connect ./engine/broker ./engine/ensemble \
-	./engine/link ./platform/door ./platform/mailbox ./platform/syncer
+CONCURRENT := ./engine/node ./engine/services/connect ./engine/broker ./engine/ensemble \
+	./engine/link ./platform/listen ./platform/mailbox ./platform/syncer
 
 .DEFAULT_GOAL := help
 

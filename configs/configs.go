@@ -17,8 +17,8 @@ import (
 	"strings"
 	"time"
 
-	"cairn/engine/api/quantity"
-	"cairn/engine/broker/settings"
+	"cairn/engine/base/quantity"
+	"cairn/engine/kafka/settings"
 )
 
 // Config holds all settings of a node. A field's toml name is also the name of its flag. Its

@@ -9,7 +9,7 @@ import (
 
 	"github.com/BurntSushi/toml"
 
-	"cairn/engine/api/sitefile"
+	"cairn/engine/format/sitefile"
 )
 
 // ConnectorSettings returns the settings of each [connector.NAME] table as strings, by the

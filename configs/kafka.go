@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strconv"
 
-	"cairn/engine/broker/settings"
+	"cairn/engine/kafka/settings"
 )
 
 // KafkaStartup returns the broker's startup settings. The caller must still set the node ID, and

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"cairn/engine/broker/settings"
+	"cairn/engine/kafka/settings"
 )
 
 // joinList converts a TOML array to the string form of a Kafka setting that holds a list.

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"cairn/engine/broker/settings"
-	"cairn/internal/properties"
+	"cairn/engine/format/properties"
+	"cairn/engine/kafka/settings"
 	"cairn/platform/plaintext"
 )
 

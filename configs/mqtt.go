@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"cairn/engine/api/quantity"
+	"cairn/engine/base/quantity"
 )
 
 // MQTTKeyPair names the files of the owner's certificate for MQTT listeners.

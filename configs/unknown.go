@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"cairn/engine/api/spelling"
+	"cairn/engine/base/spelling"
 )
 
 // unknownSetting is like unknown for a node's setting. It never suggests box, the old name of node.

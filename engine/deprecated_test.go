@@ -6,9 +6,9 @@ import (
 	"net/http"
 	"testing"
 
-	"cairn/engine/broker/batch"
 	"cairn/engine/broker/coordinator"
-	"cairn/engine/console"
+	"cairn/engine/httpserver"
+	"cairn/engine/kafka/batch"
 )
 
 // The forwarders for names of release cd9cfdc that have logic of their own.

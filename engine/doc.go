@@ -282,7 +282,7 @@
 //	internal/nodetest       a cluster of real nodes in one process; for tests only
 //	internal/scripttest     runs the scripts in testdata; for tests only
 //	scripttest/disktest     checks the order and the failures of syncs and renames; for tests only
-//	internal/timetest       a network for virtual time, and CPU costs; for tests only
+//	platform/timetest       a network for virtual time, and CPU costs; for tests only
 //
 // The packages under platform abstract the operating system and know nothing of the engine. The
 // most used are vfs (files), door (listeners), mailbox (event loops), syncer (fsync), clock and

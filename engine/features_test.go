@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-const servicesPath = "cairn/engine/internal/services"
+const servicesPath = "cairn/engine/services"
 
 // needs lists the imports between features. A feature is one folder below services. Any other use of
 // a feature goes through package offer, so that the list of services decides what the binary has.
@@ -42,11 +42,11 @@ func TestLibrariesLeaveWithTheirFeatures(t *testing.T) {
 	for library, users := range map[string][]string{
 		"github.com/minio":           {servicesPath + "/connect", servicesPath + "/mqttconnect"},
 		"github.com/itchyny/gojq":    {servicesPath + "/connect", servicesPath + "/mqttconnect"},
-		"github.com/eclipse":         {servicesPath + "/mqttconnect", "cairn/cmd/cairn/internal/cmd/mqtt"},
+		"github.com/eclipse":         {servicesPath + "/mqttconnect", "cairn/cmd/cairn/command/mqtt"},
 		"github.com/coder/websocket": {servicesPath + "/mqtt", servicesPath + "/mqttconnect"},
-		"cairn/engine/api/schemafmt": {
+		"cairn/engine/format/schemafmt": {
 			servicesPath + "/schemas", servicesPath + "/kafkaapi", servicesPath + "/audit", servicesPath + "/connect",
-			servicesPath + "/mqttconnect", "cairn/cmd/cairn/internal/cmd/schema",
+			servicesPath + "/mqttconnect", "cairn/cmd/cairn/command/schema",
 		},
 	} {
 		seen := map[string]bool{}

@@ -12,10 +12,10 @@ import (
 // fetchBuilders are the packages that may create a Fetch request, each with its reason. Any other
 // package reads partitions with kafkaread.
 var fetchBuilders = map[string]string{
-	"engine/api/kafkaread":                   "the shared reader of ranges, for commands, routes, services and backups",
-	"engine/broker/remote":                   "replication needs fetch sessions, diverging epochs and cairn's tagged fields for followers",
-	"engine/internal/servicekit/kafkaclient": "connectors long-poll many partitions of untrusted clusters, and limit each response's size and stalls",
-	"engine/broker/kafkaserver":              "it sends none: it allocates the request that it decodes",
+	"engine/kafka/kafkaread":        "the shared reader of ranges, for commands, routes, services and backups",
+	"engine/broker/remote":          "replication needs fetch sessions, diverging epochs and cairn's tagged fields for followers",
+	"engine/servicekit/kafkaclient": "connectors long-poll many partitions of untrusted clusters, and limit each response's size and stalls",
+	"engine/broker/kafkaserver":     "it sends none: it allocates the request that it decodes",
 }
 
 var buildsFetch = regexp.MustCompile(`kmsg\.(New(Ptr)?FetchRequest\(|FetchRequest\{|Fetch\.Request\()|(new\(|var \w+ )kmsg\.FetchRequest\b`)
@@ -41,7 +41,7 @@ func TestFewPackagesBuildFetchRequests(t *testing.T) {
 	}
 	for name := range found {
 		if fetchBuilders[name] == "" {
-			t.Errorf("%s builds a Fetch request: use engine/api/kafkaread", name)
+			t.Errorf("%s builds a Fetch request: use engine/kafka/kafkaread", name)
 		}
 	}
 	for name := range fetchBuilders {

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"testing"
 
-	"cairn/engine/broker/catalog"
+	"cairn/engine/kafka/catalog"
 )
 
 // topicLike matches a string that is only a reserved name, or a pattern for such names.

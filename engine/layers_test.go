@@ -12,13 +12,13 @@ var layers = [][]string{
 	{"cmd", "packaging", "engine/sim"},
 	{"configs"},
 	{"engine/node"},
-	{"engine/internal/services"},
-	{"engine/internal/servicekit", "internal/loss"},
-	{"engine/internal/control", "engine/doctor", "engine/formation", "engine/lobby", "engine/rollout"},
+	{"engine/services"},
+	{"engine/servicekit", "engine/kafka/loss"},
+	{"engine/control", "engine/control/doctor", "engine/control/bootstrap/formation", "engine/control/bootstrap", "engine/control/rollout"},
 	// The scrub is the one part of storage that works on running replicas.
-	{"engine/broker", "engine/ensemble", "engine/console", "engine/link", "engine/datadir", "engine/internal/storage/scrub"},
-	{"engine/internal/storage", "engine/internal/auth", "engine/access"},
-	{"internal", "engine/api", "engine/limits", "engine/strain", "engine/ordered", "engine/invariant", "engine/internal/feature", "engine/internal/plural", "engine/internal/scripttest"},
+	{"engine/broker", "engine/ensemble", "engine/httpserver", "engine/link", "engine/storage/datadir", "engine/broker/scrub"},
+	{"engine/storage", "engine/auth", "engine/auth"},
+	{"internal", "engine/api", "engine/base/limits", "engine/base/pressure", "engine/base/ordered", "engine/base/invariant", "engine/base/feature", "engine/base/plural", "platform/scripttest"},
 	{"platform"},
 }
 
@@ -29,7 +29,7 @@ var brokerLibraries = []string{"batch", "catalog", "partition", "seglog", "setti
 // layerOf returns the index of a package's layer, or -1.
 func layerOf(name string) int {
 	if slices.Contains(brokerLibraries, strings.TrimPrefix(name, "cairn/engine/broker/")) {
-		name = "cairn/engine/internal/storage"
+		name = "cairn/engine/storage"
 	}
 	return slices.IndexFunc(layers, func(folders []string) bool {
 		return slices.ContainsFunc(folders, func(folder string) bool { return within(name, "cairn/"+folder) })

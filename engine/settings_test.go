@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"cairn/engine/broker/settings"
+	"cairn/engine/kafka/settings"
 )
 
 // A test that shows what a setting of Kafka does names it in its comment, behind "Settings:", as do

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"cairn/cmd/cairn/internal/cli"
+	"cairn/cmd/cairn/cli"
 )
 
 // ACLs are made, listed and removed on the machine of a node, and by admins.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"cairn/cmd/cairn/internal/cmd/audit"
+	"cairn/cmd/cairn/command/audit"
 )
 
 func TestAuditFilesInJSON(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"cairn/cmd/cairn/internal/cli"
+	"cairn/cmd/cairn/cli"
 	"cairn/platform/vfs"
 )
 

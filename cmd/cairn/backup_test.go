@@ -11,14 +11,14 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
-	"cairn/cmd/cairn/internal/cli"
-	"cairn/engine/ensemble/carry"
+	"cairn/cmd/cairn/cli"
+	"cairn/engine/ensemble/dump"
 	"cairn/engine/ensemble/znode"
 	"cairn/platform/vfs"
 )
 
 // zooKeeperData was written by a real ZooKeeper.
-const zooKeeperData = "../../engine/ensemble/carry/testdata/3.9.5"
+const zooKeeperData = "../../engine/ensemble/dump/testdata/3.9.5"
 
 func TestBackupAndRestore(t *testing.T) {
 	s := serveBox(t)

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"cairn/cmd/cairn/internal/cli"
+	"cairn/cmd/cairn/cli"
 	"cairn/platform/loopback"
 	"cairn/platform/unixsocket"
 )

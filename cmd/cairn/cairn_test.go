@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"cairn/cmd/cairn/internal/cli"
+	"cairn/cmd/cairn/cli"
+	"cairn/engine/base/limits"
 	"cairn/engine/broker"
-	"cairn/engine/limits"
 	"cairn/engine/node"
 	"cairn/platform/clock"
 	"cairn/platform/loopback"

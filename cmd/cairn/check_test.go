@@ -9,8 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"cairn/cmd/cairn/internal/cli"
-	"cairn/cmd/cairn/internal/cmd/server"
+	"cairn/cmd/cairn/cli"
+	"cairn/cmd/cairn/command/server"
 	"cairn/configs"
 )
 

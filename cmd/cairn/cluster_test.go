@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"cairn/cmd/cairn/internal/cli"
+	"cairn/cmd/cairn/cli"
 	"cairn/engine/broker/controller"
 	"cairn/engine/ensemble"
 )

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"cairn/cmd/cairn/internal/cli"
+	"cairn/cmd/cairn/cli"
 )
 
 // offered returns what a shell offers for the last word of a line.
@@ -25,7 +25,7 @@ func TestCompletion(t *testing.T) {
 	for _, line := range []string{
 		"topic create ovens presses", "group reset readers --topic ovens --to start", "group reset $(date) --topic ovens --to start",
 		"connect create own --type node-log topic=ovens --paused", "transform create hot --from ovens --to alerts --jq . --paused",
-		"model upload dense ../../engine/internal/services/connect/transform/onnx/testdata/dense.onnx",
+		"model upload dense ../../engine/services/connectors/transform/onnx/testdata/dense.onnx",
 		"context set plant --bootstrap " + s.address("bootstrap"), "user create anna",
 	} {
 		expect(t, "correct horse\n", line, cli.ExitOK, "")

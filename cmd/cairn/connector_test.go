@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"cairn/cmd/cairn/internal/cli"
+	"cairn/cmd/cairn/cli"
 )
 
 func TestConnectCommands(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"cairn/cmd/cairn/internal/cli"
+	"cairn/cmd/cairn/cli"
 )
 
 // timedLine is an exported record with a time in hours after 2026-03-14T00:00:00Z.

@@ -3,7 +3,7 @@ package main
 import (
 	"testing"
 
-	"cairn/cmd/cairn/internal/cli"
+	"cairn/cmd/cairn/cli"
 )
 
 // The first command about a group or a transaction makes the cluster create the coordinators' topic.

@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"cairn/cmd/cairn/internal/cli"
-	"cairn/cmd/cairn/internal/cmd/data"
-	"cairn/engine/broker/seglog"
+	"cairn/cmd/cairn/cli"
+	"cairn/cmd/cairn/command/data"
+	"cairn/engine/storage/seglog"
 	"cairn/platform/vfs"
 )
 

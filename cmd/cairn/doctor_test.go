@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"cairn/cmd/cairn/internal/cli"
+	"cairn/cmd/cairn/cli"
 )
 
 // doctor shows what the node says, the worst first, and fails when something is bad. It knows older

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"cairn/cmd/cairn/internal/cli"
+	"cairn/cmd/cairn/cli"
 )
 
 // An offset that a partition does not have would send the group's consumers to where

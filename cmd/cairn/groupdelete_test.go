@@ -3,8 +3,8 @@ package main
 import (
 	"testing"
 
-	"cairn/cmd/cairn/internal/cli"
-	"cairn/cmd/cairn/internal/cmd/group"
+	"cairn/cmd/cairn/cli"
+	"cairn/cmd/cairn/command/group"
 )
 
 func TestDeleteIdleGroups(t *testing.T) {

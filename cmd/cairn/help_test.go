@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"cairn/cmd/cairn/internal/cli"
-	"cairn/cmd/cairn/internal/layout"
+	"cairn/cmd/cairn/cli"
+	"cairn/cmd/cairn/cli/layout"
 )
 
 // invocations returns the arguments of each call of cairn in a script.

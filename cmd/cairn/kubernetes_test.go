@@ -5,7 +5,7 @@ import (
 	"net"
 	"testing"
 
-	"cairn/cmd/cairn/internal/cli"
+	"cairn/cmd/cairn/cli"
 	"cairn/platform/loopback"
 )
 

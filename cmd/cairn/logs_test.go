@@ -9,8 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"cairn/cmd/cairn/internal/cli"
-	"cairn/cmd/cairn/internal/clitest"
+	"cairn/cmd/cairn/cli"
+	"cairn/cmd/cairn/cli/clitest"
 )
 
 func TestLogs(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"cairn/cmd/cairn/internal/cli"
+	"cairn/cmd/cairn/cli"
 )
 
 // hourly returns n exported records, which are half an hour, one and a half hours, … old.

@@ -1,7 +1,7 @@
 // Command cairn is the project's only binary. `cairn start` runs a node; the other subcommands are
 // client and administration tools.
 //
-// Each group of commands has a package below internal/cmd, and this file assembles them. The tests
+// Each group of commands has a package below command, and this file assembles them. The tests
 // beside it run whole command lines against real nodes, so that one test binary serves all groups.
 package main
 
@@ -12,32 +12,32 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"cairn/cmd/cairn/internal/cli"
-	"cairn/cmd/cairn/internal/cmd/audit"
-	"cairn/cmd/cairn/internal/cmd/backup"
-	"cairn/cmd/cairn/internal/cmd/broker"
-	"cairn/cmd/cairn/internal/cmd/cluster"
-	"cairn/cmd/cairn/internal/cmd/connect"
-	"cairn/cmd/cairn/internal/cmd/contextcmd"
-	"cairn/cmd/cairn/internal/cmd/data"
-	"cairn/cmd/cairn/internal/cmd/demo"
-	"cairn/cmd/cairn/internal/cmd/fleet"
-	"cairn/cmd/cairn/internal/cmd/group"
-	"cairn/cmd/cairn/internal/cmd/health"
-	"cairn/cmd/cairn/internal/cmd/machine"
-	"cairn/cmd/cairn/internal/cmd/mqtt"
-	"cairn/cmd/cairn/internal/cmd/notify"
-	"cairn/cmd/cairn/internal/cmd/records"
-	"cairn/cmd/cairn/internal/cmd/schema"
-	"cairn/cmd/cairn/internal/cmd/security"
-	"cairn/cmd/cairn/internal/cmd/server"
-	"cairn/cmd/cairn/internal/cmd/site"
-	"cairn/cmd/cairn/internal/cmd/summarize"
-	"cairn/cmd/cairn/internal/cmd/topic"
-	"cairn/cmd/cairn/internal/cmd/transaction"
-	"cairn/cmd/cairn/internal/cmd/transform"
-	"cairn/cmd/cairn/internal/cmd/zk"
-	"cairn/cmd/cairn/internal/completion"
+	"cairn/cmd/cairn/cli"
+	"cairn/cmd/cairn/cli/completion"
+	"cairn/cmd/cairn/command/audit"
+	"cairn/cmd/cairn/command/backup"
+	"cairn/cmd/cairn/command/broker"
+	"cairn/cmd/cairn/command/cluster"
+	"cairn/cmd/cairn/command/connect"
+	"cairn/cmd/cairn/command/contextcmd"
+	"cairn/cmd/cairn/command/data"
+	"cairn/cmd/cairn/command/demo"
+	"cairn/cmd/cairn/command/fleet"
+	"cairn/cmd/cairn/command/group"
+	"cairn/cmd/cairn/command/health"
+	"cairn/cmd/cairn/command/machine"
+	"cairn/cmd/cairn/command/mqtt"
+	"cairn/cmd/cairn/command/notify"
+	"cairn/cmd/cairn/command/records"
+	"cairn/cmd/cairn/command/schema"
+	"cairn/cmd/cairn/command/security"
+	"cairn/cmd/cairn/command/server"
+	"cairn/cmd/cairn/command/site"
+	"cairn/cmd/cairn/command/summarize"
+	"cairn/cmd/cairn/command/topic"
+	"cairn/cmd/cairn/command/transaction"
+	"cairn/cmd/cairn/command/transform"
+	"cairn/cmd/cairn/command/zk"
 	"cairn/engine/node"
 )
 

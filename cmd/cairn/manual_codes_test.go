@@ -12,7 +12,7 @@ import (
 
 // A notification target can ignore only the codes in this file.
 func TestFindingCodesAreCurrent(t *testing.T) {
-	const path = "../../engine/internal/services/notify/target/codes.txt"
+	const path = "../../engine/services/notify/target/codes.txt"
 	text := strings.Join(slices.Sorted(maps.Keys(declaredCodes(t))), "\n") + "\n"
 	if *writeManual {
 		if err := os.WriteFile(path, []byte(text), 0o644); err != nil {

@@ -16,14 +16,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"cairn/cmd/cairn/internal/cli"
+	"cairn/cmd/cairn/cli"
 	"cairn/configs"
-	"cairn/engine/access"
+	"cairn/engine/auth"
+	"cairn/engine/base/limits"
 	"cairn/engine/broker/controller"
-	"cairn/engine/broker/settings"
 	"cairn/engine/ensemble/zkserver/zkadmin"
 	"cairn/engine/ensemble/zkserver/zoocfg"
-	"cairn/engine/limits"
+	"cairn/engine/kafka/settings"
 )
 
 const generated = "<!-- Generated from the code by `make generate`. Do not edit. -->\n\n"

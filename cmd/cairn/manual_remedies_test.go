@@ -16,7 +16,7 @@ import (
 	"testing"
 )
 
-const consoleSource = "../../engine/internal/services/ui/_web/src"
+const consoleSource = "../../engine/services/console/_web/src"
 
 // control is an entry of the console's lib/controls.json, which lib/controls.ts describes.
 type control struct {
@@ -28,9 +28,9 @@ type control struct {
 // beginning of a path.
 var quotedSources = []string{
 	"engine/ensemble/cluster.go", "engine/ensemble/salvage.go", "engine/ensemble/membership/", "engine/broker/topics/",
-	"engine/internal/control/cluster/status.go", "engine/internal/control/cluster/clone.go", "engine/internal/control/linkguard/",
-	"engine/internal/storage/series/loss.go", "engine/internal/storage/damage/", "engine/internal/services/fleet/",
-	"engine/internal/services/connect/ledger/", "engine/rollout/", "platform/appliance/", "platform/host/",
+	"engine/control/cluster/status.go", "engine/control/cluster/clone.go", "engine/control/linkguard/",
+	"engine/storage/backup/series/loss.go", "engine/storage/damage/", "engine/services/fleet/",
+	"engine/services/connect/ledger/", "engine/control/rollout/", "platform/appliance/", "platform/host/",
 }
 
 // notOnImage gives, for "PACKAGE: ADVICE", the reason why no finding of an image has that advice.

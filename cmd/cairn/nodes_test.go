@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"cairn/cmd/cairn/internal/cli"
-	"cairn/cmd/cairn/internal/contexts"
+	"cairn/cmd/cairn/cli"
+	"cairn/cmd/cairn/cli/contexts"
 	"cairn/platform/loopback"
 
 	"github.com/spf13/cobra"

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"cairn/cmd/cairn/internal/cli"
+	"cairn/cmd/cairn/cli"
 )
 
 func TestConfirmationsAndKafkaErrors(t *testing.T) {

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"cairn/cmd/cairn/internal/cli"
-	"cairn/engine/datadir"
+	"cairn/cmd/cairn/cli"
+	"cairn/engine/storage/datadir"
 	"cairn/platform/host"
 	"cairn/platform/probe"
 	"cairn/platform/vfs"

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"cairn/cmd/cairn/internal/cli"
+	"cairn/cmd/cairn/cli"
 )
 
 const oldReadings, importReadings = "day;clock;v\n14.03.2020;10:00;1\n14.03.2020;11:00;2\n", " --file - --time-field day --time-field clock"

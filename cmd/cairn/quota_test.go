@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"cairn/cmd/cairn/internal/cli"
+	"cairn/cmd/cairn/cli"
 )
 
 // Quotas are set, listed and removed without Kafka's tools.

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"cairn/cmd/cairn/internal/cli"
+	"cairn/cmd/cairn/cli"
 )
 
 func TestScrub(t *testing.T) {

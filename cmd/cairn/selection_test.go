@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"cairn/cmd/cairn/internal/cli"
-	"cairn/engine/api/timefield"
+	"cairn/cmd/cairn/cli"
+	"cairn/engine/format/timefield"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 )

@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"testing"
 
-	"cairn/cmd/cairn/internal/cli"
+	"cairn/cmd/cairn/cli"
 )
 
 // serveQueue starts a node with the topic jobs, which the share group w reads from the start.

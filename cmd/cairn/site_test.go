@@ -8,8 +8,8 @@ import (
 	"testing/fstest"
 	"time"
 
-	"cairn/cmd/cairn/internal/cli"
-	"cairn/cmd/cairn/internal/cmd/server"
+	"cairn/cmd/cairn/cli"
+	"cairn/cmd/cairn/command/server"
 	"cairn/platform/appliance/firstboot"
 	"cairn/platform/unixsocket"
 )

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"cairn/cmd/cairn/internal/cli"
+	"cairn/cmd/cairn/cli"
 )
 
 // CAIRN_DATA says which node is meant, though another program is at the usual port.

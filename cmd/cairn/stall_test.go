@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"cairn/cmd/cairn/internal/cli"
-	"cairn/cmd/cairn/internal/clitest"
-	"cairn/cmd/cairn/internal/kafkaops"
+	"cairn/cmd/cairn/cli"
+	"cairn/cmd/cairn/cli/clitest"
+	"cairn/cmd/cairn/cli/kafkaops"
 )
 
 // A command that waits speaks after 5 s and then every 30 s, begins anew with each progress, and

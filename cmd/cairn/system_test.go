@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"cairn/cmd/cairn/internal/cli"
+	"cairn/cmd/cairn/cli"
 )
 
 func TestCommandsThatNeedLinuxSaySo(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"unicode/utf16"
 
-	"cairn/cmd/cairn/internal/cli"
+	"cairn/cmd/cairn/cli"
 )
 
 func TestTransformCommands(t *testing.T) {
@@ -30,7 +30,7 @@ func TestTransformCommands(t *testing.T) {
 	clean := file("clean.jsonl", `{"id":"a","at":"2026-03-14T08:00:01Z","temp":1.5}`+"\n"+`{"id":"a","at":"2026-03-14T08:00:02Z","temp":2.5}`+"\n")
 	saved := file("saved.csv", "\ufeffid;at;temp\r\na;2026-03-14T08:00:01Z;1,5\r\n\r\na;2026-03-14T08:00:02Z;2,5\r\n")
 	window := []string{`"key":"a"`, `"count":2`, `"mean":2`}
-	const ridge = " ../../engine/internal/services/connect/transform/onnx/testdata/ridge.onnx"
+	const ridge = " ../../engine/services/connectors/transform/onnx/testdata/ridge.onnx"
 	s.tell([]step{{line: "topic create in"}, {line: "produce in", in: `{"temp":5}` + "\n" + `{"temp":90}` + "\n"}})
 	for _, want := range []step{
 		{line: "transform test --key-field id --steps " + file("steps.toml", steps) + " --file " + clean, out: window, errs: "read 2 records and would write 1"},

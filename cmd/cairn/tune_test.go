@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"cairn/cmd/cairn/internal/cli"
+	"cairn/cmd/cairn/cli"
 	"cairn/platform/host/specimen"
 )
 

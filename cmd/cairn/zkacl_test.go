@@ -6,7 +6,7 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
-	zkcmd "cairn/cmd/cairn/internal/cmd/zk"
+	zkcmd "cairn/cmd/cairn/command/zk"
 )
 
 func TestParseZKACL(t *testing.T) {

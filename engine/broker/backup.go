@@ -5,7 +5,7 @@ import (
 	"math"
 	"time"
 
-	"cairn/engine/internal/storage/archive"
+	"cairn/engine/storage/backup/archive"
 )
 
 // ErrDamagedBackup means that a full backup is truncated, corrupt, or contradicts itself.

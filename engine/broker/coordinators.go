@@ -3,10 +3,10 @@ package broker
 import (
 	"time"
 
-	"cairn/engine/broker/internal/coordination"
+	"cairn/engine/broker/budget"
+	"cairn/engine/broker/coordination"
 	"cairn/engine/broker/replica"
 	"cairn/engine/broker/txn"
-	"cairn/engine/internal/storage/budget"
 )
 
 func (b *Broker) openCoordinators() error {

@@ -6,11 +6,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"cairn/engine/broker/catalog"
 	"cairn/engine/broker/controller"
+	"cairn/engine/broker/logrepair"
 	"cairn/engine/broker/peer"
 	"cairn/engine/broker/topics"
-	"cairn/engine/internal/storage/logrepair"
+	"cairn/engine/kafka/catalog"
 )
 
 // rpcFlushed tells a restarted broker what it had flushed (topics.Flushed).

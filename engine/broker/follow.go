@@ -6,13 +6,13 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"cairn/engine/broker/catalog"
 	"cairn/engine/broker/controller"
 	"cairn/engine/broker/fetcher"
 	"cairn/engine/broker/partition"
 	"cairn/engine/broker/peer"
 	"cairn/engine/broker/remote"
 	"cairn/engine/broker/replica"
+	"cairn/engine/kafka/catalog"
 )
 
 // leaders is the replica fetcher's connection to partition leaders. It fetches with the Kafka

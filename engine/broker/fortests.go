@@ -3,13 +3,13 @@ package broker
 import (
 	"sync/atomic"
 
-	"cairn/engine/broker/catalog"
 	"cairn/engine/broker/fetcher"
 	"cairn/engine/broker/group"
-	"cairn/engine/broker/seglog"
 	"cairn/engine/broker/topics"
 	"cairn/engine/broker/trim"
 	"cairn/engine/broker/txn"
+	"cairn/engine/kafka/catalog"
+	"cairn/engine/storage/seglog"
 )
 
 // Rooms exposes the broker's components to tests.

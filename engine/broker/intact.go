@@ -6,11 +6,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"cairn/engine/broker/catalog"
 	"cairn/engine/broker/controller"
+	"cairn/engine/broker/logrepair"
 	"cairn/engine/broker/peer"
-	"cairn/engine/broker/seglog"
-	"cairn/engine/internal/storage/logrepair"
+	"cairn/engine/kafka/catalog"
+	"cairn/engine/storage/seglog"
 )
 
 // rpcIntact asks a broker for CRC-checked batches from its replica, to repair a corrupt replica.

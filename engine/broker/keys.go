@@ -5,7 +5,7 @@ import (
 	"strconv"
 
 	"cairn/engine/broker/controller"
-	"cairn/engine/broker/settings"
+	"cairn/engine/kafka/settings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )

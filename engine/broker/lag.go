@@ -10,12 +10,12 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"cairn/engine/api/kafkaadmin"
-	"cairn/engine/broker/catalog"
 	"cairn/engine/broker/group"
-	"cairn/engine/broker/internal/share"
-	"cairn/engine/broker/internal/sharegroup"
-	"cairn/engine/broker/internal/shareserver"
+	"cairn/engine/broker/share"
+	"cairn/engine/broker/share/sharegroup"
+	"cairn/engine/broker/share/shareserver"
+	"cairn/engine/kafka/catalog"
+	"cairn/engine/kafka/kafkaadmin"
 	"cairn/platform/observe"
 )
 

@@ -6,11 +6,11 @@ import (
 	"slices"
 	"time"
 
-	"cairn/engine/access"
-	"cairn/engine/access/authority"
-	"cairn/engine/broker/internal/listenerkeys"
+	"cairn/engine/auth"
+	"cairn/engine/auth/authority"
 	"cairn/engine/broker/kafkaserver"
-	"cairn/engine/broker/settings"
+	"cairn/engine/broker/listenerkeys"
+	"cairn/engine/kafka/settings"
 )
 
 // Certificates supplies the TLS certificates that listeners use if the operator configures no key

@@ -4,13 +4,13 @@ import (
 	"path"
 	"time"
 
-	"cairn/engine/broker/catalog"
+	"cairn/engine/base/pressure"
 	"cairn/engine/broker/controller"
-	"cairn/engine/broker/internal/logdirs"
+	"cairn/engine/broker/logdirs"
 	"cairn/engine/broker/replica"
-	"cairn/engine/broker/seglog"
-	"cairn/engine/broker/settings"
-	"cairn/engine/strain"
+	"cairn/engine/kafka/catalog"
+	"cairn/engine/kafka/settings"
+	"cairn/engine/storage/seglog"
 )
 
 // TopicsDir is the default log directory, relative to the data directory.

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"cairn/engine/broker/catalog"
 	"cairn/engine/broker/replica"
+	"cairn/engine/kafka/catalog"
 	"cairn/platform/observe"
 )
 

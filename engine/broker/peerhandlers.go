@@ -9,12 +9,12 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"cairn/engine/broker/catalog"
 	"cairn/engine/broker/controller"
 	"cairn/engine/broker/fetcher"
 	"cairn/engine/broker/peer"
 	"cairn/engine/broker/trim"
-	"cairn/engine/internal/storage/hold"
+	"cairn/engine/kafka/catalog"
+	"cairn/engine/storage/hold"
 )
 
 // Requests from the controller to brokers. Request names and JSON fields must stay as in the first

@@ -3,9 +3,9 @@ package broker
 import (
 	"sync/atomic"
 
-	"cairn/engine/broker/catalog"
+	"cairn/engine/base/feature"
 	"cairn/engine/broker/replica"
-	"cairn/engine/internal/feature"
+	"cairn/engine/kafka/catalog"
 	"cairn/platform/clock"
 	"cairn/platform/mailbox"
 )

@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"net"
 
-	"cairn/engine/broker/catalog"
-	"cairn/engine/broker/internal/registration"
-	"cairn/engine/internal/feature"
+	"cairn/engine/base/feature"
+	"cairn/engine/broker/registration"
+	"cairn/engine/kafka/catalog"
 )
 
 func (b *Broker) newRegistration() *registration.Registration {

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"cairn/engine/broker/internal/rounds"
-	"cairn/engine/broker/seglog"
+	"cairn/engine/broker/rounds"
+	"cairn/engine/storage/seglog"
 )
 
 // openRounds connects the commit journals to the cluster's rounds, unless the node is standalone.

@@ -1,7 +1,7 @@
 package broker
 
 import (
-	"cairn/engine/internal/storage/scrub"
+	"cairn/engine/broker/scrub"
 )
 
 // OpenScrub starts the scrubber, which checks this broker's logs for corruption in the background

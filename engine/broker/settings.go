@@ -8,11 +8,11 @@ import (
 	"strconv"
 	"strings"
 
-	"cairn/engine/access"
-	"cairn/engine/broker/catalog"
-	"cairn/engine/broker/internal/listenerkeys"
-	"cairn/engine/broker/settings"
-	"cairn/engine/internal/auth/oauth"
+	"cairn/engine/auth"
+	"cairn/engine/auth/oauth"
+	"cairn/engine/broker/listenerkeys"
+	"cairn/engine/kafka/catalog"
+	"cairn/engine/kafka/settings"
 )
 
 // Check validates the operator's settings as Open does, and reads the key stores that they name.

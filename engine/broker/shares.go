@@ -3,8 +3,8 @@ package broker
 import (
 	"net"
 
-	"cairn/engine/broker/internal/shareserver"
 	"cairn/engine/broker/kafkaserver"
+	"cairn/engine/broker/share/shareserver"
 )
 
 // ShareReport lists the records that a share group has not processed in a topic or partition, and

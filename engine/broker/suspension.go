@@ -4,9 +4,9 @@ import (
 	"sync"
 	"time"
 
-	"cairn/engine/broker/catalog"
-	"cairn/engine/broker/internal/delays"
-	"cairn/engine/broker/internal/logdirs"
+	"cairn/engine/broker/delays"
+	"cairn/engine/broker/logdirs"
+	"cairn/engine/kafka/catalog"
 )
 
 // watchDelays returns replica.Deps.Delays, which reports a slow broker to the controller.

@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"time"
 
-	"cairn/engine/access"
-	"cairn/engine/broker/settings"
-	"cairn/engine/internal/auth/oauth"
+	"cairn/engine/auth"
+	"cairn/engine/auth/oauth"
+	"cairn/engine/kafka/settings"
 )
 
 // openDelegations enables delegation tokens (KIP-48) if delegation.token.secret.key is set, and

@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
+	"cairn/engine/base/limits"
 	"cairn/engine/ensemble/jute"
 	"cairn/engine/ensemble/znode"
-	"cairn/engine/limits"
 )
 
 // BenchmarkPropose measures acknowledged writes of 100 bytes with that many in flight, flushed for

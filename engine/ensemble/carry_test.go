@@ -12,9 +12,9 @@ import (
 	"testing/cryptotest"
 	"time"
 
+	"cairn/engine/base/limits"
 	"cairn/engine/ensemble/jute"
 	"cairn/engine/ensemble/znode"
-	"cairn/engine/limits"
 )
 
 // frames gives the payloads of a backup's frames, as ReadFrames of the box that restores does.

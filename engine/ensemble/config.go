@@ -7,10 +7,10 @@ import (
 	"slices"
 	"time"
 
+	"cairn/engine/base/limits"
 	"cairn/engine/ensemble/jute"
 	"cairn/engine/ensemble/quorum"
 	"cairn/engine/ensemble/znode"
-	"cairn/engine/limits"
 	"cairn/platform/mailbox"
 	"cairn/platform/observe"
 	"cairn/platform/syncer"

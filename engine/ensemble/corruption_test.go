@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"cairn/engine/internal/storage/damage"
+	"cairn/engine/storage/damage"
 	"cairn/platform/clock"
 	"cairn/platform/mailbox"
 	"cairn/platform/vfs"

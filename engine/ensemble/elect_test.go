@@ -8,8 +8,8 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
+	"cairn/engine/base/limits"
 	"cairn/engine/ensemble/jute"
-	"cairn/engine/limits"
 )
 
 // resumed is how long it takes until a write through a box is acknowledged, tried again as often as

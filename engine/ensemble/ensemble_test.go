@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
+	"cairn/engine/base/limits"
 	"cairn/engine/ensemble/jute"
 	"cairn/engine/ensemble/znode"
-	"cairn/engine/limits"
 	"cairn/platform/clock"
 	"cairn/platform/mailbox"
 	"cairn/platform/syncer"

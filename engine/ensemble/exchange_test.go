@@ -8,11 +8,11 @@ import (
 	"testing/cryptotest"
 	"time"
 
+	"cairn/engine/base/limits"
 	"cairn/engine/ensemble/jute"
 	"cairn/engine/ensemble/membership"
 	"cairn/engine/ensemble/repair"
 	"cairn/engine/ensemble/znode"
-	"cairn/engine/limits"
 )
 
 // rot is a bad bit: the boxes in it keep other data than they were told, once, in the node at the

@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 	"time"
 
-	"cairn/engine/ensemble/keeper"
+	"cairn/engine/ensemble/reaper"
 	"cairn/engine/ensemble/znode"
 	"cairn/platform/clock"
 )

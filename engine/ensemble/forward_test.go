@@ -10,9 +10,9 @@ import (
 	"testing/cryptotest"
 	"time"
 
+	"cairn/engine/base/limits"
 	"cairn/engine/ensemble/jute"
 	"cairn/engine/ensemble/znode"
-	"cairn/engine/limits"
 )
 
 // three opens three boxes and waits until all of them serve.

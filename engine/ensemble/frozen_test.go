@@ -7,8 +7,8 @@ import (
 
 	pb "go.etcd.io/raft/v3/raftpb"
 
+	"cairn/engine/base/limits"
 	"cairn/engine/ensemble/jute"
-	"cairn/engine/limits"
 )
 
 // The leader freezes on a busy machine, while a client of a follower has writes in flight. The

@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"cairn/engine/base/limits"
 	"cairn/engine/ensemble/jute"
-	"cairn/engine/limits"
 )
 
 const ms = time.Millisecond

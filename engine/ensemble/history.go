@@ -15,7 +15,7 @@ import (
 	"cairn/engine/ensemble/quorum"
 	"cairn/engine/ensemble/raftlog"
 	"cairn/engine/ensemble/znode"
-	"cairn/engine/internal/storage/quarantine"
+	"cairn/engine/storage/quarantine"
 )
 
 // forkTerms is the least number of terms that a voter skips when it stops waiting for the other

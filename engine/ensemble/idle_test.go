@@ -7,7 +7,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
-	"cairn/engine/limits"
+	"cairn/engine/base/limits"
 )
 
 // heartbeatsDuring runs the ensemble and counts the heartbeats that a node receives.

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"cairn/engine/base/limits"
 	"cairn/engine/ensemble/jute"
-	"cairn/engine/limits"
 )
 
 // On a network that loses messages, whatever a box has missed: what it shows when a read index is

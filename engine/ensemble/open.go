@@ -12,7 +12,7 @@ import (
 	"cairn/engine/ensemble/membership"
 	"cairn/engine/ensemble/quorum"
 	"cairn/engine/ensemble/raftlog"
-	"cairn/engine/internal/storage/smallfile"
+	"cairn/engine/storage/smallfile"
 	"cairn/platform/mailbox"
 	"cairn/platform/observe"
 )

@@ -5,9 +5,9 @@ import (
 
 	"go.etcd.io/raft/v3"
 
-	"cairn/engine/ensemble/keeper"
 	"cairn/engine/ensemble/membership"
 	"cairn/engine/ensemble/raftlog"
+	"cairn/engine/ensemble/reaper"
 	"cairn/engine/ensemble/repair"
 	"cairn/platform/clock"
 )

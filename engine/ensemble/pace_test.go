@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"cairn/engine/limits"
+	"cairn/engine/base/limits"
 )
 
 // stall holds a box still, as a busy processor does.

@@ -8,11 +8,11 @@ import (
 	"testing/cryptotest"
 	"time"
 
+	"cairn/engine/base/limits"
 	"cairn/engine/ensemble/jute"
 	"cairn/engine/ensemble/quorum"
 	"cairn/engine/ensemble/raftlog"
 	"cairn/engine/ensemble/znode"
-	"cairn/engine/limits"
 	"cairn/platform/mailbox"
 )
 

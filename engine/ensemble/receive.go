@@ -7,8 +7,8 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
+	"cairn/engine/base/limits"
 	"cairn/engine/ensemble/quorum"
-	"cairn/engine/limits"
 )
 
 // MessageBytesMax returns the maximum size of a message between nodes.

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"cairn/engine/ensemble/raftlog"
-	"cairn/engine/internal/storage/damage"
+	"cairn/engine/storage/damage"
 )
 
 // repairRetryInterval is the delay after a failed repair, for example on a full disk.

@@ -10,9 +10,9 @@ import (
 	"testing/cryptotest"
 	"time"
 
+	"cairn/engine/base/limits"
 	"cairn/engine/ensemble/jute"
 	"cairn/engine/ensemble/znode"
-	"cairn/engine/limits"
 )
 
 // upperCase is a build whose rules version 2 keeps data in capitals: a box that goes on with

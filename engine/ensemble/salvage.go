@@ -10,7 +10,7 @@ import (
 
 	"cairn/engine/ensemble/membership"
 	"cairn/engine/ensemble/raftlog"
-	"cairn/engine/internal/storage/damage"
+	"cairn/engine/storage/damage"
 	"cairn/platform/vfs"
 )
 

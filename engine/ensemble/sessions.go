@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"cairn/engine/ensemble/jute"
-	"cairn/engine/ensemble/keeper"
+	"cairn/engine/ensemble/reaper"
 	"cairn/engine/ensemble/znode"
 )
 

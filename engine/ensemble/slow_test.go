@@ -11,8 +11,8 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
+	"cairn/engine/base/limits"
 	"cairn/engine/ensemble/membership"
-	"cairn/engine/limits"
 )
 
 // slowDown extends the timeouts of all nodes to their maximum, by pausing the leader for just less than

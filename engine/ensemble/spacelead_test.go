@@ -9,8 +9,8 @@ import (
 	"testing/cryptotest"
 	"time"
 
+	"cairn/engine/base/limits"
 	"cairn/engine/ensemble/jute"
-	"cairn/engine/limits"
 	"cairn/platform/vfs/smalldisk"
 )
 

@@ -6,9 +6,9 @@ import (
 
 	"cairn/engine/ensemble/membership"
 	"cairn/engine/ensemble/raftlog"
-	"cairn/engine/internal/storage/damage"
-	"cairn/engine/internal/storage/quarantine"
-	"cairn/engine/internal/storage/smallfile"
+	"cairn/engine/storage/damage"
+	"cairn/engine/storage/quarantine"
+	"cairn/engine/storage/smallfile"
 )
 
 // verifier is the state shared by the background jobs that verify the ensemble's files.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"cairn/internal/timetest"
+	"cairn/platform/timetest"
 )
 
 // Whoever reaches the door may ask; only peers may do more.

@@ -12,8 +12,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"cairn/platform/door"
 	"cairn/platform/identity"
+	"cairn/platform/listen"
 	"cairn/platform/sockio"
 )
 

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"cairn/platform/door"
+	"cairn/platform/listen"
 	"cairn/platform/sockio"
 )
 

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"cairn/platform/descriptors"
-	"cairn/platform/door"
 	"cairn/platform/identity"
+	"cairn/platform/listen"
 	"cairn/platform/observe"
 )
 

@@ -15,8 +15,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"cairn/internal/timetest"
 	"cairn/platform/observe"
+	"cairn/platform/timetest"
 )
 
 // room is a Handler that remembers.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"net"
 
-	"cairn/platform/door"
+	"cairn/platform/listen"
 )
 
 // Open opens a dedicated connection to the handler of protocol p on another node. It can block for

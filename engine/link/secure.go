@@ -10,8 +10,8 @@ import (
 	"net/netip"
 	"time"
 
-	"cairn/platform/door"
 	"cairn/platform/identity"
+	"cairn/platform/listen"
 	"cairn/platform/sockio"
 )
 

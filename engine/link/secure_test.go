@@ -17,8 +17,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"cairn/internal/timetest"
 	"cairn/platform/identity"
+	"cairn/platform/timetest"
 )
 
 func newKey(t *testing.T) *identity.Key {

@@ -15,8 +15,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"cairn/internal/timetest"
 	"cairn/platform/observe"
+	"cairn/platform/timetest"
 )
 
 // through opens two boxes; what the first dials goes through wrap.

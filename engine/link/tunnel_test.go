@@ -12,7 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"cairn/internal/timetest"
+	"cairn/platform/timetest"
 )
 
 func TestRequestsNeedNoDescriptor(t *testing.T) {

@@ -10,10 +10,10 @@ import (
 	"testing"
 	"time"
 
-	"cairn/engine/access"
-	"cairn/engine/access/acl"
-	"cairn/engine/broker/catalog"
-	"cairn/engine/ensemble/carry"
+	"cairn/engine/auth"
+	"cairn/engine/auth/acl"
+	"cairn/engine/ensemble/dump"
+	"cairn/engine/kafka/catalog"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"

@@ -2,14 +2,14 @@ package node
 
 import (
 	"cairn/engine/broker"
-	"cairn/engine/broker/catalog"
 	"cairn/engine/broker/replica"
-	"cairn/engine/doctor"
+	"cairn/engine/broker/scrub"
+	"cairn/engine/control/doctor"
 	"cairn/engine/ensemble"
 	"cairn/engine/ensemble/zkserver"
-	"cairn/engine/internal/servicekit/service"
-	"cairn/engine/internal/storage/damage"
-	"cairn/engine/internal/storage/scrub"
+	"cairn/engine/kafka/catalog"
+	"cairn/engine/servicekit/service"
+	"cairn/engine/storage/damage"
 	"cairn/platform/vfs"
 )
 

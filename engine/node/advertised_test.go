@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"cairn/engine/doctor"
+	"cairn/engine/control/doctor"
 )
 
 // The node's certificate covers the advertised hosts, although clients do not send them in SNI. The

@@ -1,6 +1,6 @@
 package node
 
-import "cairn/engine/internal/control/backup"
+import "cairn/engine/control/backup"
 
 // openBackups creates the service for full backups and restores.
 func (n *Node) openBackups() error {

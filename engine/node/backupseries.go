@@ -6,12 +6,12 @@ import (
 	"io"
 	"time"
 
-	"cairn/engine/ensemble/carry"
+	"cairn/engine/ensemble/dump"
 	"cairn/engine/ensemble/znode"
-	"cairn/engine/internal/servicekit/offer"
-	"cairn/engine/internal/services"
-	"cairn/engine/internal/storage/objects"
-	"cairn/engine/internal/storage/series"
+	"cairn/engine/servicekit/offer"
+	"cairn/engine/services"
+	"cairn/engine/storage/backup/objects"
+	"cairn/engine/storage/backup/series"
 	"cairn/platform/vfs"
 )
 

@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"cairn/engine/broker"
-	"cairn/engine/internal/control/bind"
-	"cairn/engine/internal/control/endpoints"
-	"cairn/engine/internal/control/hostmon"
+	"cairn/engine/control/bind"
+	"cairn/engine/control/endpoints"
+	"cairn/engine/control/hostmon"
 	"cairn/platform/clock"
 )
 

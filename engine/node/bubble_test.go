@@ -10,7 +10,7 @@ import (
 	"github.com/go-zookeeper/zk"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"cairn/internal/timetest"
+	"cairn/platform/timetest"
 )
 
 // inBubble runs a test in virtual time. In real time, a busy machine causes elections and expired

@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"cairn/engine/access"
+	"cairn/engine/auth"
 	"cairn/platform/keystore"
 
 	"github.com/twmb/franz-go/pkg/kadm"

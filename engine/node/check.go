@@ -9,11 +9,11 @@ import (
 	"syscall"
 
 	"cairn/engine/broker"
-	"cairn/engine/broker/settings"
-	"cairn/engine/datadir"
-	"cairn/engine/internal/control/zkconfig"
-	"cairn/engine/internal/control/zkservice"
-	"cairn/engine/internal/services"
+	"cairn/engine/control/zkconfig"
+	"cairn/engine/control/zkservice"
+	"cairn/engine/kafka/settings"
+	"cairn/engine/services"
+	"cairn/engine/storage/datadir"
 	"cairn/platform/observe"
 	"cairn/platform/vfs"
 )

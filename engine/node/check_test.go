@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"cairn/engine/base/limits"
 	"cairn/engine/broker"
-	"cairn/engine/limits"
 	"cairn/platform/clock"
 	"cairn/platform/mailbox"
 	"cairn/platform/observe"
@@ -18,7 +18,7 @@ import (
 // For each of Kafka's broker settings, Check and Open agree on a value.
 func TestCheckAgreesWithOpen(t *testing.T) {
 	t.Parallel()
-	table, err := os.ReadFile("../broker/settings/kafka_broker.tsv")
+	table, err := os.ReadFile("../kafka/settings/kafka_broker.tsv")
 	if err != nil {
 		t.Fatal(err)
 	}

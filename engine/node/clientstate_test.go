@@ -11,9 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"cairn/engine/access"
-	"cairn/engine/doctor"
-	"cairn/engine/internal/storage/budget"
+	"cairn/engine/auth"
+	"cairn/engine/broker/budget"
+	"cairn/engine/control/doctor"
 )
 
 // diagnosed reports whether the doctor has a finding of that grade with the text.

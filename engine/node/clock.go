@@ -5,8 +5,8 @@ import (
 	"path"
 	"slices"
 
-	"cairn/engine/internal/control/builddate"
-	"cairn/engine/internal/control/clustertime"
+	"cairn/engine/control/builddate"
+	"cairn/engine/control/clustertime"
 	"cairn/platform/clock"
 	"cairn/platform/mailbox"
 )

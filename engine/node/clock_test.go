@@ -12,7 +12,7 @@ import (
 
 	"cairn/engine/broker"
 	"cairn/engine/broker/topics"
-	"cairn/engine/doctor"
+	"cairn/engine/control/doctor"
 	"cairn/engine/ensemble"
 	"cairn/engine/ensemble/znode"
 	"cairn/platform/clock"

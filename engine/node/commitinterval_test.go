@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cairn/engine/broker"
-	"cairn/engine/doctor"
-	"cairn/engine/internal/control/hostmon"
+	"cairn/engine/control/doctor"
+	"cairn/engine/control/hostmon"
 	"cairn/platform/clock"
 	"cairn/platform/host"
 	"cairn/platform/host/specimen"

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"cairn/engine/broker/settings"
+	"cairn/engine/kafka/settings"
 )
 
 // bytesOnDisk is the bytes of log below a directory of topics.

@@ -3,12 +3,12 @@ package node
 import (
 	"context"
 
-	"cairn/engine/internal/control/accounts"
-	"cairn/engine/internal/control/admin"
-	"cairn/engine/internal/control/cluster"
-	"cairn/engine/internal/control/endpoints"
-	"cairn/engine/internal/control/health"
-	"cairn/engine/internal/control/local"
+	"cairn/engine/control/accounts"
+	"cairn/engine/control/admin"
+	"cairn/engine/control/cluster"
+	"cairn/engine/control/endpoints"
+	"cairn/engine/control/health"
+	"cairn/engine/control/local"
 	"cairn/platform/discovery"
 	"cairn/platform/identity"
 )

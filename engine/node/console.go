@@ -5,14 +5,14 @@ import (
 	"slices"
 	"time"
 
-	"cairn/engine/access"
-	"cairn/engine/console"
-	"cairn/engine/internal/control/admin"
-	"cairn/engine/internal/control/local"
-	"cairn/engine/internal/control/metastore"
-	"cairn/engine/internal/control/rescue"
+	"cairn/engine/auth"
+	"cairn/engine/control/admin"
+	"cairn/engine/control/local"
+	"cairn/engine/control/metastore"
+	"cairn/engine/control/rescue"
+	"cairn/engine/httpserver"
 	"cairn/platform/discovery"
-	"cairn/platform/door"
+	"cairn/platform/listen"
 )
 
 // sections lists the HTTP routes of all components, in the order of the index page.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"cairn/engine/access"
+	"cairn/engine/auth"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"

@@ -2,10 +2,10 @@ package node
 
 import (
 	"cairn/engine/broker"
-	"cairn/engine/datadir"
+	"cairn/engine/control/bootstrap/formation"
 	"cairn/engine/ensemble/spool"
 	"cairn/engine/ensemble/zkserver/zoocfg"
-	"cairn/engine/formation"
+	"cairn/engine/storage/datadir"
 )
 
 // Kafka configures the broker.

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cairn/engine/broker"
-	"cairn/engine/broker/catalog"
+	"cairn/engine/kafka/catalog"
 	"cairn/platform/vfs"
 )
 

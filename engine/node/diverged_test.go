@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"cairn/engine/broker/scrub"
 	"cairn/engine/ensemble"
-	"cairn/engine/internal/storage/scrub"
 )
 
 // Node 2 loses the writes that only node 1 shares, and forms a quorum with node 3. Node 1 has invited

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"cairn/engine/doctor"
-	"cairn/engine/internal/control/health"
+	"cairn/engine/control/doctor"
+	"cairn/engine/control/health"
 )
 
 // Load balancers send nobody to a node without a quorum, and doctor names who is missing.

@@ -4,16 +4,16 @@ import (
 	"fmt"
 	"path"
 
-	"cairn/engine/broker/catalog"
+	"cairn/engine/control/accounts"
+	"cairn/engine/control/bootstrap/formation"
+	"cairn/engine/control/cluster"
+	"cairn/engine/control/metastore"
+	"cairn/engine/control/zkconfig"
 	"cairn/engine/ensemble"
 	"cairn/engine/ensemble/quorum"
 	"cairn/engine/ensemble/spool"
-	"cairn/engine/formation"
-	"cairn/engine/internal/control/accounts"
-	"cairn/engine/internal/control/cluster"
-	"cairn/engine/internal/control/metastore"
-	"cairn/engine/internal/control/zkconfig"
-	"cairn/engine/internal/services"
+	"cairn/engine/kafka/catalog"
+	"cairn/engine/services"
 )
 
 // openSpool sets up backup and restore. A backup holds the clients' znodes, and can also include

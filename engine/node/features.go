@@ -1,8 +1,8 @@
 package node
 
 import (
-	"cairn/engine/internal/control/features"
-	"cairn/engine/internal/feature"
+	"cairn/engine/base/feature"
+	"cairn/engine/control/features"
 )
 
 // openFeatures starts tracking the members' features. It must precede every step that checks one.

@@ -13,9 +13,9 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
-	"cairn/engine/datadir"
-	"cairn/engine/doctor"
+	"cairn/engine/control/doctor"
 	"cairn/engine/ensemble/zkserver/zoocfg"
+	"cairn/engine/storage/datadir"
 	"cairn/platform/loopback"
 )
 

@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"cairn/engine/access"
-	"cairn/internal/timetest"
+	"cairn/engine/auth"
 	"cairn/platform/identity"
+	"cairn/platform/timetest"
 )
 
 // Whoever knows the cluster's secret makes its first user from elsewhere, and learns how to know the

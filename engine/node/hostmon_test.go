@@ -10,8 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"cairn/engine/doctor"
-	"cairn/engine/internal/control/hostmon"
+	"cairn/engine/control/doctor"
+	"cairn/engine/control/hostmon"
 	"cairn/platform/host"
 	"cairn/platform/host/specimen"
 	"cairn/platform/observe"

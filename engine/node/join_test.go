@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cairn/engine/broker"
+	"cairn/engine/control/bootstrap/formation"
 	"cairn/engine/ensemble"
-	"cairn/engine/formation"
 )
 
 // joined configures box id as one of several that name each other's addresses.

@@ -14,10 +14,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"cairn/engine/control/cluster"
+	"cairn/engine/control/metastore"
 	"cairn/engine/ensemble"
 	"cairn/engine/ensemble/jute"
-	"cairn/engine/internal/control/cluster"
-	"cairn/engine/internal/control/metastore"
 	"cairn/platform/identity"
 )
 

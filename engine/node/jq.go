@@ -3,10 +3,10 @@ package node
 import (
 	"errors"
 
-	"cairn/engine/api/recordfmt"
-	"cairn/engine/internal/servicekit/offer"
-	"cairn/engine/internal/servicekit/service"
-	"cairn/engine/internal/services"
+	"cairn/engine/format/recordfmt"
+	"cairn/engine/servicekit/offer"
+	"cairn/engine/servicekit/service"
+	"cairn/engine/services"
 )
 
 // CompileJQ compiles an expression as a transform's jq step does. The program runs in the calling

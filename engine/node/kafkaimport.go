@@ -4,10 +4,10 @@ import (
 	"context"
 	"slices"
 
+	"cairn/engine/auth/policy"
 	"cairn/engine/broker"
-	"cairn/engine/internal/auth/policy"
-	"cairn/engine/internal/control/backup"
-	"cairn/engine/internal/servicekit/kafkaimport"
+	"cairn/engine/control/backup"
+	"cairn/engine/servicekit/kafkaimport"
 )
 
 type (

@@ -5,14 +5,14 @@ import (
 	"io"
 	"net"
 
+	"cairn/engine/control/bind"
+	"cairn/engine/control/claim"
+	"cairn/engine/control/linkguard"
+	"cairn/engine/control/transport"
 	"cairn/engine/ensemble"
-	"cairn/engine/internal/control/bind"
-	"cairn/engine/internal/control/claim"
-	"cairn/engine/internal/control/linkguard"
-	"cairn/engine/internal/control/transport"
 	"cairn/engine/link"
 	"cairn/platform/descriptors"
-	"cairn/platform/door"
+	"cairn/platform/listen"
 )
 
 // Link is the transport between nodes. The production implementation is link.Link, which documents

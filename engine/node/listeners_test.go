@@ -8,7 +8,7 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
-	"cairn/internal/timetest"
+	"cairn/platform/timetest"
 )
 
 // moveAll changes the port of every server, and the first one's for clients, in one change of the

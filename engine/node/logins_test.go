@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
-	"cairn/engine/access"
+	"cairn/engine/auth"
 	"cairn/platform/loopback"
 )
 

@@ -19,14 +19,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"cairn/engine/base/limits"
 	"cairn/engine/broker"
-	"cairn/engine/broker/catalog"
-	"cairn/engine/datadir"
-	"cairn/engine/limits"
-	"cairn/internal/timetest"
+	"cairn/engine/kafka/catalog"
+	"cairn/engine/storage/datadir"
 	"cairn/platform/clock"
 	"cairn/platform/mailbox"
 	"cairn/platform/observe"
+	"cairn/platform/timetest"
 	"cairn/platform/vfs"
 )
 

@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"path"
 
-	"cairn/engine/datadir"
+	"cairn/engine/control/cluster"
 	"cairn/engine/ensemble"
 	"cairn/engine/ensemble/znode"
-	"cairn/engine/internal/control/cluster"
+	"cairn/engine/storage/datadir"
 	"cairn/platform/identity"
 )
 

@@ -9,12 +9,12 @@ import (
 	"time"
 
 	"cairn/engine/broker"
-	"cairn/engine/broker/catalog"
-	"cairn/engine/broker/settings"
-	"cairn/engine/datadir"
-	"cairn/engine/internal/control/cluster"
-	"cairn/engine/internal/control/metastore"
-	"cairn/engine/internal/storage/ownership"
+	"cairn/engine/control/cluster"
+	"cairn/engine/control/metastore"
+	"cairn/engine/kafka/catalog"
+	"cairn/engine/kafka/settings"
+	"cairn/engine/storage/datadir"
+	"cairn/engine/storage/ownership"
 	"cairn/platform/vfs"
 )
 

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"cairn/engine/internal/storage/damage"
+	"cairn/engine/storage/damage"
 	"cairn/platform/vfs"
 )
 

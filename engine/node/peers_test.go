@@ -14,13 +14,13 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
+	"cairn/engine/control/bootstrap/formation"
 	"cairn/engine/ensemble/quorum"
-	"cairn/engine/formation"
 	"cairn/engine/link"
-	"cairn/internal/timetest"
 	"cairn/platform/discovery"
 	"cairn/platform/loopback"
 	"cairn/platform/observe"
+	"cairn/platform/timetest"
 	"cairn/platform/unixsocket"
 	"cairn/platform/vfs"
 )

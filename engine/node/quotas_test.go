@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"cairn/engine/access/quota"
+	"cairn/engine/auth/quota"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cairn/engine/broker/replica"
-	"cairn/engine/broker/settings"
+	"cairn/engine/kafka/settings"
 )
 
 // A consumer reads from the replica in its rack (KIP-392), and waits there for more.

@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"cairn/engine/broker"
-	"cairn/engine/broker/catalog"
 	"cairn/engine/broker/controller"
+	"cairn/engine/kafka/catalog"
 )
 
 // rebalance asks a box's HTTP door how it stands.

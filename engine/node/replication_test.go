@@ -12,9 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cairn/engine/broker"
-	"cairn/engine/broker/batch"
-	"cairn/engine/broker/catalog"
 	"cairn/engine/broker/replica"
+	"cairn/engine/kafka/batch"
+	"cairn/engine/kafka/catalog"
 )
 
 // threeBrokers are servers 1 to 3 with a broker each.

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"cairn/engine/access"
-	"cairn/engine/console"
+	"cairn/engine/auth"
+	"cairn/engine/httpserver"
 	"cairn/platform/appliance/status"
 )
 

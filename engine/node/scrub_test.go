@@ -15,11 +15,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"cairn/engine/broker/batch"
-	"cairn/engine/broker/seglog"
-	"cairn/engine/doctor"
-	"cairn/engine/internal/storage/damage"
-	"cairn/engine/internal/storage/scrub"
+	"cairn/engine/broker/scrub"
+	"cairn/engine/control/doctor"
+	"cairn/engine/kafka/batch"
+	"cairn/engine/storage/damage"
+	"cairn/engine/storage/seglog"
 	"cairn/platform/vfs"
 )
 

@@ -1,8 +1,8 @@
 package node
 
 import (
-	"cairn/engine/internal/control/cluster"
-	"cairn/engine/internal/control/security"
+	"cairn/engine/control/cluster"
+	"cairn/engine/control/security"
 	"cairn/platform/vfs"
 )
 

@@ -4,10 +4,10 @@ import (
 	"errors"
 	"slices"
 
-	"cairn/engine/internal/control/listener"
-	"cairn/engine/internal/servicekit/offer"
-	"cairn/engine/internal/servicekit/service"
-	"cairn/engine/internal/services"
+	"cairn/engine/control/listener"
+	"cairn/engine/servicekit/offer"
+	"cairn/engine/servicekit/service"
+	"cairn/engine/services"
 	"cairn/platform/appliance/status"
 )
 

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"cairn/engine/datadir"
-	"cairn/engine/doctor"
+	"cairn/engine/control/doctor"
+	"cairn/engine/storage/datadir"
 	"cairn/platform/loopback"
 	"cairn/platform/observe"
 )

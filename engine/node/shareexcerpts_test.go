@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"cairn/internal/timetest"
+	"cairn/platform/timetest"
 )
 
 // 100 jobs of 200 bytes from one large batch transfer less than that batch, with every codec.

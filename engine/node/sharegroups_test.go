@@ -20,7 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cairn/engine/broker"
-	"cairn/internal/timetest"
+	"cairn/platform/timetest"
 	"cairn/platform/unixsocket"
 )
 

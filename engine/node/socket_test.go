@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"cairn/engine/access"
-	"cairn/engine/console"
+	"cairn/engine/auth"
+	"cairn/engine/httpserver"
 	"cairn/platform/unixsocket"
 )
 

@@ -14,9 +14,9 @@ import (
 	"github.com/go-zookeeper/zk"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"cairn/engine/access"
+	"cairn/engine/auth"
 	"cairn/engine/ensemble"
-	"cairn/engine/ensemble/carry"
+	"cairn/engine/ensemble/dump"
 	"cairn/engine/ensemble/jute"
 	"cairn/engine/ensemble/spool"
 	"cairn/engine/ensemble/znode"

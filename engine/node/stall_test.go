@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"cairn/engine/broker"
-	"cairn/engine/doctor"
+	"cairn/engine/control/doctor"
 	"cairn/platform/vfs"
 
 	"github.com/go-zookeeper/zk"

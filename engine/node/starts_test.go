@@ -10,11 +10,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"cairn/engine/broker/catalog"
 	"cairn/engine/broker/controller"
 	"cairn/engine/broker/kafkaserver"
 	"cairn/engine/broker/replica"
 	"cairn/engine/broker/trim"
+	"cairn/engine/kafka/catalog"
 )
 
 // deleteRecords asks for the deletion of what is before an offset in each partition of topic t, and

@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cairn/engine/broker"
-	"cairn/engine/broker/seglog"
-	"cairn/engine/internal/control/accounts"
+	"cairn/engine/control/accounts"
+	"cairn/engine/storage/seglog"
 	"cairn/platform/vfs"
 )
 

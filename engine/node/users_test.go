@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"cairn/engine/access"
-	"cairn/engine/datadir"
+	"cairn/engine/auth"
+	"cairn/engine/storage/datadir"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"

@@ -4,13 +4,13 @@ import (
 	"slices"
 	"time"
 
-	"cairn/engine/access"
-	"cairn/engine/console"
-	"cairn/engine/internal/control/admin"
-	"cairn/engine/internal/control/local"
-	"cairn/engine/internal/control/rescue"
-	"cairn/engine/internal/servicekit/api"
-	"cairn/engine/internal/services"
+	"cairn/engine/auth"
+	"cairn/engine/control/admin"
+	"cairn/engine/control/local"
+	"cairn/engine/control/rescue"
+	"cairn/engine/httpserver"
+	"cairn/engine/servicekit/route"
+	"cairn/engine/services"
 	"cairn/platform/identity"
 )
 

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"cairn/engine/console"
+	"cairn/engine/httpserver"
 	"cairn/platform/appliance/status"
 	"cairn/platform/identity"
 	"cairn/platform/loopback"

@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"path"
 
+	"cairn/engine/base/plural"
 	"cairn/engine/broker"
-	"cairn/engine/broker/seglog"
-	"cairn/engine/internal/plural"
+	"cairn/engine/storage/seglog"
 )
 
 // Witness configures a node that votes and stores the replicated tree, but stores no partitions and

@@ -11,12 +11,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"cairn/engine/access"
+	"cairn/engine/auth"
 	"cairn/engine/broker"
-	"cairn/engine/doctor"
+	"cairn/engine/control/doctor"
+	"cairn/engine/control/metastore"
 	"cairn/engine/ensemble"
 	"cairn/engine/ensemble/jute"
-	"cairn/engine/internal/control/metastore"
 )
 
 // withWitness configures three voters. Node 1, which campaigns first in a new cluster, is the witness.

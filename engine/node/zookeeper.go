@@ -1,9 +1,9 @@
 package node
 
 import (
-	"cairn/engine/internal/control/builddate"
-	"cairn/engine/internal/control/zkconfig"
-	"cairn/engine/internal/control/zkservice"
+	"cairn/engine/control/builddate"
+	"cairn/engine/control/zkconfig"
+	"cairn/engine/control/zkservice"
 )
 
 // checkZooCfg logs the zoo.cfg settings that cairn ignores. It fails instead if ignoring one would

@@ -7,11 +7,11 @@ import (
 	"strings"
 	"testing"
 
+	"cairn/engine/base/limits"
+	"cairn/engine/control/zkconfig"
 	"cairn/engine/ensemble"
 	"cairn/engine/ensemble/zkserver"
 	"cairn/engine/ensemble/zkserver/zoocfg"
-	"cairn/engine/internal/control/zkconfig"
-	"cairn/engine/limits"
 )
 
 // three are the server lines that settings of an ensemble need beside them.

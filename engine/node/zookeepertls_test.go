@@ -14,8 +14,8 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
-	"cairn/engine/access"
-	"cairn/engine/internal/control/zkconfig"
+	"cairn/engine/auth"
+	"cairn/engine/control/zkconfig"
 )
 
 // overTLS is a session of go-zookeeper.

@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"cairn/engine/broker/batch"
-	"cairn/engine/internal/storage/budget"
+	"cairn/engine/broker/budget"
+	"cairn/engine/kafka/batch"
 	"cairn/engine/node"
 )
 

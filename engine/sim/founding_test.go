@@ -10,10 +10,10 @@ import (
 	"testing"
 	"time"
 
-	"cairn/engine/datadir"
 	"cairn/engine/ensemble/raftlog/powercut"
 	boxlink "cairn/engine/link"
 	"cairn/engine/node"
+	"cairn/engine/storage/datadir"
 	"cairn/platform/identity"
 	"cairn/platform/vfs"
 )

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"cairn/engine/broker/replica"
-	"cairn/engine/broker/seglog"
-	"cairn/engine/internal/storage/journal"
 	"cairn/engine/node"
+	"cairn/engine/storage/journal"
+	"cairn/engine/storage/seglog"
 )
 
 // journals is the part of a run that concerns the commit journals of the log directories.

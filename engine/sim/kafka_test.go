@@ -3,8 +3,8 @@ package sim
 import (
 	"testing"
 
-	"cairn/engine/broker/catalog"
 	"cairn/engine/broker/replica"
+	"cairn/engine/kafka/catalog"
 	"cairn/engine/node"
 )
 

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"cairn/engine/broker/batch"
+	"cairn/engine/kafka/batch"
 )
 
 // reader reads what was committed, as clients with isolation.level=read_committed do: brokers stop

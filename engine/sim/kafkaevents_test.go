@@ -11,11 +11,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"cairn/engine/broker/batch"
-	"cairn/engine/broker/catalog"
+	"cairn/engine/base/limits"
 	"cairn/engine/broker/replica"
-	"cairn/engine/internal/storage/keyindex"
-	"cairn/engine/limits"
+	"cairn/engine/kafka/batch"
+	"cairn/engine/kafka/catalog"
+	"cairn/engine/storage/keyindex"
 )
 
 // Writers race on a topic with conditional appends, under all faults and while its replicas move.

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"cairn/engine/broker/replica"
-	"cairn/engine/broker/seglog"
 	"cairn/engine/ensemble/raftlog/powercut"
+	"cairn/engine/storage/seglog"
 	"cairn/platform/vfs"
 )
 

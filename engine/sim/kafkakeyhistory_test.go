@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 
-	"cairn/engine/broker/batch"
 	"cairn/engine/broker/replica"
-	"cairn/engine/broker/seglog"
+	"cairn/engine/kafka/batch"
+	"cairn/engine/storage/seglog"
 )
 
 // keyHistory is everything that was ever acknowledged in a compacted partition. It is read from the

@@ -7,8 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"cairn/engine/broker/batch"
-	"cairn/engine/broker/catalog"
+	"cairn/engine/kafka/batch"
+	"cairn/engine/kafka/catalog"
 )
 
 // keyedTopic is compacted, and has one partition.

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"cairn/engine/broker/batch"
+	"cairn/engine/kafka/batch"
 )
 
 // producer is an idempotent producer (KIP-98): several batches of a partition are on their way at a

@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"cairn/engine/broker/catalog"
 	"cairn/engine/broker/replica"
+	"cairn/engine/kafka/catalog"
 )
 
 const (

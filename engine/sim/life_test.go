@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"cairn/engine/broker/catalog"
-	"cairn/engine/doctor"
+	"cairn/engine/control/doctor"
+	"cairn/engine/kafka/catalog"
 )
 
 // The events of TestOrdinaryLife.

@@ -11,7 +11,7 @@ import (
 
 	"cairn/engine/ensemble"
 	boxlink "cairn/engine/link"
-	boxdoor "cairn/platform/door"
+	boxdoor "cairn/platform/listen"
 )
 
 // link is one process's end of the network: node.Link, with the promises of link.Link. What blocks

@@ -8,10 +8,10 @@ import (
 	"strings"
 	"time"
 
-	"cairn/engine/broker/batch"
 	"cairn/engine/broker/replica"
-	"cairn/engine/broker/seglog"
-	"cairn/engine/internal/storage/damage"
+	"cairn/engine/kafka/batch"
+	"cairn/engine/storage/damage"
+	"cairn/engine/storage/seglog"
 	"cairn/platform/vfs"
 )
 

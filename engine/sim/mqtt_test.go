@@ -7,11 +7,11 @@ import (
 	"time"
 
 	"cairn/engine/broker"
-	"cairn/engine/broker/catalog"
 	"cairn/engine/ensemble/raftlog/powercut"
-	"cairn/engine/internal/services/mqtt/devicetest"
-	"cairn/engine/internal/services/mqtt/packet"
+	"cairn/engine/kafka/catalog"
 	"cairn/engine/node"
+	"cairn/engine/services/mqtt/devicetest"
+	"cairn/engine/services/mqtt/packet"
 )
 
 const (

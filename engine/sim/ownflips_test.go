@@ -9,9 +9,9 @@ import (
 
 	"cairn/engine/ensemble"
 	"cairn/engine/ensemble/raftlog"
-	"cairn/engine/internal/storage/damage"
-	"cairn/engine/internal/storage/smallfile"
-	"cairn/internal/timetest"
+	"cairn/engine/storage/damage"
+	"cairn/engine/storage/smallfile"
+	"cairn/platform/timetest"
 	"cairn/platform/vfs"
 )
 

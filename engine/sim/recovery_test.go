@@ -7,11 +7,11 @@ import (
 	"slices"
 	"strings"
 
-	"cairn/engine/broker/batch"
-	"cairn/engine/broker/catalog"
 	"cairn/engine/broker/replica"
-	"cairn/engine/broker/seglog"
-	"cairn/engine/internal/storage/journal"
+	"cairn/engine/kafka/batch"
+	"cairn/engine/kafka/catalog"
+	"cairn/engine/storage/journal"
+	"cairn/engine/storage/seglog"
 	"cairn/platform/syncer"
 	"cairn/platform/vfs"
 )

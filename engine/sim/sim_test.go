@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"cairn/engine/ensemble/zkserver"
-	"cairn/internal/timetest"
+	"cairn/platform/timetest"
 )
 
 var (

@@ -6,8 +6,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"cairn/engine/broker/batch"
 	"cairn/engine/broker/replica"
+	"cairn/engine/kafka/batch"
 )
 
 const (

@@ -13,7 +13,7 @@ import (
 	"cairn/engine/broker/replica"
 	"cairn/engine/ensemble/raftlog/powercut"
 	"cairn/engine/node"
-	"cairn/internal/timetest"
+	"cairn/platform/timetest"
 	"cairn/platform/vfs"
 )
 

@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"cairn/engine/doctor"
+	"cairn/engine/control/doctor"
 )
 
 const (

@@ -12,10 +12,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"cairn/engine/base/limits"
 	"cairn/engine/ensemble"
 	"cairn/engine/ensemble/jute"
 	"cairn/engine/ensemble/zkserver"
-	"cairn/engine/limits"
 	"cairn/engine/node"
 	"cairn/engine/sim/history"
 	"cairn/platform/clock"

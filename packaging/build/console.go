@@ -13,7 +13,7 @@ import (
 )
 
 // consoleDir holds the web console, whose libraries and fonts are embedded in the binary.
-const consoleDir = "engine/internal/services/ui"
+const consoleDir = "engine/services/console"
 
 func (r *release) consoleLicences() ([]byte, error) {
 	file, err := os.ReadFile(filepath.Join(r.root, consoleDir, "dist", "licenses.txt.gz"))

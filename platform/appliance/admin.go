@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"cairn/platform/appliance/internal/setup"
+	"cairn/platform/appliance/setup"
 )
 
 // makeAdmin creates the admin that the settings name, unless the cluster already has an admin.

@@ -14,7 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"cairn/platform/appliance/internal/bootlog"
+	"cairn/platform/appliance/bootlog"
 	"cairn/platform/host"
 )
 

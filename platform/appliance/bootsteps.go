@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	"cairn/platform/appliance/internal/boot"
+	"cairn/platform/appliance/boot"
 	"cairn/platform/appliance/slot"
 )
 

@@ -6,10 +6,10 @@ import (
 	"os"
 	"time"
 
-	"cairn/platform/appliance/internal/setup"
-	"cairn/platform/appliance/internal/webserver"
 	"cairn/platform/appliance/settings"
+	"cairn/platform/appliance/setup"
 	"cairn/platform/appliance/status"
+	"cairn/platform/appliance/webserver"
 )
 
 // serveBrowsers owns port 80 while the node runs. The port has the setup for as long as that is

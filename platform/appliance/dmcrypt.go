@@ -13,8 +13,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"cairn/platform/appliance/bundle"
-	"cairn/platform/appliance/internal/luks"
-	"cairn/platform/appliance/internal/vault"
+	"cairn/platform/appliance/luks"
+	"cairn/platform/appliance/vault"
 )
 
 // mapping is the name of a dm-crypt device.

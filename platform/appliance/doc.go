@@ -11,7 +11,7 @@
 //  3. It arms a watchdog, which reboots the machine if the boot or the node hangs (guard.go,
 //     watchdog.go).
 //  4. It finds the boot disk (disk.go, boot.go).
-//  5. It takes the steps that package internal/boot chooses (bootsteps.go). They finish an update
+//  5. It takes the steps that package boot chooses (bootsteps.go). They finish an update
 //     (versions.go), a factory reset (reset.go) or a move (moves.go), unlock or encrypt the data
 //     (encrypted.go, encrypt.go), load the settings (settings.go), start the network (connect.go), and
 //     wait for the owner of a new machine (setup.go).

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"cairn/platform/appliance/internal/drivers"
+	"cairn/platform/appliance/drivers"
 	"cairn/platform/appliance/kmodule"
 	"cairn/platform/host"
 )

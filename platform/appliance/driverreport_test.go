@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"cairn/platform/appliance/internal/drivers"
+	"cairn/platform/appliance/drivers"
 	"cairn/platform/appliance/kmodule"
 )
 

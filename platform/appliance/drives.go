@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"cairn/platform/appliance/gpt"
-	"cairn/platform/appliance/internal/move"
+	"cairn/platform/appliance/move"
 )
 
 // drives is the machine's disks, as sysfs and the device files show them.

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"cairn/platform/appliance/gpt"
-	"cairn/platform/appliance/internal/move"
+	"cairn/platform/appliance/move"
 )
 
 func writeTree(t *testing.T, root string, files map[string]string) {

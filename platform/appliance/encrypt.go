@@ -12,12 +12,12 @@ import (
 
 	"cairn/platform/appliance/claim"
 	"cairn/platform/appliance/ext4"
-	"cairn/platform/appliance/internal/luks"
-	"cairn/platform/appliance/internal/move"
-	"cairn/platform/appliance/internal/setup"
-	"cairn/platform/appliance/internal/vault"
+	"cairn/platform/appliance/luks"
+	"cairn/platform/appliance/move"
 	"cairn/platform/appliance/settings"
+	"cairn/platform/appliance/setup"
 	"cairn/platform/appliance/status"
+	"cairn/platform/appliance/vault"
 	"cairn/platform/vfs"
 )
 

@@ -11,11 +11,11 @@ import (
 	"time"
 
 	"cairn/platform/appliance/ext4"
-	"cairn/platform/appliance/internal/luks"
-	"cairn/platform/appliance/internal/move"
-	"cairn/platform/appliance/internal/tpm"
-	"cairn/platform/appliance/internal/vault"
+	"cairn/platform/appliance/luks"
+	"cairn/platform/appliance/move"
 	"cairn/platform/appliance/settings"
+	"cairn/platform/appliance/tpm"
+	"cairn/platform/appliance/vault"
 	"cairn/platform/plaintext"
 )
 

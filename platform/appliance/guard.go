@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"cairn/platform/appliance/internal/bootlog"
+	"cairn/platform/appliance/bootlog"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"cairn/platform/appliance/internal/move"
+	"cairn/platform/appliance/move"
 )
 
 const (

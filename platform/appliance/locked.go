@@ -14,11 +14,11 @@ import (
 	"time"
 
 	"cairn/platform/appliance/claim"
-	"cairn/platform/appliance/internal/unlock"
-	"cairn/platform/appliance/internal/vault"
-	"cairn/platform/appliance/internal/webserver"
 	"cairn/platform/appliance/settings"
 	"cairn/platform/appliance/slot"
+	"cairn/platform/appliance/unlock"
+	"cairn/platform/appliance/vault"
+	"cairn/platform/appliance/webserver"
 	"cairn/platform/discovery"
 )
 

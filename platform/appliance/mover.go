@@ -12,14 +12,14 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"cairn/platform/appliance/boot"
 	"cairn/platform/appliance/gpt"
-	"cairn/platform/appliance/internal/boot"
-	"cairn/platform/appliance/internal/luks"
-	"cairn/platform/appliance/internal/move"
-	"cairn/platform/appliance/internal/treecopy"
-	"cairn/platform/appliance/internal/vault"
+	"cairn/platform/appliance/luks"
+	"cairn/platform/appliance/move"
 	"cairn/platform/appliance/settings"
 	"cairn/platform/appliance/status"
+	"cairn/platform/appliance/treecopy"
+	"cairn/platform/appliance/vault"
 	"cairn/platform/vfs"
 )
 

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"cairn/platform/appliance/internal/boot"
-	"cairn/platform/appliance/internal/move"
+	"cairn/platform/appliance/boot"
+	"cairn/platform/appliance/move"
 	"cairn/platform/appliance/settings"
 	"cairn/platform/appliance/status"
 )

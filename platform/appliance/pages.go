@@ -8,7 +8,7 @@ import (
 	"os"
 	"time"
 
-	"cairn/platform/appliance/internal/secureboot"
+	"cairn/platform/appliance/secureboot"
 	"cairn/platform/appliance/status"
 	"cairn/platform/plaintext"
 )

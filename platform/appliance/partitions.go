@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"cairn/platform/appliance/gpt"
-	"cairn/platform/appliance/internal/move"
+	"cairn/platform/appliance/move"
 	"cairn/platform/appliance/status"
 	"cairn/platform/host"
 )

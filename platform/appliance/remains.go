@@ -10,8 +10,8 @@ import (
 
 	"cairn/platform/appliance/ext4"
 	"cairn/platform/appliance/gpt"
-	"cairn/platform/appliance/internal/luks"
-	"cairn/platform/appliance/internal/vault"
+	"cairn/platform/appliance/luks"
+	"cairn/platform/appliance/vault"
 	"cairn/platform/vfs"
 )
 

@@ -32,7 +32,7 @@ func (m *machine) confirmSettings() error {
 	return nil
 }
 
-// dropStaleCopies removes each checksummed copy (engine/internal/storage/smallfile) that is older than its
+// dropStaleCopies removes each checksummed copy (engine/storage/smallfile) that is older than its
 // file. The node always writes the copy last, so a release that knows no copies has changed such a
 // file after a rollback. The node would mistake a change of a few bits, such as one digit of an
 // address, for corruption and revert it.

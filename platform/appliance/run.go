@@ -16,11 +16,11 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"cairn/platform/appliance/boot"
 	"cairn/platform/appliance/firstboot"
-	"cairn/platform/appliance/internal/boot"
-	"cairn/platform/appliance/internal/setup"
 	"cairn/platform/appliance/network"
 	"cairn/platform/appliance/settings"
+	"cairn/platform/appliance/setup"
 	"cairn/platform/appliance/status"
 	"cairn/platform/identity"
 )

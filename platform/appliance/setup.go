@@ -19,9 +19,9 @@ import (
 	"cairn/platform/appliance/claim"
 	"cairn/platform/appliance/firstboot"
 	"cairn/platform/appliance/gpt"
-	"cairn/platform/appliance/internal/move"
-	"cairn/platform/appliance/internal/setup"
+	"cairn/platform/appliance/move"
 	"cairn/platform/appliance/settings"
+	"cairn/platform/appliance/setup"
 	"cairn/platform/unixsocket"
 	"cairn/platform/vfs"
 )

@@ -16,11 +16,11 @@ import (
 	"golang.org/x/sys/unix"
 
 	"cairn/platform/appliance/firstboot"
-	"cairn/platform/appliance/internal/unlock"
-	"cairn/platform/appliance/internal/vault"
-	"cairn/platform/appliance/internal/webserver"
 	"cairn/platform/appliance/settings"
 	"cairn/platform/appliance/status"
+	"cairn/platform/appliance/unlock"
+	"cairn/platform/appliance/vault"
+	"cairn/platform/appliance/webserver"
 	"cairn/platform/discovery"
 	"cairn/platform/vfs"
 )

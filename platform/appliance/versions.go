@@ -11,7 +11,7 @@ import (
 
 	"cairn/platform/appliance/bundle"
 	"cairn/platform/appliance/gpt"
-	"cairn/platform/appliance/internal/secureboot"
+	"cairn/platform/appliance/secureboot"
 	"cairn/platform/appliance/slot"
 	"cairn/platform/appliance/status"
 	"cairn/platform/appliance/update"

@@ -13,7 +13,7 @@ import (
 
 	"github.com/miekg/dns"
 
-	"cairn/platform/internal/uplinkonly"
+	"cairn/platform/uplinkonly"
 )
 
 // Limits of one query.

@@ -18,7 +18,7 @@ import (
 
 	"github.com/vishvananda/netlink"
 
-	"cairn/platform/internal/arp"
+	"cairn/platform/arp"
 )
 
 // Lifetime is how long the kernel keeps the address after Hold, also if the process has crashed.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/vishvananda/netlink"
 
-	"cairn/platform/internal/uplinkonly"
+	"cairn/platform/uplinkonly"
 )
 
 // Locate finds a connected Ethernet interface for an address. It refuses an address that the machine

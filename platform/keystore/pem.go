@@ -7,7 +7,7 @@ import (
 	"errors"
 	"fmt"
 
-	"cairn/platform/internal/pemtext"
+	"cairn/platform/pemtext"
 )
 
 // readPEM parses the certificates in a PEM file, and also the private keys if the caller asks for

@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"cairn/platform/internal/netconn"
+	"cairn/platform/netconn"
 )
 
 // Delivers reports whether the network currently carries the data written to c. That is the case if

@@ -37,7 +37,7 @@ const (
 	// MissedMax is the number of intervals without a report after which a site is silent.
 	MissedMax = 3
 
-	batchBytesMax = ReportBytesMax + 1<<10
+	BatchBytesMax = ReportBytesMax + 1<<10
 	nameBytesMax  = 64
 )
 
@@ -66,7 +66,7 @@ func SiteOf(topic string) (site string, ok bool) {
 // forever. Compaction would too, but would let a site fill the centre's disk with distinct keys.
 func TopicSettings() map[string]string {
 	return map[string]string{
-		"message.timestamp.type": "LogAppendTime", "compression.type": "producer", "max.message.bytes": strconv.Itoa(batchBytesMax),
+		"message.timestamp.type": "LogAppendTime", "compression.type": "producer", "max.message.bytes": strconv.Itoa(BatchBytesMax),
 		"cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "65536", "segment.bytes": "1048576",
 	}
 }

@@ -12,8 +12,8 @@ import (
 	"cairn/engine/api"
 )
 
-// entriesMax is how many of a topic's last records are kept. They reveal senders that alternate.
-const entriesMax = 12
+// EntriesMax is how many of a topic's last records are kept. They reveal senders that alternate.
+const EntriesMax = 12
 
 // The layout of a record batch (Kafka's DefaultRecordBatch).
 const (
@@ -49,8 +49,8 @@ type Entry struct {
 	Err      error
 }
 
-// addBatches adds the records from Next on. A fetch response may end within a batch.
-func (h *History) addBatches(data []byte) error {
+// AddBatches adds the records from Next on. A fetch response may end within a batch.
+func (h *History) AddBatches(data []byte) error {
 	for len(data) >= batchPrefixBytes {
 		size := batchPrefixBytes + int64(binary.BigEndian.Uint32(data[batchPrefixBytes-4:]))
 		if size > int64(len(data)) {
@@ -100,7 +100,7 @@ func lastEntry(b *kmsg.RecordBatch) Entry {
 // add appends an entry, and reduces the findings of the reports that it supersedes to codes. It
 // modifies no slice or report that a copy of the History may share.
 func (h *History) add(e Entry) {
-	h.Entries = slices.Concat(h.Entries[max(len(h.Entries)+1-entriesMax, 0):], []Entry{e})
+	h.Entries = slices.Concat(h.Entries[max(len(h.Entries)+1-EntriesMax, 0):], []Entry{e})
 	for i, old := range h.Entries[:len(h.Entries)-1] {
 		if r := old.Report; r != nil && len(r.Problems)+len(r.Notes)+len(r.Trust)+len(r.Orders) > 0 && (!r.Quorum || e.Report != nil && e.Report.Quorum) {
 			brief := *r

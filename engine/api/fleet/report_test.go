@@ -89,11 +89,11 @@ func TestBatches(t *testing.T) {
 	record := recordOf(Encode(api.FleetReport{IntervalSeconds: 1}))
 	good := batchOf(0, logAppendTimeBit, record)
 	var h History
-	err := h.addBatches(slices.Concat(good, good, batchOf(1, 0, record), batchOf(2, logAppendTimeBit|1, record), batchOf(3, controlBit, record), good[:30]))
+	err := h.AddBatches(slices.Concat(good, good, batchOf(1, 0, record), batchOf(2, logAppendTimeBit|1, record), batchOf(3, controlBit, record), good[:30]))
 	if e := h.Entries; err != nil || h.Next != 4 || len(e) != 3 || e[0].Report == nil || e[1].Err != errCreateTime || e[2].Err != errCompressed {
 		t.Fatalf("read %+v, %v", h, err)
 	}
-	if good[len(good)-3]++; new(History).addBatches(good) != errCorrupt {
+	if good[len(good)-3]++; new(History).AddBatches(good) != errCorrupt {
 		t.Fatal("an altered batch was accepted")
 	}
 }
@@ -103,10 +103,10 @@ func FuzzBatches(f *testing.F) {
 	f.Add(batchOf(0, logAppendTimeBit, nil))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		var h History
-		if err := h.addBatches(batchOf(0, logAppendTimeBit, data)); err != nil {
+		if err := h.AddBatches(batchOf(0, logAppendTimeBit, data)); err != nil {
 			t.Fatal(err)
 		}
-		_ = h.addBatches(data)
+		_ = h.AddBatches(data)
 		if site := Evaluate([]History{h}, start, Outage{})[0]; site.State == NeverSeen {
 			t.Fatalf("a site with a record is %+v", site)
 		}

@@ -147,7 +147,7 @@ func (h *History) wasBad(index int) bool {
 	if r, found := h.before(index); found {
 		return r == nil || r.ProblemCount > 0 || !r.Quorum
 	}
-	return len(h.Entries) == entriesMax // a site that restarts constantly
+	return len(h.Entries) == EntriesMax // a site that restarts constantly
 }
 
 // before returns the report an interval before an entry. It skips the reports in between, which

@@ -89,7 +89,7 @@ func TestOneClusterIsNeverADuplicate(t *testing.T) {
 			}
 			now += random.IntN(100)
 			h.add(Entry{Received: second(now), Report: &api.FleetReport{IntervalSeconds: 120, Node: int32(node), Sender: fmt.Sprint(senders[node]), Quorum: node == leader}})
-			if state := h.evaluate(second(now), Outage{}).State; state != OK && state != Bad || len(h.Entries) > entriesMax {
+			if state := h.evaluate(second(now), Outage{}).State; state != OK && state != Bad || len(h.Entries) > EntriesMax {
 				t.Fatalf("seed %d: the site is %s, with %d entries", seed, state, len(h.Entries))
 			}
 		}

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"cairn/engine/broker/catalog"
-	"cairn/engine/broker/settings"
+	"cairn/engine/kafka/catalog"
+	"cairn/engine/kafka/settings"
 )
 
 // A replica that has restarted may have lost records that it had acknowledged, because a disk can

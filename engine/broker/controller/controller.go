@@ -6,8 +6,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"cairn/engine/broker/catalog"
-	"cairn/engine/internal/feature"
+	"cairn/engine/base/feature"
+	"cairn/engine/kafka/catalog"
 	"cairn/platform/mailbox"
 	"cairn/platform/observe"
 

@@ -1,6 +1,6 @@
 package controller
 
-import "cairn/engine/broker/catalog"
+import "cairn/engine/kafka/catalog"
 
 // A replica may join the ISR only after the cluster metadata records its log directory (KIP-858).
 // Otherwise the loss of its disk could go unnoticed, and the replica could be recreated empty on

@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"testing"
 
-	"cairn/engine/broker/catalog"
+	"cairn/engine/kafka/catalog"
 )
 
 // Who leads follows these settings. Each has an outcome of its own.

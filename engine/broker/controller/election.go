@@ -3,7 +3,7 @@ package controller
 import (
 	"slices"
 
-	"cairn/engine/broker/catalog"
+	"cairn/engine/kafka/catalog"
 )
 
 // electionKind says which replicas may be elected.

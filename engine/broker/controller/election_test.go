@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"cairn/engine/broker/catalog"
+	"cairn/engine/kafka/catalog"
 )
 
 const (

@@ -3,7 +3,7 @@ package controller
 import (
 	"time"
 
-	"cairn/engine/broker/catalog"
+	"cairn/engine/kafka/catalog"
 )
 
 // PartitionEpoch is a broker's report on one replica's log. Epoch is the log's highest leader

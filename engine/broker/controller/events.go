@@ -4,9 +4,9 @@ import (
 	"errors"
 	"slices"
 
-	"cairn/engine/broker/catalog"
-	"cairn/engine/broker/settings"
-	"cairn/engine/internal/feature"
+	"cairn/engine/base/feature"
+	"cairn/engine/kafka/catalog"
+	"cairn/engine/kafka/settings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )

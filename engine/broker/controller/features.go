@@ -1,8 +1,8 @@
 package controller
 
 import (
-	"cairn/engine/broker/catalog"
-	"cairn/engine/internal/feature"
+	"cairn/engine/base/feature"
+	"cairn/engine/kafka/catalog"
 )
 
 // nodes returns the input for feature checks, as in f.nodes(s).Supports(feature.X, policy). Without

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"cairn/engine/broker/catalog"
+	"cairn/engine/kafka/catalog"
 )
 
 // withReplicatedTopic returns five brokers and the topic t, which acknowledges unflushed records.

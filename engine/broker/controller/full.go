@@ -3,7 +3,7 @@ package controller
 import (
 	"slices"
 
-	"cairn/engine/broker/catalog"
+	"cairn/engine/kafka/catalog"
 )
 
 // staying returns the given ISR without the replicas whose broker is shutting down or whose log

@@ -3,8 +3,8 @@ package controller
 import (
 	"slices"
 
-	"cairn/engine/broker/catalog"
-	"cairn/engine/internal/feature"
+	"cairn/engine/base/feature"
+	"cairn/engine/kafka/catalog"
 )
 
 // A replica that leaves the ISR lacks nothing until the leader commits without it. So after a shutdown

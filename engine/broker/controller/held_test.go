@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"cairn/engine/broker/settings"
+	"cairn/engine/kafka/settings"
 )
 
 func TestAReplicaLeadsAfterAShutdownUnlessItMissedACommit(t *testing.T) {

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"cairn/engine/broker/catalog"
-	"cairn/internal/timetest"
+	"cairn/engine/kafka/catalog"
+	"cairn/platform/timetest"
 )
 
 // linear fails the test if f costs much more than linear work on n items. Quadratic work would cost

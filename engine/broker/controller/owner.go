@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"time"
 
-	"cairn/engine/broker/catalog"
+	"cairn/engine/kafka/catalog"
 	"cairn/platform/clock"
 	"cairn/platform/observe"
 

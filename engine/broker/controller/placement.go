@@ -5,7 +5,7 @@ import (
 	"encoding/binary"
 	"slices"
 
-	"cairn/engine/broker/catalog"
+	"cairn/engine/kafka/catalog"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )

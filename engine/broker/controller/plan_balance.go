@@ -3,8 +3,8 @@ package controller
 import (
 	"time"
 
-	"cairn/engine/broker/catalog"
-	"cairn/engine/broker/settings"
+	"cairn/engine/kafka/catalog"
+	"cairn/engine/kafka/settings"
 )
 
 // Leadership returns to the preferred replicas automatically, as with Kafka's

@@ -7,8 +7,8 @@ import (
 	"strconv"
 	"strings"
 
-	"cairn/engine/broker/catalog"
-	"cairn/engine/broker/settings"
+	"cairn/engine/kafka/catalog"
+	"cairn/engine/kafka/settings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"cairn/engine/broker/catalog"
-	"cairn/engine/broker/settings"
+	"cairn/engine/kafka/catalog"
+	"cairn/engine/kafka/settings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"testing"
 
-	"cairn/engine/broker/catalog"
-	"cairn/engine/internal/feature"
+	"cairn/engine/base/feature"
+	"cairn/engine/kafka/catalog"
 )
 
 func TestANewTopicWaitsForTheBrokersOfAStartingCluster(t *testing.T) {

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"testing"
 
-	"cairn/engine/broker/catalog"
-	"cairn/engine/broker/settings"
+	"cairn/engine/kafka/catalog"
+	"cairn/engine/kafka/settings"
 )
 
 func TestDeletionNeedsOneUnambiguousReference(t *testing.T) {

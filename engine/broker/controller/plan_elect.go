@@ -1,7 +1,7 @@
 package controller
 
 import (
-	"cairn/engine/broker/catalog"
+	"cairn/engine/kafka/catalog"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )

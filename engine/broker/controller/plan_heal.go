@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"cairn/engine/broker/catalog"
-	"cairn/engine/broker/settings"
+	"cairn/engine/kafka/catalog"
+	"cairn/engine/kafka/settings"
 )
 
 // The controller reassigns replicas automatically as the cluster changes:

@@ -4,8 +4,8 @@ import (
 	"maps"
 	"slices"
 
-	"cairn/engine/access/quota"
-	"cairn/engine/broker/catalog"
+	"cairn/engine/auth/quota"
+	"cairn/engine/kafka/catalog"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )

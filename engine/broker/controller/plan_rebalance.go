@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"cairn/engine/broker/catalog"
+	"cairn/engine/kafka/catalog"
 )
 
 // RebalanceControl is a request to pause or resume the automatic rebalancing of replicas and

@@ -3,8 +3,8 @@ package controller
 import (
 	"time"
 
-	"cairn/engine/broker/catalog"
-	"cairn/engine/internal/feature"
+	"cairn/engine/base/feature"
+	"cairn/engine/kafka/catalog"
 )
 
 const (

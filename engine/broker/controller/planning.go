@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"cairn/engine/broker/catalog"
+	"cairn/engine/kafka/catalog"
 )
 
 // plan builds and submits the next metadata transaction (ZooKeeper multi). Topic removals come

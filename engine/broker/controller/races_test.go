@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"cairn/engine/broker/catalog"
+	"cairn/engine/kafka/catalog"
 )
 
 // started is a room whose controller leads, with brokers, behind some commands.

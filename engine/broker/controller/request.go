@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"cairn/engine/broker/catalog"
+	"cairn/engine/kafka/catalog"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )

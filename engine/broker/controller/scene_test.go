@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"cairn/engine/broker/catalog"
+	"cairn/engine/kafka/catalog"
 )
 
 // scene is one moment of the partition t-0, for the tests of single planning rules.

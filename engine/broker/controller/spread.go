@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"cairn/engine/broker/catalog"
+	"cairn/engine/kafka/catalog"
 )
 
 // spread balances replicas, and then preferred leaderships, across the brokers, for example after a

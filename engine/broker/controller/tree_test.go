@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"cairn/engine/broker/catalog"
+	"cairn/engine/kafka/catalog"
 )
 
 // memoryTree is a catalog.Tree of one box: multis are applied when deliver is called, so that tests

@@ -3,7 +3,7 @@ package controller
 import (
 	"slices"
 
-	"cairn/engine/broker/catalog"
+	"cairn/engine/kafka/catalog"
 )
 
 // fullest narrows the candidates for a partition's leadership to those that keep the most old

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"cairn/engine/broker/catalog"
+	"cairn/engine/kafka/catalog"
 )
 
 // A topic that changes to cairn.durability=flushed still has acknowledged records that its replicas

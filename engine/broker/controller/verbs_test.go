@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"cairn/engine/broker/catalog"
+	"cairn/engine/kafka/catalog"
 )
 
 func (r *freeSpace) register(f []string) {

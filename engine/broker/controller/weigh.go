@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"cairn/engine/broker/catalog"
+	"cairn/engine/kafka/catalog"
 )
 
 // Brokers with the same number of replicas can hold very different amounts of data. So when the

@@ -3,7 +3,7 @@ package controller
 import (
 	"testing"
 
-	"cairn/engine/broker/catalog"
+	"cairn/engine/kafka/catalog"
 )
 
 func TestPlansStopWhenTheTransactionIsFull(t *testing.T) {

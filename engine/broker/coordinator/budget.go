@@ -3,9 +3,9 @@ package coordinator
 import (
 	"iter"
 
+	"cairn/engine/broker/budget"
 	"cairn/engine/broker/group"
 	"cairn/engine/broker/txn"
-	"cairn/engine/internal/storage/budget"
 )
 
 // admits reports whether the node's memory use for transactional ids is below the given threshold

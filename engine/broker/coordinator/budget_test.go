@@ -6,10 +6,10 @@ import (
 	"testing"
 	"time"
 
+	"cairn/engine/base/limits"
+	"cairn/engine/broker/budget"
 	"cairn/engine/broker/group"
 	"cairn/engine/broker/txn"
-	"cairn/engine/internal/storage/budget"
-	"cairn/engine/limits"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )

@@ -5,10 +5,10 @@ import (
 	"slices"
 	"time"
 
+	"cairn/engine/base/limits"
+	"cairn/engine/broker/budget"
 	"cairn/engine/broker/group"
-	"cairn/engine/broker/settings"
-	"cairn/engine/internal/storage/budget"
-	"cairn/engine/limits"
+	"cairn/engine/kafka/settings"
 	"cairn/platform/clock"
 	"cairn/platform/mailbox"
 	"cairn/platform/observe"

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"cairn/engine/broker/batch"
 	"cairn/engine/broker/group"
+	"cairn/engine/kafka/batch"
 	"cairn/platform/clock"
 
 	"github.com/twmb/franz-go/pkg/kerr"

@@ -1,6 +1,6 @@
 package coordinator
 
-import "cairn/engine/broker/catalog"
+import "cairn/engine/kafka/catalog"
 
 // PartitionFor returns the partition that a group id or transactional id belongs to, in an internal
 // topic with count partitions. It returns -1 if count is not positive.

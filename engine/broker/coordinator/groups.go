@@ -6,10 +6,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"cairn/engine/broker/batch"
+	"cairn/engine/broker/budget"
 	"cairn/engine/broker/group"
-	"cairn/engine/broker/internal/sharegroup"
-	"cairn/engine/internal/storage/budget"
+	"cairn/engine/broker/share/sharegroup"
+	"cairn/engine/kafka/batch"
 	"cairn/platform/clock"
 	"cairn/platform/observe"
 

@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"cairn/engine/broker/batch"
+	"cairn/engine/base/limits"
 	"cairn/engine/broker/group"
-	"cairn/engine/limits"
+	"cairn/engine/kafka/batch"
 	"cairn/platform/clock"
 	"cairn/platform/mailbox"
 

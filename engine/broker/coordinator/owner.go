@@ -6,8 +6,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"cairn/engine/broker/batch"
-	"cairn/engine/limits"
+	"cairn/engine/base/limits"
+	"cairn/engine/kafka/batch"
 	"cairn/platform/clock"
 	"cairn/platform/mailbox"
 	"cairn/platform/observe"

@@ -11,7 +11,7 @@ import (
 
 	"cairn/engine/broker/partition"
 	"cairn/engine/broker/replica"
-	"cairn/engine/broker/seglog"
+	"cairn/engine/storage/seglog"
 )
 
 // appendTimeout is how long an append may wait for its replicas (offsets.commit.timeout.ms).

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"cairn/engine/broker/batch"
 	"cairn/engine/broker/txn"
+	"cairn/engine/kafka/batch"
 )
 
 // scanner schedules the scans of __transaction_state that read back transactional ids that were

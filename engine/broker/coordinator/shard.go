@@ -4,7 +4,7 @@ import (
 	"iter"
 	"time"
 
-	"cairn/engine/broker/batch"
+	"cairn/engine/kafka/batch"
 	"cairn/platform/clock"
 
 	"github.com/twmb/franz-go/pkg/kerr"

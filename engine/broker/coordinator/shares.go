@@ -3,9 +3,9 @@ package coordinator
 import (
 	"slices"
 
-	"cairn/engine/broker/batch"
 	"cairn/engine/broker/group"
-	"cairn/engine/broker/internal/sharegroup"
+	"cairn/engine/broker/share/sharegroup"
+	"cairn/engine/kafka/batch"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )

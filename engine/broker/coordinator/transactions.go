@@ -8,10 +8,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"cairn/engine/broker/batch"
+	"cairn/engine/base/limits"
+	"cairn/engine/broker/budget"
 	"cairn/engine/broker/txn"
-	"cairn/engine/internal/storage/budget"
-	"cairn/engine/limits"
+	"cairn/engine/kafka/batch"
 	"cairn/platform/clock"
 	"cairn/platform/mailbox"
 	"cairn/platform/observe"

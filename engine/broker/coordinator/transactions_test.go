@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"cairn/engine/base/limits"
 	"cairn/engine/broker/txn"
-	"cairn/engine/limits"
 	"cairn/platform/clock"
 	"cairn/platform/mailbox"
 	"cairn/platform/observe"

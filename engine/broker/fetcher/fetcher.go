@@ -7,7 +7,7 @@ import (
 
 	"cairn/engine/broker/partition"
 	"cairn/engine/broker/replica"
-	"cairn/engine/broker/seglog"
+	"cairn/engine/storage/seglog"
 	"cairn/platform/mailbox"
 	"cairn/platform/observe"
 )

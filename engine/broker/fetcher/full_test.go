@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"cairn/engine/broker/replica"
-	"cairn/engine/broker/seglog"
+	"cairn/engine/storage/seglog"
 	"cairn/platform/observe"
 )
 

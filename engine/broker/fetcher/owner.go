@@ -8,7 +8,7 @@ import (
 
 	"cairn/engine/broker/partition"
 	"cairn/engine/broker/replica"
-	"cairn/engine/broker/seglog"
+	"cairn/engine/storage/seglog"
 	"cairn/platform/clock"
 	"cairn/platform/observe"
 )

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"cairn/engine/broker/replica"
-	"cairn/engine/broker/seglog"
+	"cairn/engine/storage/seglog"
 )
 
 // silentLeaders keep what they are asked.

@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
-	"cairn/engine/broker/batch"
 	"cairn/engine/broker/replica"
-	"cairn/engine/broker/seglog"
+	"cairn/engine/kafka/batch"
+	"cairn/engine/storage/seglog"
 )
 
 // A replica that is throttled and not in sync is copied at the rate; others on the way are not.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"cairn/engine/limits"
+	"cairn/engine/base/limits"
 )
 
 // BenchmarkCommit is the work of one commit of ten partitions, record included, without the append.

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"cairn/engine/limits"
+	"cairn/engine/base/limits"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )

@@ -8,8 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"cairn/engine/broker/batch"
 	"cairn/engine/broker/group/assign"
+	"cairn/engine/kafka/batch"
 )
 
 func TestWhoMayCommitOffsets(t *testing.T) {

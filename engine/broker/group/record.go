@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"cairn/engine/broker/batch"
+	"cairn/engine/kafka/batch"
 )
 
 // Record is one record of __consumer_offsets; a nil Value is a tombstone.

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"testing"
 
-	"cairn/engine/broker/batch"
+	"cairn/engine/kafka/batch"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"cairn/engine/broker/batch"
 	"cairn/engine/broker/group/assign"
+	"cairn/engine/kafka/batch"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )

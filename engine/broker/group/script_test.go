@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"cairn/engine/internal/scripttest"
-	"cairn/engine/limits"
+	"cairn/engine/base/limits"
+	"cairn/platform/scripttest"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"cairn/engine/base/limits"
 	"cairn/engine/broker/group/assign"
-	"cairn/engine/limits"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"pgregory.net/rapid"

@@ -1,8 +1,8 @@
 package group
 
 import (
-	"cairn/engine/broker/batch"
 	"cairn/engine/broker/group/assign"
+	"cairn/engine/kafka/batch"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )

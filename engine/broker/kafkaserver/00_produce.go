@@ -8,13 +8,13 @@ import (
 	"sync/atomic"
 	"time"
 
-	"cairn/engine/access/acl"
-	"cairn/engine/access/quota"
-	"cairn/engine/broker/batch"
-	"cairn/engine/broker/catalog"
+	"cairn/engine/auth/acl"
+	"cairn/engine/auth/quota"
 	"cairn/engine/broker/partition"
 	"cairn/engine/broker/replica"
-	"cairn/engine/broker/seglog"
+	"cairn/engine/kafka/batch"
+	"cairn/engine/kafka/catalog"
+	"cairn/engine/storage/seglog"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"

@@ -6,13 +6,13 @@ import (
 	"sync"
 	"time"
 
-	"cairn/engine/access/acl"
-	"cairn/engine/access/quota"
-	"cairn/engine/broker/catalog"
+	"cairn/engine/auth/acl"
+	"cairn/engine/auth/quota"
 	"cairn/engine/broker/partition"
 	"cairn/engine/broker/replica"
-	"cairn/engine/broker/seglog"
-	"cairn/engine/broker/wire"
+	"cairn/engine/kafka/catalog"
+	"cairn/engine/kafka/wire"
+	"cairn/engine/storage/seglog"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"

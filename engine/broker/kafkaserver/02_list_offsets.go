@@ -1,11 +1,11 @@
 package kafkaserver
 
 import (
-	"cairn/engine/access/acl"
-	"cairn/engine/api/periodquery"
-	"cairn/engine/broker/catalog"
+	"cairn/engine/auth/acl"
 	"cairn/engine/broker/replica"
-	"cairn/engine/broker/wire"
+	"cairn/engine/kafka/catalog"
+	"cairn/engine/kafka/periodquery"
+	"cairn/engine/kafka/wire"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"time"
 
-	"cairn/engine/access/acl"
+	"cairn/engine/auth/acl"
 	"cairn/engine/broker/group"
 
 	"github.com/twmb/franz-go/pkg/kerr"

@@ -3,7 +3,7 @@ package kafkaserver
 import (
 	"fmt"
 
-	"cairn/engine/access/acl"
+	"cairn/engine/auth/acl"
 	"cairn/engine/broker/group"
 
 	"github.com/twmb/franz-go/pkg/kerr"

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"cairn/engine/access"
+	"cairn/engine/auth"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"cairn/engine/broker/catalog"
+	"cairn/engine/kafka/catalog"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"

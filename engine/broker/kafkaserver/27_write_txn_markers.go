@@ -3,7 +3,7 @@ package kafkaserver
 import (
 	"context"
 
-	"cairn/engine/access/acl"
+	"cairn/engine/auth/acl"
 	"cairn/engine/broker/txn"
 
 	"github.com/twmb/franz-go/pkg/kerr"

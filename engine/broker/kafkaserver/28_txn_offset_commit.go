@@ -1,11 +1,11 @@
 package kafkaserver
 
 import (
-	"cairn/engine/access/acl"
-	"cairn/engine/broker/batch"
-	"cairn/engine/broker/catalog"
+	"cairn/engine/auth/acl"
 	"cairn/engine/broker/group"
 	"cairn/engine/broker/txn"
+	"cairn/engine/kafka/batch"
+	"cairn/engine/kafka/catalog"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"

@@ -1,7 +1,7 @@
 package kafkaserver
 
 import (
-	"cairn/engine/access/acl"
+	"cairn/engine/auth/acl"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"

@@ -3,7 +3,7 @@ package kafkaserver
 import (
 	"slices"
 
-	"cairn/engine/access/acl"
+	"cairn/engine/auth/acl"
 	"cairn/engine/broker/controller"
 
 	"github.com/twmb/franz-go/pkg/kmsg"

@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"strconv"
 
-	"cairn/engine/access/acl"
-	"cairn/engine/broker/catalog"
+	"cairn/engine/auth/acl"
 	"cairn/engine/broker/controller"
-	"cairn/engine/broker/settings"
+	"cairn/engine/kafka/catalog"
+	"cairn/engine/kafka/settings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"

@@ -3,7 +3,7 @@ package kafkaserver
 import (
 	"errors"
 
-	"cairn/engine/access"
+	"cairn/engine/auth"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"

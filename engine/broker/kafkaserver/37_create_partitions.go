@@ -1,7 +1,7 @@
 package kafkaserver
 
 import (
-	"cairn/engine/access/acl"
+	"cairn/engine/auth/acl"
 	"cairn/engine/broker/controller"
 
 	"github.com/twmb/franz-go/pkg/kerr"

@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"cairn/engine/access"
-	"cairn/engine/access/acl"
+	"cairn/engine/auth"
+	"cairn/engine/auth/acl"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"

@@ -1,8 +1,8 @@
 package kafkaserver
 
 import (
-	"cairn/engine/access/acl"
-	"cairn/engine/access/quota"
+	"cairn/engine/auth/acl"
+	"cairn/engine/auth/quota"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"

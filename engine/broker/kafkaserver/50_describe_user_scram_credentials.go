@@ -3,8 +3,8 @@ package kafkaserver
 import (
 	"slices"
 
-	"cairn/engine/access"
-	"cairn/engine/access/acl"
+	"cairn/engine/auth"
+	"cairn/engine/auth/acl"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"

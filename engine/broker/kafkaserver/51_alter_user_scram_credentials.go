@@ -5,8 +5,8 @@ import (
 	"errors"
 	"time"
 
-	"cairn/engine/access"
-	"cairn/engine/access/acl"
+	"cairn/engine/auth"
+	"cairn/engine/auth/acl"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"

@@ -7,9 +7,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"cairn/engine/access/acl"
-	"cairn/engine/broker/catalog"
-	"cairn/engine/broker/wire"
+	"cairn/engine/auth/acl"
+	"cairn/engine/kafka/catalog"
+	"cairn/engine/kafka/wire"
 )
 
 // DescribeQuorum (55), versions 0 to 2: describes the metadata quorum, for

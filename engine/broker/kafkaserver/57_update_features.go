@@ -3,7 +3,7 @@ package kafkaserver
 import (
 	"fmt"
 
-	"cairn/engine/access/acl"
+	"cairn/engine/auth/acl"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"

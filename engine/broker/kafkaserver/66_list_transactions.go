@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"cairn/engine/access/acl"
+	"cairn/engine/auth/acl"
 	"cairn/engine/broker/group"
 	"cairn/engine/broker/txn"
 

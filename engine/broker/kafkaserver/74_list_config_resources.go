@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strconv"
 
-	"cairn/engine/access/acl"
+	"cairn/engine/auth/acl"
 	"cairn/engine/broker/controller"
 
 	"github.com/twmb/franz-go/pkg/kerr"

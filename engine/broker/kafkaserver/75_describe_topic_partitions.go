@@ -3,8 +3,8 @@ package kafkaserver
 import (
 	"slices"
 
-	"cairn/engine/access/acl"
-	"cairn/engine/broker/catalog"
+	"cairn/engine/auth/acl"
+	"cairn/engine/kafka/catalog"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"

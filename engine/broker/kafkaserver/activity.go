@@ -5,9 +5,9 @@ import (
 	"net/netip"
 	"strings"
 
-	"cairn/engine/access"
-	"cairn/engine/access/acl"
-	"cairn/engine/internal/auth/activity"
+	"cairn/engine/auth"
+	"cairn/engine/auth/acl"
+	"cairn/engine/auth/activity"
 )
 
 // watchedActions are those that producers and consumers depend on. They include Describe, because a new

@@ -9,10 +9,10 @@ import (
 	"testing"
 	"time"
 
-	"cairn/engine/broker/catalog"
+	"cairn/engine/base/limits"
 	"cairn/engine/broker/controller"
-	"cairn/engine/broker/settings"
-	"cairn/engine/limits"
+	"cairn/engine/kafka/catalog"
+	"cairn/engine/kafka/settings"
 	"cairn/platform/clock"
 	"cairn/platform/observe"
 

@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"cairn/engine/broker/batch"
-	"cairn/engine/limits"
+	"cairn/engine/base/limits"
+	"cairn/engine/kafka/batch"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"

@@ -5,11 +5,11 @@ import (
 	"log/slog"
 	"sync/atomic"
 
-	"cairn/engine/access"
-	"cairn/engine/access/acl"
-	"cairn/engine/broker/catalog"
+	"cairn/engine/auth"
+	"cairn/engine/auth/acl"
+	"cairn/engine/auth/policy"
 	"cairn/engine/broker/controller"
-	"cairn/engine/internal/auth/policy"
+	"cairn/engine/kafka/catalog"
 	"cairn/platform/observe"
 
 	"github.com/twmb/franz-go/pkg/kerr"

@@ -10,11 +10,11 @@ import (
 	"testing"
 	"time"
 
-	"cairn/engine/access"
-	"cairn/engine/access/acl"
-	"cairn/engine/broker/catalog"
+	"cairn/engine/auth"
+	"cairn/engine/auth/acl"
 	"cairn/engine/broker/controller"
-	"cairn/engine/broker/wire"
+	"cairn/engine/kafka/catalog"
+	"cairn/engine/kafka/wire"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"

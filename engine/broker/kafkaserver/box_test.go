@@ -10,15 +10,15 @@ import (
 	"testing/synctest"
 	"time"
 
-	"cairn/engine/broker/catalog"
 	"cairn/engine/broker/fetcher"
 	"cairn/engine/broker/partition"
 	"cairn/engine/broker/remote"
 	"cairn/engine/broker/replica"
-	"cairn/engine/broker/seglog"
-	"cairn/internal/timetest"
+	"cairn/engine/kafka/catalog"
+	"cairn/engine/storage/seglog"
 	"cairn/platform/clock"
 	"cairn/platform/mailbox"
+	"cairn/platform/timetest"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

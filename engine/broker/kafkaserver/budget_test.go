@@ -5,8 +5,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"cairn/engine/broker/wire"
-	"cairn/engine/limits"
+	"cairn/engine/base/limits"
+	"cairn/engine/kafka/wire"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

@@ -4,10 +4,10 @@ import (
 	"context"
 	"time"
 
-	"cairn/engine/access/acl"
-	"cairn/engine/access/quota"
-	"cairn/engine/broker/catalog"
-	"cairn/engine/broker/wire"
+	"cairn/engine/auth/acl"
+	"cairn/engine/auth/quota"
+	"cairn/engine/kafka/catalog"
+	"cairn/engine/kafka/wire"
 	"cairn/platform/sockio"
 
 	"github.com/twmb/franz-go/pkg/kmsg"

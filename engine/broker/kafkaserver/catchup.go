@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"cairn/platform/admission"
-	"cairn/platform/door"
+	"cairn/platform/listen"
 )
 
 // A node that has just started knows no topics, and its users and ACLs may be stale. It receives

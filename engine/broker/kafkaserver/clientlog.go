@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"cairn/engine/broker/wire"
+	"cairn/engine/kafka/wire"
 	"cairn/platform/observe"
 
 	"github.com/twmb/franz-go/pkg/kmsg"

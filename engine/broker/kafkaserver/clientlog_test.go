@@ -10,7 +10,7 @@ import (
 	"sync"
 	"testing"
 
-	"cairn/engine/limits"
+	"cairn/engine/base/limits"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

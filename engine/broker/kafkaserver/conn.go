@@ -15,8 +15,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"cairn/engine/broker/wire"
-	"cairn/platform/door"
+	"cairn/engine/kafka/wire"
+	"cairn/platform/listen"
 	"cairn/platform/sockio"
 )
 

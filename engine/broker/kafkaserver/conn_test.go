@@ -10,9 +10,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"cairn/engine/broker/catalog"
+	"cairn/engine/base/limits"
 	"cairn/engine/broker/replica"
-	"cairn/engine/limits"
+	"cairn/engine/kafka/catalog"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

@@ -1,6 +1,6 @@
 package kafkaserver
 
-import "cairn/engine/broker/batch"
+import "cairn/engine/kafka/batch"
 
 // ConnectedProducers tracks the producer ids in use on one connection. The node evicts producer
 // state (epochs and sequence numbers) to bound its memory, but spares these producers while the

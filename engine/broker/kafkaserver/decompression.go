@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"cairn/engine/broker/batch"
+	"cairn/engine/kafka/batch"
 )
 
 // A compressed batch with a current timestamp is appended without a check of its records (see

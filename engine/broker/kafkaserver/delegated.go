@@ -7,9 +7,9 @@ import (
 	"slices"
 	"time"
 
-	"cairn/engine/access"
-	"cairn/engine/access/acl"
-	"cairn/engine/internal/auth/policy"
+	"cairn/engine/auth"
+	"cairn/engine/auth/acl"
+	"cairn/engine/auth/policy"
 )
 
 // delegatedListener is the pseudo-listener for connections that a service of a node opens for one of

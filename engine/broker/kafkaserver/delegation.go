@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"cairn/engine/access"
-	"cairn/engine/access/acl"
+	"cairn/engine/auth"
+	"cairn/engine/auth/acl"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )

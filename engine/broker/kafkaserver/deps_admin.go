@@ -3,9 +3,9 @@ package kafkaserver
 import (
 	"time"
 
-	"cairn/engine/access/acl"
-	"cairn/engine/broker/catalog"
+	"cairn/engine/auth/acl"
 	"cairn/engine/broker/controller"
+	"cairn/engine/kafka/catalog"
 )
 
 // Controller applies the changes that the admin APIs request. *controller.Controller implements it.

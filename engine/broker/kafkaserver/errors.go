@@ -5,12 +5,12 @@ import (
 	"errors"
 	"sync"
 
-	"cairn/engine/access"
-	"cairn/engine/broker/batch"
-	"cairn/engine/broker/catalog"
+	"cairn/engine/auth"
 	"cairn/engine/broker/partition"
 	"cairn/engine/broker/replica"
-	"cairn/engine/broker/seglog"
+	"cairn/engine/kafka/batch"
+	"cairn/engine/kafka/catalog"
+	"cairn/engine/storage/seglog"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )

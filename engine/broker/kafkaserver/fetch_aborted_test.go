@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"cairn/engine/broker/batch"
-	"cairn/engine/broker/seglog"
+	"cairn/engine/kafka/batch"
+	"cairn/engine/storage/seglog"
 	"cairn/platform/clock"
 )
 

@@ -6,9 +6,9 @@ import (
 	"sync"
 	"weak"
 
-	"cairn/engine/broker/catalog"
+	"cairn/engine/auth/policy"
 	"cairn/engine/broker/replica"
-	"cairn/engine/internal/auth/policy"
+	"cairn/engine/kafka/catalog"
 )
 
 // changeList lets a Fetch request read only those partitions of its session that have changed. A

@@ -3,9 +3,9 @@ package kafkaserver
 import (
 	"testing"
 
-	"cairn/engine/broker/batch"
-	"cairn/engine/broker/seglog"
-	"cairn/engine/broker/wire"
+	"cairn/engine/kafka/batch"
+	"cairn/engine/kafka/wire"
+	"cairn/engine/storage/seglog"
 	"cairn/platform/clock"
 
 	"github.com/twmb/franz-go/pkg/kerr"

@@ -2,7 +2,7 @@ package kafkaserver
 
 import (
 	"cairn/engine/broker/replica"
-	"cairn/engine/broker/wire"
+	"cairn/engine/kafka/wire"
 	"cairn/platform/sockio"
 )
 

@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"cairn/engine/base/limits"
 	"cairn/engine/broker/replica"
-	"cairn/engine/limits"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"

@@ -6,8 +6,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"cairn/engine/base/limits"
 	"cairn/engine/broker/partition"
-	"cairn/engine/limits"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"

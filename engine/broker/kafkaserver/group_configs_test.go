@@ -3,8 +3,8 @@ package kafkaserver
 import (
 	"testing"
 
-	"cairn/engine/broker/catalog"
 	"cairn/engine/broker/controller"
+	"cairn/engine/kafka/catalog"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"

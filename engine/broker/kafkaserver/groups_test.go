@@ -10,10 +10,10 @@ import (
 	"testing"
 	"time"
 
-	"cairn/engine/broker/catalog"
+	"cairn/engine/base/limits"
 	"cairn/engine/broker/coordinator"
 	"cairn/engine/broker/group"
-	"cairn/engine/limits"
+	"cairn/engine/kafka/catalog"
 	"cairn/platform/clock"
 	"cairn/platform/mailbox"
 

@@ -5,9 +5,9 @@ import (
 	"slices"
 	"time"
 
-	"cairn/engine/broker/catalog"
 	"cairn/engine/broker/partition"
 	"cairn/engine/broker/txn"
+	"cairn/engine/kafka/catalog"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )

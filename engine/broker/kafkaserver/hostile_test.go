@@ -11,11 +11,11 @@ import (
 	"testing/synctest"
 	"time"
 
-	"cairn/engine/broker/batch"
-	"cairn/engine/broker/wire"
-	"cairn/engine/limits"
-	"cairn/internal/timetest"
+	"cairn/engine/base/limits"
+	"cairn/engine/kafka/batch"
+	"cairn/engine/kafka/wire"
 	"cairn/platform/clock"
+	"cairn/platform/timetest"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"

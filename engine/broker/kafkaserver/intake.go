@@ -8,7 +8,7 @@ import (
 	"os"
 	"time"
 
-	"cairn/engine/broker/wire"
+	"cairn/engine/kafka/wire"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"

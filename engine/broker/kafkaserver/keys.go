@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"time"
 
-	"cairn/engine/access/acl"
-	"cairn/engine/broker/batch"
-	"cairn/engine/broker/catalog"
-	"cairn/engine/broker/wire"
-	"cairn/engine/limits"
+	"cairn/engine/auth/acl"
+	"cairn/engine/base/limits"
+	"cairn/engine/kafka/batch"
+	"cairn/engine/kafka/catalog"
+	"cairn/engine/kafka/wire"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"

@@ -10,11 +10,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"cairn/engine/broker/batch"
-	"cairn/engine/broker/catalog"
-	"cairn/engine/broker/wire"
-	"cairn/engine/internal/storage/keyindex"
-	"cairn/engine/limits"
+	"cairn/engine/base/limits"
+	"cairn/engine/kafka/batch"
+	"cairn/engine/kafka/catalog"
+	"cairn/engine/kafka/wire"
+	"cairn/engine/storage/keyindex"
 )
 
 // chainOf returns a batch of records of one key, each following the id before it.

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"cairn/engine/broker/catalog"
-	"cairn/platform/door"
+	"cairn/engine/kafka/catalog"
+	"cairn/platform/listen"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"

@@ -6,9 +6,9 @@ import (
 	"crypto/x509"
 	"net"
 
-	"cairn/engine/access"
+	"cairn/engine/auth"
 	"cairn/platform/admission"
-	"cairn/platform/door"
+	"cairn/platform/listen"
 	"cairn/platform/observe"
 	"cairn/platform/sockio"
 )

@@ -5,9 +5,9 @@ import (
 	"slices"
 	"testing"
 
-	"cairn/engine/broker/batch"
 	"cairn/engine/broker/partition"
 	"cairn/engine/broker/replica"
+	"cairn/engine/kafka/batch"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"

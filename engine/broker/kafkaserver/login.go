@@ -8,9 +8,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"cairn/engine/access"
-	"cairn/engine/broker/wire"
-	"cairn/engine/internal/auth/policy"
+	"cairn/engine/auth"
+	"cairn/engine/auth/policy"
+	"cairn/engine/kafka/wire"
 	"cairn/platform/admission"
 	"cairn/platform/sockio"
 )

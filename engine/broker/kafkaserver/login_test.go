@@ -11,9 +11,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"cairn/engine/access"
-	"cairn/engine/broker/wire"
-	"cairn/internal/timetest"
+	"cairn/engine/auth"
+	"cairn/engine/kafka/wire"
+	"cairn/platform/timetest"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"

@@ -3,9 +3,9 @@ package kafkaserver
 import (
 	"errors"
 
-	"cairn/engine/broker/catalog"
 	"cairn/engine/broker/replica"
-	"cairn/engine/broker/seglog"
+	"cairn/engine/kafka/catalog"
+	"cairn/engine/storage/seglog"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )

@@ -4,11 +4,11 @@ import (
 	"math"
 	"time"
 
-	"cairn/engine/access/acl"
-	"cairn/engine/api/periodquery"
-	"cairn/engine/broker/batch"
-	"cairn/engine/broker/catalog"
-	"cairn/engine/broker/seglog"
+	"cairn/engine/auth/acl"
+	"cairn/engine/kafka/batch"
+	"cairn/engine/kafka/catalog"
+	"cairn/engine/kafka/periodquery"
+	"cairn/engine/storage/seglog"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"

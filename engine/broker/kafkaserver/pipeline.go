@@ -4,7 +4,7 @@ import (
 	"math/bits"
 	"unsafe"
 
-	"cairn/engine/broker/wire"
+	"cairn/engine/kafka/wire"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

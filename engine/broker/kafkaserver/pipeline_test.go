@@ -5,7 +5,7 @@ import (
 	"runtime"
 	"testing"
 
-	"cairn/engine/limits"
+	"cairn/engine/base/limits"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

@@ -12,11 +12,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"cairn/engine/access"
-	"cairn/engine/broker/catalog"
-	"cairn/engine/broker/wire"
-	"cairn/engine/internal/auth/policy"
-	"cairn/platform/door"
+	"cairn/engine/auth"
+	"cairn/engine/auth/policy"
+	"cairn/engine/kafka/catalog"
+	"cairn/engine/kafka/wire"
+	"cairn/platform/listen"
 )
 
 // The cluster's security policy (package policy) secures a listener without changing its port:

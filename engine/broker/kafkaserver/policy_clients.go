@@ -8,10 +8,10 @@ import (
 	"sync"
 	"time"
 
-	"cairn/engine/access"
-	"cairn/engine/access/acl"
-	"cairn/engine/internal/auth/policy"
-	"cairn/engine/limits"
+	"cairn/engine/auth"
+	"cairn/engine/auth/acl"
+	"cairn/engine/auth/policy"
+	"cairn/engine/base/limits"
 )
 
 // Before a stricter security policy takes effect, the operator is shown the clients that it would

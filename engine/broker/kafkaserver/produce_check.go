@@ -4,11 +4,11 @@ import (
 	"errors"
 	"fmt"
 
-	"cairn/engine/broker/batch"
-	"cairn/engine/broker/catalog"
 	"cairn/engine/broker/partition"
-	"cairn/engine/broker/seglog"
-	"cairn/engine/broker/settings"
+	"cairn/engine/kafka/batch"
+	"cairn/engine/kafka/catalog"
+	"cairn/engine/kafka/settings"
+	"cairn/engine/storage/seglog"
 	"cairn/platform/clock"
 
 	"github.com/twmb/franz-go/pkg/kerr"

@@ -3,7 +3,7 @@ package kafkaserver
 import (
 	"errors"
 
-	"cairn/engine/broker/batch"
+	"cairn/engine/kafka/batch"
 )
 
 // batchVersion is the first Produce version that must carry a record batch (KIP-98).

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"io"
 
-	"cairn/engine/broker/wire"
+	"cairn/engine/kafka/wire"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"cairn/engine/limits"
+	"cairn/engine/base/limits"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"

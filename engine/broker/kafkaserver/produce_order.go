@@ -4,7 +4,7 @@ import (
 	"strings"
 	"time"
 
-	"cairn/engine/broker/batch"
+	"cairn/engine/kafka/batch"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )

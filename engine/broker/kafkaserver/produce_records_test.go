@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"cairn/engine/broker/batch"
-	"cairn/engine/limits"
+	"cairn/engine/base/limits"
+	"cairn/engine/kafka/batch"
 	"cairn/platform/clock"
 )
 

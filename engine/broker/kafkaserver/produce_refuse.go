@@ -5,8 +5,8 @@ import (
 	"math"
 	"time"
 
-	"cairn/engine/broker/batch"
-	"cairn/engine/broker/settings"
+	"cairn/engine/kafka/batch"
+	"cairn/engine/kafka/settings"
 )
 
 // timestamps is the range of record timestamps that a topic accepts, in Unix milliseconds.

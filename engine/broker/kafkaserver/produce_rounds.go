@@ -3,9 +3,9 @@ package kafkaserver
 import (
 	"time"
 
-	"cairn/engine/broker/batch"
-	"cairn/engine/broker/internal/rounds"
 	"cairn/engine/broker/partition"
+	"cairn/engine/broker/rounds"
+	"cairn/engine/kafka/batch"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

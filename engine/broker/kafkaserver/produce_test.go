@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"cairn/engine/broker/batch"
+	"cairn/engine/kafka/batch"
 	"cairn/platform/clock"
 	"cairn/platform/vfs"
 

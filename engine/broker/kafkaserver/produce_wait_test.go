@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"cairn/engine/broker/batch"
-	"cairn/engine/broker/catalog"
+	"cairn/engine/kafka/batch"
+	"cairn/engine/kafka/catalog"
 	"cairn/platform/clock"
 
 	"github.com/twmb/franz-go/pkg/kerr"

@@ -7,9 +7,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"cairn/engine/access/acl"
-	"cairn/engine/broker/catalog"
+	"cairn/engine/auth/acl"
 	"cairn/engine/broker/controller"
+	"cairn/engine/kafka/catalog"
 )
 
 // Clients cannot change topics that have a catalog.Protection. For example, a transform that loses

@@ -4,7 +4,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"cairn/engine/broker/catalog"
+	"cairn/engine/kafka/catalog"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"

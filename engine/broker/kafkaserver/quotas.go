@@ -8,11 +8,11 @@ import (
 	"net"
 	"time"
 
-	"cairn/engine/access"
-	"cairn/engine/access/quota"
+	"cairn/engine/auth"
+	"cairn/engine/auth/quota"
 	"cairn/engine/broker/controller"
 	"cairn/platform/clock"
-	"cairn/platform/door"
+	"cairn/platform/listen"
 	"cairn/platform/observe"
 
 	"github.com/twmb/franz-go/pkg/kerr"

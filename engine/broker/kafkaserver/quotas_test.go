@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"cairn/engine/access"
-	"cairn/engine/access/quota"
-	"cairn/engine/broker/catalog"
+	"cairn/engine/auth"
+	"cairn/engine/auth/quota"
+	"cairn/engine/kafka/catalog"
 	"cairn/platform/clock"
 
 	"github.com/twmb/franz-go/pkg/kgo"

@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"cairn/engine/broker/wire"
+	"cairn/engine/kafka/wire"
 	"cairn/platform/sockio"
 
 	"github.com/twmb/franz-go/pkg/kmsg"

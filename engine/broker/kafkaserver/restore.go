@@ -3,7 +3,7 @@ package kafkaserver
 import (
 	"fmt"
 
-	"cairn/engine/broker/batch"
+	"cairn/engine/kafka/batch"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

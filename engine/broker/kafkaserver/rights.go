@@ -8,11 +8,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"cairn/engine/access"
-	"cairn/engine/access/acl"
-	"cairn/engine/broker/catalog"
+	"cairn/engine/auth"
+	"cairn/engine/auth/acl"
 	"cairn/engine/broker/controller"
-	"cairn/engine/broker/settings"
+	"cairn/engine/kafka/catalog"
+	"cairn/engine/kafka/settings"
 )
 
 // The rules that keep one user from gaining another user's rights. Kafka has none of them.

@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"cairn/engine/access"
-	"cairn/engine/access/acl"
-	"cairn/engine/internal/auth/policy"
+	"cairn/engine/auth"
+	"cairn/engine/auth/acl"
+	"cairn/engine/auth/policy"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"

@@ -3,7 +3,7 @@ package kafkaserver
 import (
 	"fmt"
 
-	"cairn/engine/broker/wire"
+	"cairn/engine/kafka/wire"
 	"cairn/platform/sockio"
 )
 

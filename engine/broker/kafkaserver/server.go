@@ -11,11 +11,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"cairn/engine/access/acl"
+	"cairn/engine/auth/acl"
+	"cairn/engine/auth/policy"
+	"cairn/engine/base/limits"
 	"cairn/engine/broker/replica"
-	"cairn/engine/broker/wire"
-	"cairn/engine/internal/auth/policy"
-	"cairn/engine/limits"
+	"cairn/engine/kafka/wire"
 	"cairn/platform/observe"
 	"cairn/platform/sockio"
 )

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"sort"
 
-	"cairn/engine/broker/wire"
+	"cairn/engine/kafka/wire"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

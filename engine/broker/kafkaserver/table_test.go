@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"testing"
 
-	"cairn/engine/broker/batch"
-	"cairn/engine/broker/seglog"
+	"cairn/engine/kafka/batch"
+	"cairn/engine/storage/seglog"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )

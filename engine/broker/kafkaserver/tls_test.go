@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"cairn/engine/access"
-	"cairn/engine/access/authority"
+	"cairn/engine/auth"
+	"cairn/engine/auth/authority"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"

@@ -6,10 +6,10 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"cairn/engine/broker/catalog"
 	"cairn/engine/broker/group"
 	"cairn/engine/broker/txn"
-	"cairn/platform/door"
+	"cairn/engine/kafka/catalog"
+	"cairn/platform/listen"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"

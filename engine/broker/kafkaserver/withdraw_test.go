@@ -3,10 +3,10 @@ package kafkaserver
 import (
 	"testing"
 
-	"cairn/engine/broker/batch"
-	"cairn/engine/broker/catalog"
 	"cairn/engine/broker/group"
 	"cairn/engine/broker/txn"
+	"cairn/engine/kafka/batch"
+	"cairn/engine/kafka/catalog"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"cairn/engine/internal/storage/budget"
+	"cairn/engine/broker/budget"
 )
 
 // Evicting a producer loses only the ability to detect its retries. An unknown producer may start

@@ -9,7 +9,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"cairn/engine/broker/batch"
+	"cairn/engine/kafka/batch"
 )
 
 func data(base int64, pid int64, epoch int16, seq, n int32) *batch.Header {

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"cairn/engine/broker/batch"
+	"cairn/engine/kafka/batch"
 )
 
 // Errors from validating a producer's batch. The server maps them to the Kafka error codes of the

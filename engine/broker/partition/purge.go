@@ -4,7 +4,7 @@ import (
 	"errors"
 	"math"
 
-	"cairn/engine/broker/batch"
+	"cairn/engine/kafka/batch"
 )
 
 // ErrOutdated means that a follower cannot keep appending to its log. The leader has removed a

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"testing"
 
-	"cairn/engine/broker/batch"
+	"cairn/engine/kafka/batch"
 )
 
 // keyedLog is a model of a compacted log with one record in each batch.

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"time"
 
-	"cairn/engine/broker/batch"
-	"cairn/engine/invariant"
+	"cairn/engine/base/invariant"
+	"cairn/engine/kafka/batch"
 )
 
 // Errors from the leadership checks.

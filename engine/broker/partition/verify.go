@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"cairn/engine/broker/batch"
+	"cairn/engine/kafka/batch"
 )
 
 // A partition accepts the first records of a transaction only if the transaction coordinator knows

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"cairn/engine/broker/batch"
+	"cairn/engine/kafka/batch"
 )
 
 func inTxn(base int64, epoch int16, sequence int32) *batch.Header {

@@ -7,7 +7,7 @@ import (
 
 	"cairn/engine/broker/fetcher"
 	"cairn/engine/broker/partition"
-	"cairn/engine/broker/seglog"
+	"cairn/engine/storage/seglog"
 )
 
 // Followers tell leaders how far they have flushed in one-way messages. A message is a sequence of

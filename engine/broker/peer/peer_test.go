@@ -12,7 +12,7 @@ import (
 	"cairn/engine/broker/controller"
 	"cairn/engine/broker/fetcher"
 	"cairn/engine/broker/partition"
-	"cairn/engine/broker/seglog"
+	"cairn/engine/storage/seglog"
 )
 
 func TestVouchersOnTheWire(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"cairn/engine/broker/fetcher"
-	"cairn/engine/broker/wire"
+	"cairn/engine/kafka/wire"
 )
 
 // readerBytes is the size of a connection's read buffer. A response that fits takes one system call,

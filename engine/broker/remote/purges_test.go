@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"cairn/engine/broker/partition"
-	"cairn/engine/broker/wire"
+	"cairn/engine/kafka/wire"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

@@ -11,7 +11,7 @@ import (
 
 	"cairn/engine/broker/fetcher"
 	"cairn/engine/broker/replica"
-	"cairn/engine/broker/seglog"
+	"cairn/engine/storage/seglog"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )

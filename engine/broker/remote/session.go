@@ -10,7 +10,7 @@ import (
 	"cairn/engine/broker/fetcher"
 	"cairn/engine/broker/partition"
 	"cairn/engine/broker/replica"
-	"cairn/engine/broker/wire"
+	"cairn/engine/kafka/wire"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"

@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"time"
 
-	"cairn/engine/broker/batch"
 	"cairn/engine/broker/partition"
-	"cairn/engine/broker/seglog"
-	"cairn/engine/internal/storage/keyindex"
+	"cairn/engine/kafka/batch"
+	"cairn/engine/storage/keyindex"
+	"cairn/engine/storage/seglog"
 )
 
 // write processes a replica's queued appends in order. It validates each append and assigns its

@@ -6,9 +6,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"cairn/engine/broker/batch"
+	"cairn/engine/broker/budget"
 	"cairn/engine/broker/partition"
-	"cairn/engine/internal/storage/budget"
+	"cairn/engine/kafka/batch"
 )
 
 // The producer state of all partitions shares one memory limit per node (see package budget). Three

@@ -6,10 +6,10 @@ import (
 	"testing"
 	"time"
 
-	"cairn/engine/broker/batch"
+	"cairn/engine/broker/budget"
 	"cairn/engine/broker/partition"
-	"cairn/engine/broker/seglog"
-	"cairn/engine/internal/storage/budget"
+	"cairn/engine/kafka/batch"
+	"cairn/engine/storage/seglog"
 	"cairn/platform/vfs"
 )
 

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"cairn/engine/broker/partition"
-	"cairn/engine/broker/seglog"
+	"cairn/engine/storage/seglog"
 	"cairn/platform/vfs"
 )
 

@@ -4,9 +4,9 @@ import (
 	"errors"
 	"fmt"
 
-	"cairn/engine/broker/batch"
 	"cairn/engine/broker/partition"
-	"cairn/engine/broker/seglog"
+	"cairn/engine/kafka/batch"
+	"cairn/engine/storage/seglog"
 )
 
 // Position is the end of a follower's log, which the follower sends in its fetch requests (KIP-320,

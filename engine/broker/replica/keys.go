@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"slices"
 
-	"cairn/engine/broker/batch"
-	"cairn/engine/internal/storage/keyindex"
+	"cairn/engine/kafka/batch"
+	"cairn/engine/storage/keyindex"
 )
 
 // Errors of partitions with a key index. Package keyindex describes them.

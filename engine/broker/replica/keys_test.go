@@ -8,11 +8,11 @@ import (
 	"testing"
 	"time"
 
-	"cairn/engine/broker/batch"
+	"cairn/engine/base/limits"
 	"cairn/engine/broker/partition"
-	"cairn/engine/broker/seglog"
-	"cairn/engine/internal/storage/keyindex"
-	"cairn/engine/limits"
+	"cairn/engine/kafka/batch"
+	"cairn/engine/storage/keyindex"
+	"cairn/engine/storage/seglog"
 	"cairn/platform/vfs"
 )
 

@@ -6,8 +6,8 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"cairn/engine/broker/batch"
 	"cairn/engine/broker/partition"
+	"cairn/engine/kafka/batch"
 	"cairn/platform/vfs"
 )
 

@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"sync/atomic"
 
-	"cairn/engine/broker/batch"
 	"cairn/engine/broker/partition"
-	"cairn/engine/broker/seglog"
+	"cairn/engine/kafka/batch"
+	"cairn/engine/storage/seglog"
 )
 
 // purges tracks the offset below which compaction may have removed tombstones and transaction

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"cairn/engine/broker/batch"
 	"cairn/engine/broker/partition"
+	"cairn/engine/kafka/batch"
 	"cairn/platform/vfs"
 )
 

@@ -7,10 +7,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"cairn/engine/broker/batch"
 	"cairn/engine/broker/partition"
-	"cairn/engine/broker/seglog"
-	"cairn/engine/internal/storage/keyindex"
+	"cairn/engine/kafka/batch"
+	"cairn/engine/storage/keyindex"
+	"cairn/engine/storage/seglog"
 )
 
 // Errors of this package. It also returns errors from packages partition, seglog and batch.

@@ -3,8 +3,8 @@ package replica
 import (
 	"fmt"
 
-	"cairn/engine/broker/batch"
-	"cairn/engine/broker/seglog"
+	"cairn/engine/kafka/batch"
+	"cairn/engine/storage/seglog"
 )
 
 // prepareRestored is shard.prepare for batches that a restore appends at their original offsets

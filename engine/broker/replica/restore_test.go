@@ -4,8 +4,8 @@ import (
 	"errors"
 	"testing"
 
-	"cairn/engine/broker/batch"
-	"cairn/engine/broker/seglog"
+	"cairn/engine/kafka/batch"
+	"cairn/engine/storage/seglog"
 )
 
 // A restore's request holds batches at offsets 10 and 12, each with two records.

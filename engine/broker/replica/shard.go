@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"cairn/engine/broker/partition"
-	"cairn/engine/broker/seglog"
-	"cairn/engine/internal/storage/keyindex"
+	"cairn/engine/storage/keyindex"
+	"cairn/engine/storage/seglog"
 	"cairn/platform/clock"
 	"cairn/platform/mailbox"
 	"cairn/platform/observe"

@@ -6,12 +6,12 @@ import (
 	"hash/fnv"
 	"time"
 
-	"cairn/engine/broker/batch"
+	"cairn/engine/base/limits"
+	"cairn/engine/broker/budget"
 	"cairn/engine/broker/partition"
-	"cairn/engine/broker/seglog"
-	"cairn/engine/internal/storage/budget"
-	"cairn/engine/internal/storage/keyindex"
-	"cairn/engine/limits"
+	"cairn/engine/kafka/batch"
+	"cairn/engine/storage/keyindex"
+	"cairn/engine/storage/seglog"
 	"cairn/platform/mailbox"
 	"cairn/platform/observe"
 )

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"cairn/engine/broker/partition"
-	"cairn/engine/broker/seglog"
+	"cairn/engine/storage/seglog"
 )
 
 func (s *shard) onDeleteRecords(r *Replica, offset int64, done func(int64, error)) {

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"cairn/engine/broker/batch"
+	"cairn/engine/kafka/batch"
 	"cairn/platform/vfs"
 )
 

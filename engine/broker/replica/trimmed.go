@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"cairn/engine/broker/partition"
-	"cairn/engine/broker/seglog"
+	"cairn/engine/storage/seglog"
 )
 
 // A replica has two start offsets. View.Start is where its own log begins. View.SharedStart is the

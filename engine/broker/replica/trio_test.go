@@ -10,10 +10,10 @@ import (
 	"testing"
 	"time"
 
-	"cairn/engine/broker/batch"
+	"cairn/engine/base/limits"
 	"cairn/engine/broker/partition"
-	"cairn/engine/broker/seglog"
-	"cairn/engine/limits"
+	"cairn/engine/kafka/batch"
+	"cairn/engine/storage/seglog"
 	"cairn/platform/clock"
 	"cairn/platform/mailbox"
 	"cairn/platform/syncer"

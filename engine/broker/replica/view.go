@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"cairn/engine/broker/partition"
-	"cairn/engine/broker/seglog"
-	"cairn/engine/internal/storage/keyindex"
+	"cairn/engine/storage/keyindex"
+	"cairn/engine/storage/seglog"
 )
 
 // Config holds the settings of one partition, derived from its topic's settings. It must not be

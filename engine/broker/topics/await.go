@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"cairn/engine/broker/seglog"
+	"cairn/engine/storage/seglog"
 )
 
 // leaderWaiter is a pending AwaitLeader call.

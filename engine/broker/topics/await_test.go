@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"cairn/engine/broker/catalog"
+	"cairn/engine/kafka/catalog"
 	"cairn/platform/vfs"
 )
 

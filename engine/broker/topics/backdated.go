@@ -3,7 +3,7 @@ package topics
 import (
 	"math"
 
-	"cairn/engine/broker/seglog"
+	"cairn/engine/storage/seglog"
 )
 
 // Records that expired on arrival are reported before they are deleted, so that a crash cannot hide

@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
-	"cairn/engine/broker/batch"
-	"cairn/engine/broker/catalog"
+	"cairn/engine/kafka/batch"
+	"cairn/engine/kafka/catalog"
 	"cairn/platform/vfs"
 )
 

@@ -3,7 +3,7 @@ package topics
 import (
 	"time"
 
-	"cairn/engine/broker/seglog"
+	"cairn/engine/storage/seglog"
 )
 
 // checkpointLevel says how much a checkpoint covers. Each level includes the levels before it.

@@ -6,10 +6,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"cairn/engine/broker/compact"
 	"cairn/engine/broker/partition"
 	"cairn/engine/broker/replica"
-	"cairn/engine/broker/seglog"
+	"cairn/engine/storage/compact"
+	"cairn/engine/storage/seglog"
 	"cairn/platform/clock"
 	"cairn/platform/observe"
 )

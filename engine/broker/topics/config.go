@@ -3,10 +3,10 @@ package topics
 import (
 	"time"
 
-	"cairn/engine/broker/catalog"
 	"cairn/engine/broker/partition"
 	"cairn/engine/broker/replica"
-	"cairn/engine/broker/settings"
+	"cairn/engine/kafka/catalog"
+	"cairn/engine/kafka/settings"
 )
 
 // configOf converts a topic's settings into the configuration of its replicas on this node.

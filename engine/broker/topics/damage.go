@@ -9,9 +9,9 @@ import (
 	"slices"
 	"sync"
 
-	"cairn/engine/broker/seglog"
-	"cairn/engine/internal/storage/damage"
-	"cairn/engine/internal/storage/logrepair"
+	"cairn/engine/broker/logrepair"
+	"cairn/engine/storage/damage"
+	"cairn/engine/storage/seglog"
 	"cairn/platform/observe"
 )
 

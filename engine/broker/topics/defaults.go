@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"cairn/engine/broker/catalog"
-	"cairn/engine/broker/seglog"
+	"cairn/engine/kafka/catalog"
+	"cairn/engine/storage/seglog"
 )
 
 // defaultsWait is how long after its start a node postpones retention, if no other broker has

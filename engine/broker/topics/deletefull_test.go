@@ -4,7 +4,7 @@ import (
 	"errors"
 	"testing"
 
-	"cairn/engine/broker/seglog"
+	"cairn/engine/storage/seglog"
 	"cairn/platform/vfs"
 )
 

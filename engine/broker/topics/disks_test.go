@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"cairn/engine/broker/catalog"
 	"cairn/engine/broker/replica"
+	"cairn/engine/kafka/catalog"
 	"cairn/platform/vfs"
 )
 

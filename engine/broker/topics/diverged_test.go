@@ -11,13 +11,13 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"cairn/engine/broker/batch"
-	"cairn/engine/broker/catalog"
+	"cairn/engine/broker/logrepair"
 	"cairn/engine/broker/partition"
 	"cairn/engine/broker/replica"
-	"cairn/engine/broker/seglog"
-	"cairn/engine/internal/storage/damage"
-	"cairn/engine/internal/storage/logrepair"
+	"cairn/engine/kafka/batch"
+	"cairn/engine/kafka/catalog"
+	"cairn/engine/storage/damage"
+	"cairn/engine/storage/seglog"
 	"cairn/platform/vfs"
 )
 

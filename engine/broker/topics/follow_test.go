@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"cairn/engine/broker/catalog"
+	"cairn/engine/kafka/catalog"
 	"cairn/platform/vfs"
 )
 

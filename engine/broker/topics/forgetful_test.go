@@ -3,7 +3,7 @@ package topics
 import (
 	"testing"
 
-	"cairn/engine/broker/catalog"
+	"cairn/engine/kafka/catalog"
 	"cairn/platform/vfs"
 )
 

@@ -4,7 +4,7 @@ import (
 	"sync"
 	"time"
 
-	"cairn/engine/broker/catalog"
+	"cairn/engine/kafka/catalog"
 )
 
 // fullerWaitMax is twice the time after which a follower that replicates nothing leaves the ISR.

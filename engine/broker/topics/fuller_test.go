@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"cairn/engine/broker/catalog"
+	"cairn/engine/kafka/catalog"
 )
 
 func TestTheWaitForAFullerReplicaEnds(t *testing.T) {

@@ -2,7 +2,7 @@ package topics
 
 import (
 	"cairn/engine/broker/replica"
-	"cairn/engine/broker/seglog"
+	"cairn/engine/storage/seglog"
 )
 
 // compactsUnsent reports whether compaction in a directory must go beyond the holds. That is so when

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"cairn/engine/broker/compact"
+	"cairn/engine/storage/compact"
 	"cairn/platform/vfs"
 )
 

@@ -5,9 +5,9 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"cairn/engine/broker/catalog"
-	"cairn/engine/broker/seglog"
-	"cairn/engine/internal/storage/hold"
+	"cairn/engine/kafka/catalog"
+	"cairn/engine/storage/hold"
+	"cairn/engine/storage/seglog"
 )
 
 // holdTable is this node's copy of the retention holds. It is safe for concurrent use.

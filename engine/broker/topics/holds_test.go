@@ -11,12 +11,12 @@ import (
 	"testing"
 	"time"
 
-	"cairn/engine/broker/batch"
-	"cairn/engine/broker/catalog"
 	"cairn/engine/broker/partition"
 	"cairn/engine/broker/replica"
-	"cairn/engine/broker/seglog"
-	"cairn/engine/internal/storage/hold"
+	"cairn/engine/kafka/batch"
+	"cairn/engine/kafka/catalog"
+	"cairn/engine/storage/hold"
+	"cairn/engine/storage/seglog"
 	"cairn/platform/vfs"
 )
 

@@ -4,12 +4,12 @@ import (
 	"slices"
 	"strings"
 
-	"cairn/engine/broker/catalog"
-	"cairn/engine/broker/seglog"
-	"cairn/engine/internal/plural"
-	"cairn/engine/internal/storage/damage"
-	"cairn/engine/internal/storage/journal"
-	"cairn/engine/internal/storage/logrepair"
+	"cairn/engine/base/plural"
+	"cairn/engine/broker/logrepair"
+	"cairn/engine/kafka/catalog"
+	"cairn/engine/storage/damage"
+	"cairn/engine/storage/journal"
+	"cairn/engine/storage/seglog"
 )
 
 // If corruption has destroyed a commit of a log directory's journal (seglog.JournalLoss), any log

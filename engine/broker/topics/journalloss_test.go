@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"cairn/engine/broker/seglog"
+	"cairn/engine/storage/seglog"
 )
 
 func TestAShortenedListOfLostTopicsSaysWhereTheOthersAre(t *testing.T) {

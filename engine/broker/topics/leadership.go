@@ -4,9 +4,9 @@ import (
 	"errors"
 	"slices"
 
-	"cairn/engine/broker/catalog"
 	"cairn/engine/broker/partition"
 	"cairn/engine/broker/replica"
+	"cairn/engine/kafka/catalog"
 )
 
 // applyLeadership makes the replica a leader or a follower, according to the current cluster

@@ -3,7 +3,7 @@ package topics
 import (
 	"testing"
 
-	"cairn/engine/broker/catalog"
+	"cairn/engine/kafka/catalog"
 )
 
 func TestOnlyTheLeaderOrAnISRMemberWithoutOneMayLead(t *testing.T) {

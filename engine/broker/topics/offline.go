@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"errors"
 
-	"cairn/engine/broker/catalog"
+	"cairn/engine/broker/logrepair"
 	"cairn/engine/broker/replica"
-	"cairn/engine/broker/seglog"
-	"cairn/engine/internal/storage/damage"
-	"cairn/engine/internal/storage/logrepair"
+	"cairn/engine/kafka/catalog"
+	"cairn/engine/storage/damage"
+	"cairn/engine/storage/seglog"
 	"cairn/platform/vfs"
 )
 

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"cairn/engine/broker/catalog"
-	"cairn/engine/broker/seglog"
+	"cairn/engine/kafka/catalog"
+	"cairn/engine/storage/seglog"
 	"cairn/platform/vfs"
 )
 

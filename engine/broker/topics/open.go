@@ -10,10 +10,10 @@ import (
 	"slices"
 	"time"
 
-	"cairn/engine/broker/catalog"
+	"cairn/engine/broker/logrepair"
 	"cairn/engine/broker/replica"
-	"cairn/engine/broker/seglog"
-	"cairn/engine/internal/storage/logrepair"
+	"cairn/engine/kafka/catalog"
+	"cairn/engine/storage/seglog"
 )
 
 // openNext starts opening queued partitions, up to Config.OpensMax at a time.

@@ -3,8 +3,8 @@ package topics
 import (
 	"errors"
 
-	"cairn/engine/broker/catalog"
-	"cairn/engine/broker/seglog"
+	"cairn/engine/kafka/catalog"
+	"cairn/engine/storage/seglog"
 )
 
 // A log is an orphan if its partition has vanished from the cluster metadata, and this node has seen no

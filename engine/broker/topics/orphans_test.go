@@ -4,8 +4,8 @@ import (
 	"slices"
 	"testing"
 
-	"cairn/engine/broker/catalog"
-	"cairn/engine/broker/seglog"
+	"cairn/engine/kafka/catalog"
+	"cairn/engine/storage/seglog"
 	"cairn/platform/vfs"
 )
 

@@ -5,9 +5,9 @@ import (
 	"slices"
 	"time"
 
-	"cairn/engine/broker/catalog"
 	"cairn/engine/broker/replica"
-	"cairn/engine/broker/seglog"
+	"cairn/engine/kafka/catalog"
+	"cairn/engine/storage/seglog"
 )
 
 // A replica is outdated when compaction on its leader has removed tombstones or markers that the

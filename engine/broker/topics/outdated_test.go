@@ -5,10 +5,10 @@ import (
 	"testing"
 	"time"
 
-	"cairn/engine/broker/batch"
-	"cairn/engine/broker/catalog"
 	"cairn/engine/broker/partition"
 	"cairn/engine/broker/replica"
+	"cairn/engine/kafka/batch"
+	"cairn/engine/kafka/catalog"
 	"cairn/platform/vfs"
 )
 

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"slices"
 
-	"cairn/engine/broker/catalog"
-	"cairn/engine/broker/seglog"
+	"cairn/engine/kafka/catalog"
+	"cairn/engine/storage/seglog"
 )
 
 // find remembers the log directory in which a replica was found, if the cluster metadata names no

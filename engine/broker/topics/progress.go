@@ -3,7 +3,7 @@ package topics
 import (
 	"slices"
 
-	"cairn/engine/broker/catalog"
+	"cairn/engine/kafka/catalog"
 )
 
 // Progress stands for the metadata and the offsets of all partitions of a cluster. Two values are

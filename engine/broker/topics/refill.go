@@ -5,9 +5,9 @@ import (
 	"slices"
 	"time"
 
-	"cairn/engine/broker/catalog"
 	"cairn/engine/broker/replica"
-	"cairn/engine/broker/seglog"
+	"cairn/engine/kafka/catalog"
+	"cairn/engine/storage/seglog"
 )
 
 // A trimmed replica gets its missing records back by copying the leader's whole log:

@@ -8,10 +8,10 @@ import (
 	"strings"
 	"time"
 
-	"cairn/engine/broker/catalog"
-	"cairn/engine/broker/seglog"
-	"cairn/engine/internal/storage/damage"
-	"cairn/engine/internal/storage/logrepair"
+	"cairn/engine/broker/logrepair"
+	"cairn/engine/kafka/catalog"
+	"cairn/engine/storage/damage"
+	"cairn/engine/storage/seglog"
 )
 
 // Corruption in a log is handled in these steps:

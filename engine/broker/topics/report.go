@@ -1,8 +1,8 @@
 package topics
 
 import (
-	"cairn/engine/broker/catalog"
 	"cairn/engine/broker/replica"
+	"cairn/engine/kafka/catalog"
 )
 
 // Epoch is the highest leader epoch in the log of an open partition, or -1 if the log is empty.

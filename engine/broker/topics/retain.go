@@ -3,7 +3,7 @@ package topics
 import (
 	"errors"
 
-	"cairn/engine/broker/seglog"
+	"cairn/engine/storage/seglog"
 	"cairn/platform/observe"
 )
 

@@ -4,8 +4,8 @@ import (
 	"errors"
 	"slices"
 
-	"cairn/engine/broker/catalog"
-	"cairn/engine/broker/seglog"
+	"cairn/engine/kafka/catalog"
+	"cairn/engine/storage/seglog"
 )
 
 // standingOf returns the input of fate.decide.

@@ -9,10 +9,10 @@ import (
 	"sync"
 	"time"
 
-	"cairn/engine/broker/catalog"
-	"cairn/engine/broker/seglog"
-	"cairn/engine/internal/plural"
-	"cairn/engine/internal/storage/damage"
+	"cairn/engine/base/plural"
+	"cairn/engine/kafka/catalog"
+	"cairn/engine/storage/damage"
+	"cairn/engine/storage/seglog"
 	"cairn/platform/clock"
 	"cairn/platform/observe"
 )

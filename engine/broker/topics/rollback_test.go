@@ -4,10 +4,10 @@ import (
 	"reflect"
 	"testing"
 
-	"cairn/engine/broker/batch"
-	"cairn/engine/broker/catalog"
 	"cairn/engine/broker/replica"
-	"cairn/engine/broker/settings"
+	"cairn/engine/kafka/batch"
+	"cairn/engine/kafka/catalog"
+	"cairn/engine/kafka/settings"
 )
 
 func TestWhatAStartingReplicaKnowsOfItsPeers(t *testing.T) {

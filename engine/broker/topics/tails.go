@@ -8,9 +8,9 @@ import (
 	"sync"
 	"time"
 
-	"cairn/engine/broker/seglog"
-	"cairn/engine/internal/plural"
-	"cairn/engine/internal/storage/damage"
+	"cairn/engine/base/plural"
+	"cairn/engine/storage/damage"
+	"cairn/engine/storage/seglog"
 	"cairn/platform/clock"
 	"cairn/platform/observe"
 )

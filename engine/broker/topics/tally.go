@@ -6,10 +6,10 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"cairn/engine/broker/batch"
 	"cairn/engine/broker/replica"
-	"cairn/engine/broker/seglog"
-	"cairn/engine/internal/storage/hold"
+	"cairn/engine/kafka/batch"
+	"cairn/engine/storage/hold"
+	"cairn/engine/storage/seglog"
 )
 
 // tally counts the unsent records of one partition that are about to be deleted.

@@ -3,7 +3,7 @@ package topics
 import (
 	"time"
 
-	"cairn/engine/broker/seglog"
+	"cairn/engine/storage/seglog"
 )
 
 // timestampScan is a queued scan of a segment's record timestamps. Retention needs it when the

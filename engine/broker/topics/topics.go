@@ -7,10 +7,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"cairn/engine/broker/catalog"
+	"cairn/engine/base/feature"
 	"cairn/engine/broker/replica"
-	"cairn/engine/broker/seglog"
-	"cairn/engine/internal/feature"
+	"cairn/engine/kafka/catalog"
+	"cairn/engine/storage/seglog"
 	"cairn/platform/clock"
 	"cairn/platform/mailbox"
 	"cairn/platform/observe"

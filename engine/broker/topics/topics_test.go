@@ -8,10 +8,10 @@ import (
 	"testing"
 	"time"
 
-	"cairn/engine/broker/catalog"
 	"cairn/engine/broker/partition"
 	"cairn/engine/broker/replica"
-	"cairn/engine/broker/seglog"
+	"cairn/engine/kafka/catalog"
+	"cairn/engine/storage/seglog"
 	"cairn/platform/vfs"
 )
 

@@ -6,10 +6,10 @@ import (
 	"slices"
 	"time"
 
-	"cairn/engine/broker/catalog"
+	"cairn/engine/base/feature"
 	"cairn/engine/broker/replica"
-	"cairn/engine/broker/seglog"
-	"cairn/engine/internal/feature"
+	"cairn/engine/kafka/catalog"
+	"cairn/engine/storage/seglog"
 	"cairn/platform/observe"
 )
 

@@ -6,8 +6,8 @@ import (
 	"math"
 	"slices"
 
-	"cairn/engine/broker/catalog"
-	"cairn/engine/broker/seglog"
+	"cairn/engine/kafka/catalog"
+	"cairn/engine/storage/seglog"
 )
 
 // namesMax limits the topics and the directories that catalog.EarlyDeletions names.

@@ -4,8 +4,8 @@ import (
 	"sync/atomic"
 
 	"cairn/engine/broker/replica"
-	"cairn/engine/broker/seglog"
-	"cairn/engine/internal/storage/hold"
+	"cairn/engine/storage/hold"
+	"cairn/engine/storage/seglog"
 )
 
 // Unsent responds to a hold's query about the partitions that this node leads. It reads from disk,

@@ -9,10 +9,10 @@ import (
 	"testing"
 	"time"
 
-	"cairn/engine/broker/catalog"
 	"cairn/engine/broker/kafkaserver"
 	"cairn/engine/broker/peer"
-	"cairn/engine/broker/settings"
+	"cairn/engine/kafka/catalog"
+	"cairn/engine/kafka/settings"
 	"cairn/platform/clock"
 )
 

@@ -3,7 +3,7 @@ package txn
 import (
 	"time"
 
-	"cairn/engine/broker/catalog"
+	"cairn/engine/kafka/catalog"
 )
 
 // deferralMax is how long the record of a completion waits for another record. It covers the default

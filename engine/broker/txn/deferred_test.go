@@ -3,7 +3,7 @@ package txn
 import (
 	"testing"
 
-	"cairn/engine/limits"
+	"cairn/engine/base/limits"
 )
 
 func TestATransformDefersItsCompletion(t *testing.T) {

@@ -4,7 +4,7 @@ import (
 	"maps"
 	"time"
 
-	"cairn/engine/internal/storage/budget"
+	"cairn/engine/broker/budget"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )

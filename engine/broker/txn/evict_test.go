@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"pgregory.net/rapid"
 
-	"cairn/engine/internal/storage/budget"
+	"cairn/engine/broker/budget"
 )
 
 // evict evicts at least that many bytes, if it may.

@@ -1,7 +1,7 @@
 package txn
 
 import (
-	"cairn/engine/internal/storage/budget"
+	"cairn/engine/broker/budget"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )

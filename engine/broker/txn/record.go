@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"cairn/engine/broker/batch"
+	"cairn/engine/kafka/batch"
 
 	"github.com/twmb/franz-go/pkg/kbin"
 )

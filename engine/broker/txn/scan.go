@@ -5,7 +5,7 @@ import (
 	"math"
 	"slices"
 
-	"cairn/engine/internal/storage/budget"
+	"cairn/engine/broker/budget"
 )
 
 // cold tracks the transactional ids that were evicted from memory and remain only in the log.

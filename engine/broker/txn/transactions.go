@@ -3,7 +3,7 @@ package txn
 import (
 	"time"
 
-	"cairn/engine/internal/storage/budget"
+	"cairn/engine/broker/budget"
 	"cairn/platform/clock"
 
 	"github.com/twmb/franz-go/pkg/kerr"

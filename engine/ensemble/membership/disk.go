@@ -12,8 +12,8 @@ import (
 
 	"cairn/engine/ensemble/quorum"
 	"cairn/engine/ensemble/raftlog"
-	"cairn/engine/internal/storage/quarantine"
-	"cairn/engine/internal/storage/smallfile"
+	"cairn/engine/storage/quarantine"
+	"cairn/engine/storage/smallfile"
 	"cairn/platform/vfs"
 )
 

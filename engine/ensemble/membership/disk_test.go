@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"cairn/engine/ensemble/raftlog"
-	"cairn/engine/internal/scripttest/disktest"
 	"cairn/platform/vfs"
+	"cairn/platform/vfs/disktest"
 )
 
 func TestDiskSteps(t *testing.T) {

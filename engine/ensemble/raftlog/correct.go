@@ -10,8 +10,8 @@ import (
 	"math/bits"
 	"path"
 
-	"cairn/engine/internal/storage/damage"
-	"cairn/engine/internal/storage/quarantine"
+	"cairn/engine/storage/damage"
+	"cairn/engine/storage/quarantine"
 	"cairn/platform/vfs"
 )
 

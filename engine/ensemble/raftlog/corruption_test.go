@@ -14,7 +14,7 @@ import (
 	"testing"
 
 	"cairn/engine/ensemble/raftlog/powercut"
-	"cairn/engine/internal/storage/damage"
+	"cairn/engine/storage/damage"
 	"cairn/platform/vfs"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"github.com/tidwall/wal"
 
-	"cairn/engine/internal/storage/damage"
+	"cairn/engine/storage/damage"
 	"cairn/platform/clock"
 	"cairn/platform/observe"
 	"cairn/platform/vfs"

@@ -8,7 +8,7 @@ import (
 	"io"
 	"path"
 
-	"cairn/engine/internal/storage/damage"
+	"cairn/engine/storage/damage"
 	"cairn/platform/vfs"
 )
 

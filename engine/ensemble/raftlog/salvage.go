@@ -7,8 +7,8 @@ import (
 	"path"
 	"slices"
 
-	"cairn/engine/internal/storage/damage"
-	"cairn/engine/internal/storage/quarantine"
+	"cairn/engine/storage/damage"
+	"cairn/engine/storage/quarantine"
 )
 
 // ErrUnsalvageable means that the intact records are not enough to determine the log's contents.

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"cairn/engine/internal/scripttest/disktest"
 	"cairn/platform/vfs"
+	"cairn/platform/vfs/disktest"
 )
 
 // segmentOf returns a segment whose records are entries with their sequence numbers as indexes.

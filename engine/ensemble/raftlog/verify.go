@@ -9,7 +9,7 @@ import (
 	"path"
 	"slices"
 
-	"cairn/engine/internal/storage/damage"
+	"cairn/engine/storage/damage"
 	"cairn/platform/vfs"
 )
 

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"cairn/engine/ensemble/carry"
+	"cairn/engine/ensemble/dump"
 	"cairn/engine/ensemble/jute"
 	"cairn/engine/ensemble/membership"
 	"cairn/engine/ensemble/raftlog"

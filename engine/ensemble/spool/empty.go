@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"cairn/engine/ensemble"
-	"cairn/engine/ensemble/carry"
+	"cairn/engine/ensemble/dump"
 	"cairn/engine/ensemble/jute"
 	"cairn/engine/ensemble/znode"
 	"cairn/platform/vfs"

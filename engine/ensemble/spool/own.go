@@ -9,7 +9,7 @@ import (
 	"slices"
 
 	"cairn/engine/ensemble"
-	"cairn/engine/ensemble/carry"
+	"cairn/engine/ensemble/dump"
 	"cairn/engine/ensemble/jute"
 	"cairn/engine/ensemble/zkserver/zkadmin"
 	"cairn/engine/ensemble/znode"

@@ -10,7 +10,7 @@ import (
 	"sync"
 
 	"cairn/engine/ensemble"
-	"cairn/engine/ensemble/carry"
+	"cairn/engine/ensemble/dump"
 	"cairn/engine/ensemble/zkdata"
 	"cairn/engine/ensemble/zkserver/zkadmin"
 	"cairn/engine/ensemble/znode"

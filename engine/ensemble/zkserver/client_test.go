@@ -14,7 +14,7 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
-	"cairn/internal/timetest"
+	"cairn/platform/timetest"
 )
 
 type quiet struct{}

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"cairn/engine/access"
+	"cairn/engine/auth"
 	"cairn/engine/ensemble"
 	"cairn/engine/ensemble/jute"
 	"cairn/engine/ensemble/znode"

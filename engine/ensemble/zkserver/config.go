@@ -7,12 +7,12 @@ import (
 	"io"
 	"time"
 
-	"cairn/engine/access"
-	"cairn/engine/access/authority"
+	"cairn/engine/auth"
+	"cairn/engine/auth/authority"
+	"cairn/engine/auth/policy"
+	"cairn/engine/base/limits"
 	"cairn/engine/ensemble"
 	"cairn/engine/ensemble/zkserver/zkadmin"
-	"cairn/engine/internal/auth/policy"
-	"cairn/engine/limits"
 	"cairn/platform/clock"
 	"cairn/platform/observe"
 )

@@ -5,9 +5,9 @@ import (
 	"net/netip"
 	"slices"
 
-	"cairn/engine/access"
+	"cairn/engine/auth"
+	"cairn/engine/auth/policy"
 	"cairn/engine/ensemble/jute"
-	"cairn/engine/internal/auth/policy"
 )
 
 // ServeAs serves a connection that a service of this node has opened for the principal. ACLs and

@@ -9,17 +9,17 @@ import (
 	"testing"
 	"time"
 
+	"cairn/engine/base/limits"
 	"cairn/engine/ensemble"
 	"cairn/engine/ensemble/jute"
 	"cairn/engine/ensemble/zkserver/zkadmin"
 	"cairn/engine/ensemble/znode"
-	"cairn/engine/limits"
-	"cairn/internal/timetest"
 	"cairn/platform/clock"
-	"cairn/platform/door"
+	"cairn/platform/listen"
 	"cairn/platform/mailbox"
 	"cairn/platform/observe"
 	"cairn/platform/syncer"
+	"cairn/platform/timetest"
 	"cairn/platform/vfs"
 )
 

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"cairn/engine/ensemble/jute"
-	"cairn/internal/timetest"
+	"cairn/platform/timetest"
 )
 
 // TestHostileFrames sends frames that nobody means, each on a connection of its own. The connection

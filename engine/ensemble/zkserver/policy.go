@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"cairn/engine/auth/policy"
 	"cairn/engine/ensemble/jute"
-	"cairn/engine/internal/auth/policy"
 )
 
 // The cluster's security policy (package policy) secures the client port without changing it. The

@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"slices"
 
+	"cairn/engine/base/invariant"
 	"cairn/engine/ensemble"
 	"cairn/engine/ensemble/jute"
 	"cairn/engine/ensemble/znode"
-	"cairn/engine/invariant"
 )
 
 // This file builds responses. All of its code runs under the ensemble's read or write lock.

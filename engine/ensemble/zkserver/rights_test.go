@@ -7,11 +7,11 @@ import (
 	"net"
 	"testing"
 
-	"cairn/engine/access"
+	"cairn/engine/auth"
 	"cairn/engine/ensemble"
 	"cairn/engine/ensemble/jute"
 	"cairn/engine/ensemble/znode"
-	"cairn/platform/door"
+	"cairn/platform/listen"
 )
 
 // asked is a request about a node, what a client without rights to it is answered, and one with.

@@ -8,7 +8,7 @@ import (
 
 	"cairn/engine/ensemble"
 	"cairn/engine/ensemble/jute"
-	"cairn/internal/timetest"
+	"cairn/platform/timetest"
 )
 
 // A follower that is cut off answers what it has, as ZooKeeper's does; with linearizable reads it

@@ -11,13 +11,13 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"cairn/engine/access"
-	"cairn/engine/access/authority"
+	"cairn/engine/auth"
+	"cairn/engine/auth/authority"
+	"cairn/engine/base/limits"
 	"cairn/engine/ensemble/jute"
 	"cairn/engine/ensemble/znode"
-	"cairn/engine/limits"
 	"cairn/platform/admission"
-	"cairn/platform/door"
+	"cairn/platform/listen"
 	"cairn/platform/observe"
 )
 

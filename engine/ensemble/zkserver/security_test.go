@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"cairn/engine/access"
-	"cairn/engine/access/authority"
+	"cairn/engine/auth"
+	"cairn/engine/auth/authority"
 	"cairn/engine/ensemble/jute"
 )
 

@@ -10,9 +10,9 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"cairn/engine/auth/policy"
 	"cairn/engine/ensemble/jute"
 	"cairn/engine/ensemble/zkserver/zkadmin"
-	"cairn/engine/internal/auth/policy"
 	"cairn/platform/observe"
 )
 

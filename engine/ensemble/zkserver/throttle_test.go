@@ -13,7 +13,7 @@ import (
 
 	"cairn/engine/ensemble"
 	"cairn/engine/ensemble/jute"
-	"cairn/internal/timetest"
+	"cairn/platform/timetest"
 )
 
 func TestBlueThrottleFills(t *testing.T) {

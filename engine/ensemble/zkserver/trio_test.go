@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
+	"cairn/engine/base/limits"
 	"cairn/engine/ensemble"
 	"cairn/engine/ensemble/jute"
-	"cairn/engine/limits"
 	"cairn/platform/clock"
 	"cairn/platform/mailbox"
 	"cairn/platform/observe"

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"cairn/engine/ensemble/jute"
-	"cairn/internal/timetest"
+	"cairn/platform/timetest"
 )
 
 // Stats are rewritten with every change below their quota, so that their length is what each such

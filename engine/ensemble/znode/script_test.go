@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"cairn/engine/ensemble/jute"
-	"cairn/engine/internal/scripttest"
+	"cairn/platform/scripttest"
 )
 
 // TestScripts runs testdata/*.txt: blocks of commands, a line "----", and what they print, up to an

@@ -8,7 +8,7 @@ import (
 	"errors"
 	"fmt"
 
-	"cairn/platform/internal/pemtext"
+	"cairn/platform/pemtext"
 )
 
 var errNotEd25519 = errors.New("updates must be signed with an Ed25519 key, but this key has another type")

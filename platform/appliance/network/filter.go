@@ -9,7 +9,7 @@ import (
 	"golang.org/x/net/bpf"
 	"golang.org/x/sys/unix"
 
-	"cairn/platform/internal/uplinkonly"
+	"cairn/platform/uplinkonly"
 )
 
 // program is a classic BPF program, or a part of one that ends in a verdict.

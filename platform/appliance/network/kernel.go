@@ -16,7 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"cairn/platform/appliance/network/lease"
-	"cairn/platform/internal/uplinkonly"
+	"cairn/platform/uplinkonly"
 )
 
 // found is the state of a network link as read from the kernel.

@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"cairn/platform/appliance/network/lease"
-	"cairn/platform/internal/arp"
+	"cairn/platform/arp"
 )
 
 // Header lengths and DHCP ports.

@@ -81,5 +81,5 @@ func (s Settings) Check() error {
 }
 
 // invalidInPassword reports whether a character is not allowed in a password. The cluster would
-// reject such a password (CheckPassword in engine/access), leaving no way to log in.
+// reject such a password (CheckPassword in engine/auth), leaving no way to log in.
 func invalidInPassword(r rune) bool { return r < ' ' || r > '~' && r < '\u00c0' || r > '\u00ff' }

@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"cairn/engine/access"
+	"cairn/engine/auth"
 	"cairn/engine/ensemble/jute"
 	"cairn/test/budget"
 )

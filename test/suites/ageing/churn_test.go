@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"cairn/engine/broker/batch"
-	"cairn/engine/broker/catalog"
+	"cairn/engine/kafka/batch"
+	"cairn/engine/kafka/catalog"
 )
 
 // churn is one kind of client that comes once and leaves state behind.

@@ -172,7 +172,7 @@ func TestRuntimeDuringARollingUpgrade(t *testing.T) {
 	s.Nodes[0].CLI("topic", "create", "readings")
 	for _, args := range [][]string{
 		{"transform", "create", "copy", "--from", "readings", "--to", "copies", "--jq", "."},
-		{"model", "upload", "m", harness.Source(t, "engine/internal/services/connect/transform/onnx/testdata/ridge.onnx")},
+		{"model", "upload", "m", harness.Source(t, "engine/services/connectors/transform/onnx/testdata/ridge.onnx")},
 	} {
 		harness.Eventually(t, "a refusal that names an older node", func() error {
 			if out, err := s.Nodes[0].TryCLI("", args...); !strings.Contains(fmt.Sprint(out, err), "upgrade node") {

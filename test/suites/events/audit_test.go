@@ -26,7 +26,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/mod/sumdb/note"
 
-	"cairn/engine/broker/batch"
+	"cairn/engine/kafka/batch"
 	"cairn/test/harness"
 )
 

@@ -23,7 +23,7 @@ func TestOrdersThroughKafka(t *testing.T) { checkOrders(t, startKafka(t)) }
 func checkOrders(t *testing.T, c *centre) {
 	o := newOwner(c)
 	a, b := o.site("a", harness.Config{}), o.site("b", harness.Config{})
-	model := harness.Source(t, "engine/internal/services/connect/transform/onnx/testdata/ridge.onnx")
+	model := harness.Source(t, "engine/services/connectors/transform/onnx/testdata/ridge.onnx")
 	text := fmt.Sprintf("[variables]\nkeep = '7d'\n[site]\nname = '${site}'\n[model.wear]\nfile = %q\n[topic.sales]\npartitions = 1\nretention.ms = '${keep}'\n", model)
 	harness.Must(t, os.WriteFile(filepath.Join(o.dir, "b.toml"), []byte("\ufeffkeep = '9d'\r\n"), 0o600))
 	file := harness.File(t, "site.toml", text)

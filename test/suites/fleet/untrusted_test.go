@@ -92,7 +92,7 @@ func TestOrdersDoNotTrustTheCentre(t *testing.T) {
 	report.OrderSerial = new(api.Int64(1<<63 - 2))
 	write("_fleet.status.a", "", fleet.Encode(*report))
 	o.await("a", "silent")
-	model := harness.Source(t, "engine/internal/services/connect/transform/onnx/testdata/ridge.onnx")
+	model := harness.Source(t, "engine/services/connectors/transform/onnx/testdata/ridge.onnx")
 	withModel := o.push(hook+fmt.Sprintf("[model.wear]\nfile = %q", model), "a")
 	o.order(withModel...)
 	o.CLI("topic", "delete", order.BlobTopic)

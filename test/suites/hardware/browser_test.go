@@ -21,7 +21,7 @@ func init() {
 for tool in chromium:chromium curl:curl kcat:kcat mosquitto_pub:mosquitto-clients nft:nftables; do
 	test/check/need "${tool%:*}" "${tool#*:}"
 done
-[ -d engine/internal/services/ui/_web/node_modules ] || test/check/console types # installs the packages
+[ -d engine/services/console/_web/node_modules ] || test/check/console types # installs the packages
 root=$PWD
 . test/check/downloads.sh
 python_env kazoo-sasl

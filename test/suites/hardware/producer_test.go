@@ -12,7 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"cairn/engine/api/backoff"
+	"cairn/engine/base/backoff"
 )
 
 // keepProducing writes two records a second with one client. The returned function stops it, and

@@ -18,7 +18,7 @@ import (
 func TestMain(m *testing.M) { harness.Main(m) }
 
 func model(t *testing.T, name string) string {
-	return harness.Source(t, "engine/internal/services/connect/transform/onnx/testdata/"+name+".onnx")
+	return harness.Source(t, "engine/services/connectors/transform/onnx/testdata/"+name+".onnx")
 }
 
 func contains(t *testing.T, text string, parts ...string) {

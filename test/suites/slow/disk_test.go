@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"cairn/engine/api/backoff"
+	"cairn/engine/base/backoff"
 	"cairn/test/harness"
 
 	"github.com/twmb/franz-go/pkg/kadm"

@@ -15,7 +15,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"cairn/engine/doctor"
+	"cairn/engine/control/doctor"
 	"cairn/engine/ensemble"
 	"cairn/test/bench/frames"
 	"cairn/test/bench/load"

@@ -17,7 +17,7 @@ import (
 	"cairn/test/harness"
 )
 
-const ridgeModel = "engine/internal/services/connect/transform/onnx/testdata/ridge.onnx"
+const ridgeModel = "engine/services/connectors/transform/onnx/testdata/ridge.onnx"
 
 func readings(from, to int) (records []*kgo.Record) {
 	start := time.Now().Truncate(24 * time.Hour).Add(-24 * time.Hour)

@@ -23,7 +23,7 @@ It contains the root certificates of Mozilla's NSS trust store, under the Mozill
 /usr/share/common-licenses/MPL-2.0`
 
 // consoleLicences has the versions and licences of the web console's npm packages, in a clone.
-const consoleLicences = "engine/internal/services/ui/dist/licenses.txt.gz"
+const consoleLicences = "engine/services/console/dist/licenses.txt.gz"
 
 // Program describes the cairn binary, with its Go modules and its web console. It needs the go
 // command, and a clone of cairn around the working directory or this program. Without them it

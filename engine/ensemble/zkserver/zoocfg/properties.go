@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"strings"
 
-	"cairn/internal/properties"
+	"cairn/engine/format/properties"
 )
 
 // Properties holds Java properties by name, from a file or from JVM flags.

@@ -4,7 +4,7 @@ Usage: models.py FOLDER [small]
 
 FOLDER gets rows.json, and NAME.onnx and NAME.json for each model. NAME.json has one object per row,
 with the model's outputs by name. "small" makes the files of the unit tests, in
-engine/internal/services/connect/transform/onnx/testdata.
+engine/services/connectors/transform/onnx/testdata.
 
 FOLDER/pipelines gets the models that take named columns, strings or missing values, and the support
 vector machines. There, NAME.json has the model's "fields", its "rows" with null for a missing value,

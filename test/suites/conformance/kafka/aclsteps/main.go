@@ -18,7 +18,7 @@ import (
 	"strconv"
 	"strings"
 
-	"cairn/engine/access/acl"
+	"cairn/engine/auth/acl"
 )
 
 var (

@@ -1,0 +1,103 @@
+package recordfile
+
+import (
+	"encoding/json"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+
+	"cairn/engine/format/recordfmt"
+	"cairn/platform/lazy"
+)
+
+// An export has each field twice: in the column value, and in a column of its own. Users correct the
+// latter, so an import that takes only the former must not ignore the difference.
+
+// comparedColumnsMax bounds the work for a row, because each comparison searches the value.
+const comparedColumnsMax = 100
+
+type fieldColumn struct {
+	recordfmt.Field
+	index int
+	// renamed is the field that the column has if the export has changed its title, or nil.
+	renamed *recordfmt.Field
+}
+
+// stored returns the text of the column's field in a value.
+func (c fieldColumn) stored(value []byte, cell string) string {
+	text := c.Text(value)
+	// The column "number" is empty if it belongs to a field of other records.
+	if text == "" && c.renamed != nil && (c.renamed.Name != "" || cell != "") {
+		return c.renamed.Text(value)
+	}
+	return text
+}
+
+// renamedField returns the field that a title can stand for, apart from the one that it spells. An
+// export puts "value." before a name until that is unique, and may end with the value as "number".
+func renamedField(header []string, i int) *recordfmt.Field {
+	name := header[i]
+	for strings.HasPrefix(name, "value.") && slices.Contains(header, name[len("value."):]) {
+		name = name[len("value."):]
+	}
+	switch {
+	case name == "number" && i == len(header)-1:
+		return &recordfmt.Field{}
+	case slices.Contains(recordColumns, name) && !slices.Contains(header, "value."+header[i]):
+		return &recordfmt.Field{Name: name, Query: name}
+	}
+	return nil
+}
+
+func fieldColumns(header []string) (list []fieldColumn) {
+	for i := len(recordColumns); i < len(header) && len(list) < comparedColumnsMax; i++ {
+		if field, err := recordfmt.ParseField(header[i]); err == nil && field.Name != "" {
+			list = append(list, fieldColumn{field, i, renamedField(header, i)})
+		}
+	}
+	return list
+}
+
+// element matches the path of an array's element, whose cell is empty if the array is long.
+var element = lazy.Regexp(`(^|\.)\d+(\.|$)`)
+
+// checkUnedited fails if a number in the column of a field is not that of the value.
+func checkUnedited(r row, columns []fieldColumn, value []byte) error {
+	for _, c := range columns {
+		cell := r.cells[c.index]
+		stored := c.stored(value, cell)
+		var edited bool
+		switch number := plainNumber(stored); {
+		case value == nil:
+			edited = !math.IsNaN(plainNumber(cell))
+		case cell == stored || math.IsNaN(number):
+		case cell == "":
+			edited = !element().MatchString(c.Name) && json.Valid(value)
+		default:
+			edited = differs(cell, number) || isRemark(cell)
+		}
+		if edited {
+			return errorAt(r.line, "the file is an export, but column %s has %s where the column value has %s; to produce the rows with such changes as "+
+				"JSON objects, use --input-format csv; to restore the records without them, use --input-format records", excerpt(c.Name), excerpt(cell), excerpt(stored))
+		}
+	}
+	return nil
+}
+
+// isRemark reports whether a cell has text such as ERR, rather than a number that a spreadsheet has
+// formatted or has taken for a date.
+func isRemark(cell string) bool {
+	return !strings.ContainsAny(cell, "0123456789") || errorMark().MatchString(cell) || isPlaceholder(cell)
+}
+
+// differs reports whether a cell has a number that is not the given one, even if a spreadsheet has
+// rounded that to the digits of the cell, or to 15.
+func differs(cell string, number float64) bool {
+	digits, exponent, _ := strings.Cut(strings.ToLower(cell), "e")
+	place, _ := strconv.Atoi(exponent) // of the last digit
+	if i := strings.IndexAny(digits, ".,"); i >= 0 {
+		place -= len(digits) - i - 1
+	}
+	return math.Abs(plainNumber(cell)-number) > math.Pow10(place)/2+math.Abs(number)*1e-14 // false for NaN
+}

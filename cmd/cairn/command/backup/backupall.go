@@ -1,0 +1,210 @@
+package backup
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"os/signal"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"cairn/cmd/cairn/cli"
+	"cairn/cmd/cairn/command/backup/backupfile"
+	"cairn/engine/broker"
+	"cairn/platform/terminal"
+)
+
+// fullBackupFlags lists the flags of `cairn backup` that need --all.
+var fullBackupFlags = []string{"passphrase-file", "recipient", "recipients-file", "no-encryption", "quiet"}
+
+func addFullBackupFlags(c *cobra.Command) {
+	f := c.Flags()
+	f.Bool("all", false, "back up the whole cluster, including topics, records, group offsets, users, the security policy and the CA")
+	f.String("passphrase-file", "", "with --all: encrypt the backup with the passphrase in the first line of this file")
+	f.StringArray("recipient", nil, "with --all: encrypt the backup for this age public key (age1…); can be repeated")
+	f.StringArray("recipients-file", nil, "with --all: encrypt the backup for the age public keys in this file; can be repeated")
+	f.Bool("no-encryption", false, "with --all: do not encrypt the backup, although it contains the CA's private key and the password hashes")
+	f.Bool("quiet", false, "with --all: do not show progress")
+	c.AddCommand(backupKeygenCommand(), initCommand(), listCommand(), verifyCommand(), pruneCommand(), deleteCommand())
+}
+
+func backupKeygenCommand() *cobra.Command {
+	return &cobra.Command{
+		Use: "keygen FILE", Short: "Create a key pair for encrypting full backups", Args: cobra.ExactArgs(1),
+		Long: "Write a new age private key to FILE, and print the public key. Pass the public key to\n" +
+			"`cairn backup --all --recipient`, and FILE to `cairn restore --identity`. Keep FILE away from the\n" +
+			"cluster's machines: they need only the public key.",
+		Example: "  cairn backup keygen backup.key > backup.pub",
+		RunE: func(c *cobra.Command, args []string) error {
+			public, err := backupfile.GenerateKey(args[0])
+			if err != nil {
+				return fmt.Errorf("backup keygen: %w", err)
+			}
+			out := cli.NewPrinter(c)
+			out.Line(public)
+			return cli.PrintJSON(out, map[string]any{"file": args[0], "recipient": public})
+		},
+	}
+}
+
+// encryptionOf returns the encryption that the flags select. Without a flag it prompts for a
+// passphrase.
+func encryptionOf(c *cobra.Command) (e backupfile.Encryption, err error) {
+	keys, _ := c.Flags().GetStringArray("recipient")
+	files, _ := c.Flags().GetStringArray("recipients-file")
+	plain, _ := c.Flags().GetBool("no-encryption")
+	hasKeys, hasPassphrase := len(keys)+len(files) > 0, c.Flags().Changed("passphrase-file")
+	switch {
+	case plain && (hasKeys || hasPassphrase) || hasKeys && hasPassphrase:
+		return e, cli.Usage("choose only one of a passphrase (--passphrase-file), public keys (--recipient, --recipients-file) and --no-encryption")
+	case plain:
+		return e, nil
+	case hasKeys:
+		e, err = backupfile.WithRecipients(keys, files)
+	case !hasPassphrase && !terminal.Is(c.InOrStdin()):
+		return e, cli.Usage("a full backup is encrypted, but there is no terminal to prompt for a passphrase: use --passphrase-file, --recipient or --no-encryption")
+	default:
+		var passphrase string
+		if passphrase, err = passphraseOf(c, "Passphrase for the backup: ", "Repeat the passphrase: "); err == nil {
+			e, err = backupfile.WithPassphrase(passphrase)
+		}
+	}
+	if err != nil {
+		return e, &cli.ExitError{Code: cli.ExitUsage, Err: err}
+	}
+	return e, nil
+}
+
+// passphraseOf reads the passphrase from --passphrase-file, or else from the terminal. All prompts must
+// get the same answer.
+func passphraseOf(c *cobra.Command, prompts ...string) (string, error) {
+	if file, _ := c.Flags().GetString("passphrase-file"); c.Flags().Changed("passphrase-file") {
+		passphrase, err := backupfile.ReadPassphrase(file)
+		if err != nil {
+			return "", fmt.Errorf("--passphrase-file: %w", err)
+		}
+		return passphrase, nil
+	}
+	answers, err := terminal.Ask(c.InOrStdin().(*os.File), c.ErrOrStderr(), prompts...)
+	if err != nil {
+		return "", err
+	}
+	if answers[0] != answers[len(answers)-1] {
+		return "", errors.New("the passphrases differ")
+	}
+	return strings.TrimSpace(answers[0]), nil
+}
+
+// adminConsoleOf returns a client for a route that always requires an admin. Unless the flags name a
+// node or a user, it uses the Unix socket, even if the node's ports require no login.
+func adminConsoleOf(c *cobra.Command) (*cli.ConsoleClient, error) {
+	user, _ := c.Flags().GetString("user")
+	if own, _ := c.Flags().GetString("cert"); user != "" || own != "" {
+		return cli.ConsoleOf(c)
+	}
+	return cli.LocalConsoleOf(c)
+}
+
+// postStream sends a POST request without a time limit. It returns the body of a successful response,
+// which the caller must close.
+func postStream(ctx context.Context, at *cli.ConsoleClient, path, kind string, body io.Reader) (io.ReadCloser, error) {
+	header := http.Header{"Content-Type": {kind}}
+	if body != nil {
+		header.Set("Expect", "100-continue") // reject an unauthorized request before the upload
+	}
+	resp, err := at.Do(ctx, http.MethodPost, path, header, body)
+	if err != nil {
+		return nil, cli.Unreachable("cairn's HTTP API", at.At, "--http", err)
+	}
+	if resp.StatusCode == http.StatusOK {
+		return resp.Body, nil
+	}
+	defer resp.Body.Close()                                  //nolint:errcheck // read-only
+	text, _ := io.ReadAll(io.LimitReader(resp.Body, 64<<10)) // a partial reason is still useful
+	var reply struct{ Error, Message string }
+	switch {
+	case resp.StatusCode == http.StatusNotFound && strings.HasPrefix(path, "/api/"):
+		return nil, fmt.Errorf("%s does not support restoring a single topic: upgrade that node", at.At)
+	case resp.StatusCode == http.StatusNotFound && strings.HasPrefix(path, "/restore/import"):
+		return nil, fmt.Errorf("%s cannot import from Kafka: upgrade that node, or wait until it has joined its cluster", at.At)
+	case resp.StatusCode == http.StatusNotFound:
+		return nil, fmt.Errorf("%s does not support full backups: upgrade that node, or wait until it has joined its cluster", at.At)
+	case json.Unmarshal(text, &reply) == nil && reply.Error+reply.Message != "":
+		return nil, errors.New(reply.Error + reply.Message)
+	}
+	return nil, errors.New(strings.TrimSpace(string(text)))
+}
+
+// backupAll writes a full backup to a file or to standard output.
+func backupAll(c *cobra.Command, to string) error {
+	encryption, err := encryptionOf(c)
+	if err != nil {
+		return err
+	}
+	at, err := adminConsoleOf(c)
+	if err != nil {
+		return err
+	}
+	if cli.IsStdout(to) {
+		out, err := cli.TakeStdout(c)
+		if err != nil {
+			return err
+		}
+		return downloadBackup(c.Context(), c, at, to, backupfile.NewStream(out), encryption)
+	}
+	ctx, stop := signal.NotifyContext(c.Context(), os.Interrupt, syscall.SIGTERM) // to delete the temporary file
+	defer stop()
+	file, err := backupfile.Create(to)
+	if err != nil {
+		return err
+	}
+	defer file.Discard()
+	return downloadBackup(ctx, c, at, to, file, encryption)
+}
+
+// backupOutput is a backupfile.Output or a backupfile.Stream.
+type backupOutput interface {
+	Save(io.Reader, backupfile.Encryption, backupfile.Progress) (broker.BackupSummary, int64, error)
+}
+
+func downloadBackup(ctx context.Context, c *cobra.Command, at *cli.ConsoleClient, to string, file backupOutput, encryption backupfile.Encryption) error {
+	body, err := postStream(ctx, at, "/backup", "application/json", nil)
+	var summary broker.BackupSummary
+	var size int64
+	if err == nil {
+		defer body.Close() //nolint:errcheck // read-only
+		meter := cli.NewProgressMeter(c, "Backing up")
+		summary, size, err = file.Save(body, encryption, meter.Update)
+		meter.Finish(err)
+	}
+	switch {
+	case err != nil && ctx.Err() != nil:
+		return fmt.Errorf("interrupted; %s was not written", to)
+	case err != nil:
+		return err
+	}
+	return printSummary(c, fmt.Sprintf("Wrote %s (%s)", cli.OutputName(to), cli.Mebibytes(size)), summary, map[string]any{"file": to, "bytes": size})
+}
+
+// printSummary describes a full backup after the given words. With --json it adds the fields to the
+// object instead.
+func printSummary(c *cobra.Command, lead string, s broker.BackupSummary, fields map[string]any) error {
+	out := cli.NewPrinter(c)
+	when := s.Time.UTC().Format(time.RFC3339)
+	out.Line(fmt.Sprintf("%s: %s, %s, %s, %s and %s, as of %s.", lead, cli.Count(s.Topics, "topic"), cli.Count(s.Partitions, "partition"),
+		cli.Count(s.Records, "record"), cli.Count(s.Groups, "group"), cli.Count(s.Znodes, "znode"), when))
+	for _, note := range s.Notes {
+		out.Line("Note: " + note + ".")
+	}
+	fields["time"], fields["cluster_id"], fields["notes"] = when, s.ClusterID, append([]string{}, s.Notes...)
+	fields["topics"], fields["partitions"], fields["records"] = s.Topics, s.Partitions, s.Records
+	fields["groups"], fields["nodes"] = s.Groups, s.Znodes
+	return cli.PrintJSON(out, fields)
+}

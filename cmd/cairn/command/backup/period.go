@@ -1,0 +1,47 @@
+package backup
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"cairn/cmd/cairn/cli"
+	"cairn/engine/base/quantity"
+	"cairn/engine/node"
+)
+
+// timeOf returns the time in a flag, which is zero if the flag is not set.
+func timeOf(c *cobra.Command, flag string) (at time.Time, err error) {
+	if text, _ := c.Flags().GetString(flag); text != "" {
+		if at, err = quantity.Time(text, time.Now()); err != nil {
+			return at, cli.Usage("--%s: %w", flag, err)
+		}
+	}
+	return at, nil
+}
+
+// periodOf returns the period of --since and --until.
+func periodOf(c *cobra.Command) (p node.BackupPeriod, err error) {
+	if since, _ := c.Flags().GetString("since"); since == "start" {
+		p.Since = time.UnixMilli(-1) // includes the records without a timestamp
+	} else if p.Since, err = timeOf(c, "since"); err != nil {
+		return p, err
+	}
+	if p.Until, err = timeOf(c, "until"); err != nil {
+		return p, err
+	}
+	if !p.Until.IsZero() && !p.Since.Before(p.Until) {
+		return p, cli.Usage("--since (%s) must be before --until (%s)", p.Since.Format(time.RFC3339), p.Until.Format(time.RFC3339))
+	}
+	return p, nil
+}
+
+// reportGaps lists the gaps of a period, and adds them to the fields of the JSON output.
+func reportGaps(c *cobra.Command, gaps []node.BackupGap, fields map[string]any) {
+	out := cli.NewPrinter(c)
+	fields["gaps"] = append([]node.BackupGap{}, gaps...)
+	for _, g := range gaps {
+		out.Line(fmt.Sprintf("Gap: no run has %v.", g))
+	}
+}

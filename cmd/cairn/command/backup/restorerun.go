@@ -1,0 +1,189 @@
+package backup
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+
+	"github.com/spf13/cobra"
+
+	"cairn/cmd/cairn/cli"
+	"cairn/cmd/cairn/command/backup/backupfile"
+	"cairn/engine/node"
+)
+
+// runFlags apply only to scheduled backups.
+var runFlags = []string{"run", "at", "series", "signing-key-file", "skip-damaged", "since", "until"}
+
+func addRunFlags(c *cobra.Command) {
+	f := c.Flags()
+	f.String("from", "", "restore a run of the scheduled backups in this directory or at this URL")
+	f.Int64("run", 0, "with --from: the number of the run (default: the newest)")
+	f.String("at", "", "with --from: the last run up to this time, such as 2026-12-24T18:00 or 2h")
+	f.String("since", "", "with --from and --topic: join the runs, and restore the records from this time on, such as 2026-11-01, 30d or start")
+	f.String("until", "", "with --from and --topic: join the runs, and restore the records before this time")
+	f.Bool("skip-damaged", false, "with --from: restore everything except what is in missing, altered or archived objects")
+	addRepositoryFlags(c)
+}
+
+// checkRunFlags checks the flags that select a run or a topic. An empty value must not turn the
+// restore of one topic or run into that of another.
+func checkRunFlags(c *cobra.Command, args []string) error {
+	f := c.Flags()
+	for _, name := range []string{"from", "run", "at", "series", "topic", "as", "since", "until"} {
+		if flag := f.Lookup(name); flag.Changed && flag.Value.String() == flag.DefValue {
+			return cli.Usage("--%s cannot be %q", name, flag.DefValue)
+		}
+	}
+	selector, other := cli.FirstSet(c, runFlags...), cli.FirstSet(c, "cancel", "data", "memory", "from-zookeeper", "zookeeper-logs")
+	switch from := f.Changed("from"); {
+	case f.Changed("as") && !f.Changed("topic"):
+		return cli.Usage("--as requires --topic")
+	case cli.FirstSet(c, "since", "until") != "" && !f.Changed("topic"):
+		return cli.Usage("--since and --until require --topic")
+	case !from && selector != "":
+		return cli.Usage("--%s requires --from", selector)
+	case from && other != "":
+		return cli.Usage("--from cannot be combined with --%s", other)
+	case from && len(args) > 0:
+		return cli.Usage("specify either a backup file or --from")
+	case f.Changed("run") && f.Changed("at"):
+		return cli.Usage("specify either --run or --at")
+	}
+	return nil
+}
+
+// restoreFrom restores what --from names: scheduled backups, or the file of a full backup.
+func restoreFrom(c *cobra.Command, location string) error {
+	if info, err := os.Stat(location); err != nil || !info.Mode().IsRegular() {
+		return restoreRun(c, location)
+	}
+	if flag := cli.FirstSet(c, runFlags...); flag != "" {
+		return cli.Usage("--%s applies only to scheduled backups, and %s is a file", flag, location)
+	}
+	if full, err := restoreIfFull(c, location, location); full || err != nil {
+		return err
+	}
+	return cli.Usage("%s is not a full backup; to restore znodes from it, omit --from", location)
+}
+
+// restoreRun restores a run of a scheduled backup.
+func restoreRun(c *cobra.Command, location string) error {
+	if c.Flags().Changed("passphrase-file") {
+		return cli.Usage("--from cannot be combined with --passphrase-file, because %s is not a file", location)
+	}
+	r, err := repositoryOf(c, location)
+	if err != nil {
+		return err
+	}
+	keys, err := keysOf(c, location, backupfile.PublicKey)
+	if err != nil {
+		return err
+	}
+	at, err := timeOf(c, "at")
+	if err != nil {
+		return err
+	}
+	period, err := periodOf(c)
+	if err != nil {
+		return err
+	}
+	number, _ := c.Flags().GetInt64("run")
+	topic, _ := c.Flags().GetString("topic")
+	run, err := r.Select(c.Context(), number, at)
+	if err == nil && topic != "" && number == 0 {
+		run, err = r.SelectTopic(c.Context(), run, topic, period, keys.Identities())
+	} else if err == nil && !period.IsZero() {
+		run, err = r.NameOmitted(c.Context(), run, topic, period, keys.Identities())
+	}
+	if err != nil {
+		return explainBucketTLS(err)
+	}
+	if run.Signed && r.SigningKey == "" {
+		cli.Note(c, "this backup is signed; pass --signing-key-file to check the signature")
+	}
+	if run.Behind > 0 {
+		cli.Note(c, "%s had no leader during this run, which therefore lacks the newest records there", cli.Count(run.Behind, "partition"))
+	}
+	to, err := destinationOf(c)
+	if err != nil {
+		return err
+	}
+	name := fmt.Sprintf("run %d of series %s", run.Number, run.Series)
+	meter := cli.NewProgressMeter(c, "Reading")
+	snapshot, err := r.FetchPeriod(c.Context(), run, topic, period, keys.Identities(), meter.Update)
+	if meter.Finish(err); err != nil {
+		return fmt.Errorf("%s: %w; nothing was changed", name, err)
+	}
+	defer snapshot.Close()
+	fields := map[string]any{"series": run.Series, "run": run.Number}
+	if len(snapshot.Damage) > 0 {
+		if err := reportDamage(c, snapshot, fields); err != nil {
+			return fmt.Errorf("%s: %w", name, err)
+		}
+		name = "the rest of " + name
+	}
+	if !period.IsZero() {
+		reportGaps(c, snapshot.Gaps, fields)
+		name = "the period up to " + name
+	}
+	return verifyAndRestore(c, to, name, fields, contentOf(snapshot))
+}
+
+// reportDamage lists what a run has lost, and adds it to the fields of the JSON output. It fails
+// without --skip-damaged.
+func reportDamage(c *cobra.Command, s *node.BackupSnapshot, fields map[string]any) error {
+	out := cli.NewPrinter(c)
+	fields["damage"], fields["lost"] = s.Damage, append([]node.BackupLoss{}, s.Lost...)
+	if skip, _ := c.Flags().GetBool("skip-damaged"); skip {
+		printDamage(out, s.Damage, "Left out", s.Lost)
+		return nil
+	}
+	printDamage(out, nil, "Lost", s.Lost)
+	if err := cli.PrintJSON(out, fields); err != nil {
+		return err
+	}
+	lost, remedy := "other objects have the same content", "put back intact copies"
+	if len(s.Lost) > 0 {
+		lost = "lost: " + node.SummarizeBackupLosses(s.Lost)
+	}
+	if s.Damage.Archived() {
+		remedy = archivedRemedy
+	}
+	return fmt.Errorf("%w; %s; nothing was changed: %s, or restore the rest with --skip-damaged", s.Damage.Err(), lost, remedy)
+}
+
+const archivedRemedy = "have the provider restore the archived objects"
+
+// printDamage prints a line for each damaged object, and for each loss.
+func printDamage(out cli.Printer, damage []string, lead string, losses []node.BackupLoss) {
+	for _, line := range damage {
+		out.Line(line)
+	}
+	for _, l := range losses {
+		if l.Uncertain != nil {
+			out.Line(fmt.Sprintf("May be missing: %v.", l))
+		} else {
+			out.Line(fmt.Sprintf("%s: %v.", lead, l))
+		}
+	}
+}
+
+func contentOf(snapshot *node.BackupSnapshot) content {
+	return func(progress backupfile.Progress, use func(io.Reader) error) error {
+		out, in := io.Pipe()
+		written := make(chan error, 1)
+		go func() {
+			err := snapshot.WriteArchive(in, func(bytes int64, done float64) { progress(bytes, done) })
+			in.CloseWithError(err)
+			written <- err
+		}()
+		err := use(out)
+		_ = out.Close() // ends the goroutine
+		if cause := <-written; cause != nil && !errors.Is(cause, io.ErrClosedPipe) {
+			return cause
+		}
+		return err
+	}
+}

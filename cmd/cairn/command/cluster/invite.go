@@ -1,0 +1,237 @@
+package cluster
+
+import (
+	"bufio"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"cairn/cmd/cairn/cli"
+	"cairn/cmd/cairn/cli/joining"
+	"cairn/cmd/cairn/cli/nodeconfig"
+	"cairn/configs"
+	"cairn/engine/base/backoff"
+	"cairn/engine/node"
+	"cairn/platform/discovery"
+	"cairn/platform/identity"
+)
+
+// restartTimeout is how long a node may take to restart as a member of a cluster.
+const restartTimeout = time.Minute
+
+func clusterInvite() *cobra.Command {
+	c := &cobra.Command{
+		Use: "invite", Short: "Allow other machines to join the cluster, and print the secret that they need to join", Args: cobra.NoArgs,
+		Long: "Allow other machines to join, and print the join secret. Run this on a node of the cluster, or\n" +
+			"on a standalone node, which keeps its topics and znodes. From then on, all traffic between nodes\n" +
+			"uses TLS. Any machine that has the secret can join; `cairn cluster secret rotate` replaces the\n" +
+			"secret.\n\n" +
+			"Unlike in other commands, --address does not select the node to connect to; use --http for that.",
+		Example: "  cairn cluster invite",
+	}
+	own := c.Flags().String("address", "", "host:port at which other nodes reach this machine; the default is this machine's LAN address with port "+joining.LinkPort)
+	c.RunE = func(c *cobra.Command, _ []string) error {
+		address, err := joining.OwnAddress(*own)
+		if err != nil {
+			return err
+		}
+		got, err := invite(c, address)
+		if err != nil {
+			return err
+		}
+		out := cli.NewPrinter(c)
+		if out.JSON {
+			return out.Object(got)
+		}
+		out.Line("On each machine that should join, run")
+		out.Line("  cairn join " + got.Address)
+		out.Line("and enter this secret:")
+		out.Line("  " + got.Secret)
+		return nil
+	}
+	return c
+}
+
+// invite asks the node for the join secret and the address that other machines should join. A
+// standalone node must first restart as a cluster member, so the request is retried until the node
+// is back.
+func invite(c *cobra.Command, address string) (node.Invitation, error) {
+	restarting := false
+	for until := time.Now().Add(restartTimeout); ; time.Sleep(100 * time.Millisecond) {
+		var got node.Invitation
+		err := clusterPost(c, "/invite", node.Inviting{Address: address}, &got)
+		restarting = restarting || got.Again
+		if !got.Again && (err == nil || !restarting || time.Now().After(until)) {
+			return got, err
+		}
+	}
+}
+
+func clusterSecret() *cobra.Command {
+	c := &cobra.Command{
+		Use: "secret", Short: "Print the join secret", Args: cobra.NoArgs,
+		Example: "  cairn cluster secret > secret.txt",
+		RunE:    func(c *cobra.Command, _ []string) error { return showSecret(c, false) },
+	}
+	c.AddCommand(&cobra.Command{
+		Use: "rotate", Short: "Replace the secret that new nodes need to join the cluster; existing nodes are not affected", Args: cobra.NoArgs,
+		Example: "  cairn cluster secret rotate",
+		RunE:    func(c *cobra.Command, _ []string) error { return showSecret(c, true) },
+	}, &cobra.Command{
+		Use: "new", Short: "Generate the secret that nodes need to join a new cluster, without contacting a node", Args: cobra.NoArgs,
+		Long: "Generate a join secret for a new cluster. Save it in a file on each machine, set `secret-file`\n" +
+			"to that file, and set `expect` to the initial number of machines.",
+		Example: "  cairn cluster secret new > secret.txt",
+		RunE: func(c *cobra.Command, _ []string) error {
+			s, err := identity.NewSecret(rand.Reader)
+			if err != nil {
+				return err
+			}
+			return printSecret(cli.NewPrinter(c), secretResponse{Invitation: node.Invitation{Secret: s.Text()}})
+		},
+	})
+	return c
+}
+
+// secretResponse is the response to POST /cluster/secret.
+type secretResponse struct {
+	node.Invitation
+	Unstarted []uint64 `json:"unstarted,omitempty"` // nodes that have joined but never started
+}
+
+func showSecret(c *cobra.Command, rotate bool) error {
+	var got secretResponse
+	if err := clusterPost(c, "/secret", map[string]bool{"rotate": rotate}, &got); err != nil {
+		return err
+	}
+	if rotate && len(got.Unstarted) > 0 {
+		_, _ = fmt.Fprintf(c.ErrOrStderr(), "These nodes have joined but never started, and can still become members without the new secret: %s.\n"+
+			"If you did not add them, run `cairn cluster evict %d`, which revokes all of them.\n", nodeIDs(got.Unstarted), got.Unstarted[0])
+	}
+	return printSecret(cli.NewPrinter(c), got)
+}
+
+func printSecret(out cli.Printer, got secretResponse) error {
+	out.Line(got.Secret)
+	return cli.PrintJSON(out, got)
+}
+
+// JoinCommand returns `cairn join`.
+func JoinCommand() *cobra.Command {
+	c := &cobra.Command{
+		Use: "join [HOST[:PORT]]", Short: "Join this machine to an existing cluster", Args: cobra.MaximumNArgs(1),
+		Long: "Join the node on this machine to a cluster. HOST is the address that `cairn cluster invite`\n" +
+			"printed. Without HOST, the cluster is discovered on the LAN. The command prompts for the join\n" +
+			"secret, or reads it from standard input or --secret-file. A node that already has topics or\n" +
+			"znodes cannot join, because it would lose them.",
+		Example: "  cairn join\n  cairn join 192.168.1.10\n  cairn join node-1.lan --secret-file secret.txt --data /var/lib/cairn",
+	}
+	cli.AddHTTP(c)
+	cli.WithoutAddress(c)
+	file := c.Flags().String("secret-file", "", "file that contains the join secret, which cairn cluster invite prints")
+	data := c.Flags().String("data", "", "data directory of the node, if the node is stopped; the node then joins the cluster at its next start")
+	port := c.Flags().Int("port", 9601, "port on which this machine listens for other nodes")
+	c.RunE = func(c *cobra.Command, args []string) error {
+		address := ""
+		if len(args) > 0 {
+			list, _, err := configs.Addresses(args[0], joining.LinkPort)
+			if err != nil || len(list) != 1 {
+				return cli.Usage("%s: want host:port", args[0])
+			}
+			address = list[0]
+		}
+		if *data == "" {
+			if got, err := clusterGet(c); err != nil {
+				return err
+			} else if len(got.Members) > 1 {
+				return errors.New("this node already belongs to a cluster")
+			}
+		}
+		text, err := askSecret(c, *file)
+		if err == nil && address == "" {
+			address, err = joining.FindCluster(c.Context(), text, "cairn join 192.168.1.10")
+		}
+		if err != nil {
+			return err
+		}
+		q := node.Joining{Address: address, Port: *port, Secret: text}
+		if *data != "" {
+			cfg, deps := nodeconfig.StoppedNode(*data)
+			deps.Dial = new(discovery.Network).DialContext
+			if err := nodeconfig.AsNodeUser(*data, func() error { return node.Enter(c.Context(), cfg, deps, q) }); err != nil {
+				return err
+			}
+			return cli.NewPrinter(c).Result("This machine has joined the cluster. Start the node with the data directory "+*data+".",
+				map[string]any{"joined": true, "data": *data})
+		}
+		if err := clusterPost(c, "/join", q, nil); err != nil {
+			return err
+		}
+		return awaitMembership(c)
+	}
+	return c
+}
+
+// askSecret reads the join secret from a file or standard input, and validates it before any node
+// is contacted.
+func askSecret(c *cobra.Command, file string) (string, error) {
+	if file != "" {
+		s, err := joining.SecretIn(file)
+		if err != nil {
+			return "", err
+		}
+		return s.Text(), nil
+	}
+	in := c.InOrStdin()
+	if f, ok := in.(*os.File); ok {
+		if info, err := f.Stat(); err == nil && info.Mode()&os.ModeCharDevice != 0 { // standard input is a terminal
+			_, _ = fmt.Fprint(c.ErrOrStderr(), "Secret: ")
+			text, err := bufio.NewReader(in).ReadString('\n')
+			if err != nil && !errors.Is(err, io.EOF) {
+				return "", err
+			}
+			in = strings.NewReader(text)
+		}
+	}
+	text, err := io.ReadAll(io.LimitReader(in, cli.SecretMax))
+	if err != nil {
+		return "", err
+	}
+	s, err := joining.ParseSecret(string(text))
+	return s.Text(), err
+}
+
+// awaitMembership waits until the node has restarted as a member of a cluster that has a leader.
+func awaitMembership(c *cobra.Command) error {
+	ctx, cancel := context.WithTimeout(c.Context(), restartTimeout)
+	defer cancel()
+	for {
+		got, err := clusterGet(c)
+		if err == nil && len(got.Members) > 1 && got.Leader != 0 {
+			var names []string
+			var servers []map[string]any
+			for _, m := range got.Members {
+				if m.State == "leaving" {
+					continue
+				}
+				names = append(names, fmt.Sprintf("%d (%s)", m.Server, m.Peer))
+				servers = append(servers, map[string]any{"server": m.Server, "peer": m.Peer})
+			}
+			return cli.NewPrinter(c).Result("This machine has joined the cluster of servers "+strings.Join(names, ", ")+".",
+				map[string]any{"joined": true, "servers": servers})
+		}
+		if !backoff.Sleep(ctx, 200*time.Millisecond) {
+			if err == nil && len(got.Members) == 1 {
+				return errors.New("a client wrote to this node while it was joining: the node keeps its data and remains standalone")
+			}
+			return fmt.Errorf("the node was admitted to the cluster but has not connected yet; run `cairn doctor`: %w", errors.Join(err, ctx.Err()))
+		}
+	}
+}

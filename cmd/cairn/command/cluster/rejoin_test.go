@@ -1,0 +1,22 @@
+package cluster
+
+import (
+	"bytes"
+	"strings"
+	"testing"
+
+	"cairn/cmd/cairn/cli"
+	"cairn/engine/ensemble"
+)
+
+// The servers of another ensemble do not join a node whose data were kept before somebody has
+// discarded theirs.
+func TestKeptDataSaysWhatTheOthersNeed(t *testing.T) {
+	var out bytes.Buffer
+	if err := printRecovery(cli.Printer{W: &out}, ensemble.Recovery{Box: 1, ServersAway: []uint64{3, 2}}, keptNext); err != nil {
+		t.Fatal(err)
+	}
+	if said := out.String(); !strings.Contains(said, "nodes (2, 3)") || !strings.Contains(said, "rejoin --discard") {
+		t.Error(said)
+	}
+}

@@ -1,0 +1,121 @@
+package fleet
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"cairn/cmd/cairn/cli"
+	"cairn/cmd/cairn/command/fleet/fleetdir"
+	"cairn/engine/api/fleet/order"
+)
+
+func initCommand() *cobra.Command {
+	c := &cobra.Command{
+		Use: "init", Short: "Create the keys that sign orders", Args: cobra.NoArgs,
+		Long: "Create an order key and a spare. Sites that `cairn fleet add` then adds accept orders from both.\n" +
+			"Keep the directory away from the centre, and spare.key on another medium. After the loss of the\n" +
+			"directory, put spare.key into an empty one, and add --renew.",
+		Example: "  cairn fleet init\n  cairn fleet init --renew",
+	}
+	dir := addDir(c)
+	renew := c.Flags().Bool("renew", false, "replace the order key by its spare, and create a new spare")
+	force := c.Flags().Bool("force", false, "renew even if a site may not trust the spare")
+	c.RunE = func(c *cobra.Command, _ []string) error {
+		cli.CreatePrivately()
+		create, text := dir.Init, "Created the order keys."
+		if *renew {
+			create, text = func() error { return dir.Renew(*force) }, "Replaced the order key. Sites trust the old one, and not the new spare, until you run `cairn fleet rotate --all`. Keep your copy of the old spare until then."
+		}
+		if err := create(); err != nil {
+			return err
+		}
+		return cli.NewPrinter(c).Result(text+" Move "+filepath.Join(string(*dir), "spare.key")+" to a safe place.", map[string]any{"dir": *dir})
+	}
+	return c
+}
+
+func rotateCommand() *cobra.Command {
+	c := &cobra.Command{
+		Use: "rotate [SITE...]", Short: "Give sites the current order keys, and optionally new passwords",
+		Long: "Make each site trust exactly the keys in DIR/keys.pub. With --login, it also gets another user at\n" +
+			"the centre, and the old user is deleted once the site has changed over.\n\n" + rolloutHelp,
+		Example: "  cairn fleet rotate --all\n  cairn fleet rotate shop7 --login",
+	}
+	r := &rollout{kind: order.Rotate}
+	r.addFlags(c)
+	login := c.Flags().Bool("login", false, "also replace the site's user and password at the centre")
+	return asOwner(c, func(ctx context.Context, o *owner, args []string) error {
+		keys, err := o.dir.Keys()
+		if err == nil {
+			err = r.start(ctx, o, args)
+		}
+		if err != nil {
+			return err
+		}
+		settled := func(t *target) bool { return t.NewUser == "" }
+		unsettled := slices.IndexFunc(r.targets, func(t *target) bool { return !settled(t) })
+		if *login && unsettled >= 0 {
+			cli.Note(c, "continuing the last rotation, so sites that have finished it keep their passwords; to begin another, add --except %s", r.targets[unsettled].Name)
+			r.targets = slices.DeleteFunc(r.targets, func(t *target) bool { return settled(t) && slices.Equal(t.Keys, keys) })
+		}
+		r.body = func(t *target) (_ *order.Body, err error) {
+			link := map[string]string{order.KeysSetting: strings.Join(keys, ",")}
+			if *login && unsettled < 0 {
+				err = o.chooseLogin(ctx, t)
+			}
+			if !settled(t) { // also without --login, because this order replaces the last
+				link["sasl.username"], link[passwordSetting] = t.NewUser, t.NewPassword
+			}
+			return &order.Body{Link: link}, err
+		}
+		r.beforeSend = func(t *target) error {
+			if settled(t) {
+				return nil
+			}
+			return o.grant(ctx, account{t.Name, t.NewUser}, t.NewPassword, rights{orders: true})
+		}
+		r.afterKept = func(t *target) error { return o.finishRotation(ctx, t, keys) }
+		return r.run(ctx)
+	})
+}
+
+// chooseLogin picks the one of a site's two users that does not exist. Changing the password of the
+// other would lock the site out before it had read the order.
+func (o *owner) chooseLogin(ctx context.Context, t *target) error {
+	var unused []string
+	both := accountsOf(t.Name)
+	for _, a := range both {
+		if granted, err := o.at.granted(ctx, a); err != nil {
+			return err
+		} else if !granted {
+			unused = append(unused, a.user)
+		}
+	}
+	switch len(unused) {
+	case 0:
+		return fmt.Errorf("both %s and %s exist: finish the rotation with the directory that has begun it", both[0].user, both[1].user)
+	case 2:
+		return fmt.Errorf("the centre has no user %s: create a new login there, and push it in the table [fleet]", both[0].user)
+	}
+	t.NewUser, t.NewPassword = unused[0], rand.Text()
+	return o.change(ctx, t.Name, func(s *fleetdir.Site) { s.NewUser, s.NewPassword = t.NewUser, t.NewPassword })
+}
+
+func (o *owner) finishRotation(ctx context.Context, t *target, keys []string) error {
+	for _, a := range accountsOf(t.Name) {
+		if t.NewUser == "" || a.user == t.NewUser {
+			continue
+		}
+		if err := o.at.revoke(ctx, a); err != nil {
+			return err
+		}
+	}
+	t.NewUser = ""
+	return o.change(ctx, t.Name, func(s *fleetdir.Site) { s.Keys, s.NewUser, s.NewPassword = keys, "", "" })
+}

@@ -1,0 +1,142 @@
+package health
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"cairn/cmd/cairn/cli"
+	"cairn/engine/control/doctor"
+	"cairn/engine/ensemble"
+	"cairn/platform/plaintext"
+
+	"github.com/spf13/cobra"
+)
+
+const (
+	// The node has rejected the credentials or the role of `cairn doctor`. Grade: bad.
+	codeAccessDenied doctor.Code = "access-denied"
+	// `cairn doctor` finds no cairn node at the HTTP address. Grade: bad.
+	codeHTTPUnreachable doctor.Code = "http-unreachable"
+	// `cairn doctor` has no HTTP address, and finds no node of the selected cluster on this
+	// machine. Grade: bad.
+	codeHTTPUnknown doctor.Code = "http-address-unknown"
+	// The node has an older release that cannot report more. Grade: note.
+	codeReleaseTooOld doctor.Code = "release-too-old"
+	// `cairn doctor` cannot connect to the `--bootstrap` address. Grade: bad.
+	codeKafkaUnreachable doctor.Code = "kafka-unreachable"
+	// Passed: `cairn doctor` can connect to the `--bootstrap` address. Grade: ok.
+	codeKafkaReachable doctor.Code = "kafka-reachable"
+)
+
+// DoctorCommand returns `cairn doctor`.
+func DoctorCommand() *cobra.Command {
+	c := &cobra.Command{
+		Use: "doctor", Short: "Diagnose a running node and its cluster; exit code 1 if there is a problem", Args: cobra.NoArgs,
+		Long: "Diagnose a running node and its cluster. Findings are listed by severity:\n" +
+			"  bad   a problem that needs action; the exit code is 1\n" +
+			"  note  a warning or information\n" +
+			"  ok    a check that passed",
+		Example: "  cairn doctor\n  cairn doctor --address node-2.lan --user anna --ca ca.pem",
+	}
+	cli.AddBootstrap(c)
+	cli.AddHTTP(c)
+	c.RunE = func(c *cobra.Command, _ []string) error {
+		var findings []doctor.Finding
+		switch at, err := cli.ConsoleOf(c); {
+		case errors.Is(err, cli.ErrOtherCluster): // also if the node is down, which monitoring expects as a finding
+			findings = []doctor.Finding{{Grade: doctor.Bad, Code: codeHTTPUnknown, Subject: "cluster", Text: err.Error()}}
+		case err != nil:
+			return err
+		default:
+			findings = examine(c.Context(), at)
+		}
+		if c.Flags().Changed("bootstrap") {
+			findings = append([]doctor.Finding{reachKafka(c)}, findings...)
+		}
+		bad, out := 0, cli.NewPrinter(c)
+		for _, grade := range []doctor.Grade{doctor.Bad, doctor.Note, doctor.Fine} {
+			for _, f := range findings {
+				if f.Grade != grade {
+					continue
+				}
+				if grade == doctor.Bad {
+					bad++
+				}
+				out.Line(fmt.Sprintf("%-5s %s", f.Grade, withCommand(f)))
+				if out.JSON {
+					if err := out.Object(f); err != nil {
+						return err
+					}
+				}
+			}
+		}
+		if bad > 0 {
+			return fmt.Errorf("%s found", cli.Count(bad, "problem"))
+		}
+		return nil
+	}
+	return c
+}
+
+// withCommand adds the command of a problem's remedy to a text that names no command.
+func withCommand(f doctor.Finding) string {
+	if f.Grade != doctor.Bad || f.Remedy.Command == "" || strings.Contains(f.Text, "`cairn ") {
+		return f.Text
+	}
+	verb := "see"
+	if f.Remedy.Action != "" {
+		verb = "then run"
+	}
+	return fmt.Sprintf("%s (%s `%s`)", f.Text, verb, plaintext.EscapeName(f.Remedy.Command))
+}
+
+// examine fetches the results of a node's health checks from its /doctor endpoint.
+func examine(ctx context.Context, at *cli.ConsoleClient) []doctor.Finding {
+	ctx, cancel := context.WithTimeout(ctx, 2*cli.DialTime)
+	defer cancel()
+	var got doctor.Report
+	err := at.Get(ctx, "/doctor", &got)
+	switch {
+	case errors.Is(err, cli.ErrUnknownPath):
+		return examineOlder(ctx, at)
+	case errors.Is(err, cli.ErrAccessDenied):
+		return []doctor.Finding{{Grade: doctor.Bad, Code: codeAccessDenied, Subject: "address/" + at.At, Text: fmt.Sprintf("%s: %v", at.At, err)}}
+	case err != nil:
+		return []doctor.Finding{{Grade: doctor.Bad, Code: codeHTTPUnreachable, Subject: "address/" + at.At, Text: fmt.Sprintf(
+			"cannot reach a node at %s: %v; %s, or set another address with --address or --http", at.At, err, cli.StartAdvice(at.At))}}
+	}
+	return got.Findings
+}
+
+// examineOlder diagnoses a node whose version has no /doctor endpoint, as can happen during a
+// rolling upgrade.
+func examineOlder(ctx context.Context, at *cli.ConsoleClient) []doctor.Finding {
+	var ready struct {
+		OK    bool   `json:"ok"`
+		Error string `json:"error"`
+	}
+	if err := at.Get(ctx, "/readyz", &ready); err != nil {
+		return []doctor.Finding{{Grade: doctor.Bad, Code: codeHTTPUnreachable, Subject: "address/" + at.At,
+			Text: fmt.Sprintf("%s is not a cairn node: %v", at.At, err)}}
+	}
+	var c ensemble.Cluster
+	if !ready.OK {
+		c.Trouble = ready.Error
+	} else if err := at.Get(ctx, "/cluster", &c); err != nil {
+		c = ensemble.Cluster{Leader: 1} // a standalone node of that version has no /cluster
+	}
+	return append(doctor.Members(c), doctor.Finding{Grade: doctor.Note, Code: codeReleaseTooOld, Subject: "address/" + at.At,
+		Text: "the node at " + at.At + " runs an older version of cairn that cannot report more: upgrade it"})
+}
+
+// reachKafka checks whether Kafka is reachable from this machine at the --bootstrap address.
+func reachKafka(c *cobra.Command) doctor.Finding {
+	client, err := cli.Kafka(c)
+	if err != nil {
+		return doctor.Finding{Grade: doctor.Bad, Code: codeKafkaUnreachable, Subject: "cluster", Text: err.Error()}
+	}
+	client.Close()
+	return doctor.Finding{Grade: doctor.Fine, Code: codeKafkaReachable, Subject: "cluster", Text: "Kafka is reachable"}
+}

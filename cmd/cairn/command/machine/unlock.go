@@ -1,0 +1,132 @@
+package machine
+
+import (
+	"crypto/hmac"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"cairn/cmd/cairn/cli"
+	"cairn/platform/appliance/claim"
+	"cairn/platform/appliance/settings"
+	"cairn/platform/appliance/status"
+	"cairn/platform/plaintext"
+)
+
+// fingerprintDigitsMin is what a machine's screen shows.
+const fingerprintDigitsMin = 24
+
+var (
+	errNotLocked = errors.New("the machine is not locked")
+	errOtherKey  = errors.New("the machine cannot prove that this is its recovery key, so the key was not sent; " +
+		"if the key is right, add --fingerprint with the digits on the machine's screen")
+	errOtherMachine = errors.New("the machine has another fingerprint, so the key was not sent")
+)
+
+func machineUnlock() *cobra.Command {
+	c := &cobra.Command{
+		Use: "unlock", Short: "Open a locked machine with the recovery key", Args: cobra.NoArgs,
+		Long: "Send the recovery key to an encrypted machine that no peer or TPM unlocks. The command needs no\n" +
+			"login. It sends the key only to a machine that was encrypted with it. A stolen machine is one of\n" +
+			"those, so use --fingerprint after a theft.",
+		Example: "  cairn machine unlock --http 192.168.1.10 --recovery-key-file cairn-recovery-key.txt",
+	}
+	readKey := addRecoveryKey(c)
+	fingerprint := c.Flags().String("fingerprint", "", "send the key only to the machine whose screen shows this fingerprint")
+	c.RunE = func(c *cobra.Command, _ []string) error {
+		key, err := readKey()
+		if err != nil {
+			return err
+		}
+		digits := strings.ToLower(strings.NewReplacer(" ", "", ":", "").Replace(*fingerprint))
+		if *fingerprint != "" && len(digits) < fingerprintDigitsMin {
+			return cli.Usage("--fingerprint needs at least %d digits", fingerprintDigitsMin)
+		}
+		refusals := useLockedTLS(c, func(shown *x509.Certificate) error { return checkIdentity(shown, key, digits) })
+		if err := cli.ConsoleCall(c, http.MethodPost, status.Unlock, status.UnlockRequest{RecoveryKey: string(key)}, nil); err != nil {
+			if len(refusals) > 0 {
+				return <-refusals
+			}
+			return err
+		}
+		return cli.NewPrinter(c).Result("the machine is unlocked, and its node is starting", map[string]any{"ok": true})
+	}
+	return c
+}
+
+// addRecoveryKey adds the flag, and returns the function that reads its file.
+func addRecoveryKey(c *cobra.Command) func() (settings.RecoveryKey, error) {
+	name := c.Flags().String("recovery-key-file", "", "file that contains the recovery key, or a cairn.toml that has it")
+	return func() (key settings.RecoveryKey, _ error) {
+		if *name == "" {
+			return "", cli.Usage("--recovery-key-file is required")
+		}
+		file, err := plaintext.ReadFile(*name)
+		if err == nil {
+			text, _ := plaintext.Decode(file)
+			key, err = settings.RecoveryKeyIn(string(text))
+		}
+		if err != nil {
+			return "", cli.Usage("--recovery-key-file: %w", err)
+		}
+		return key, nil
+	}
+}
+
+func checkIdentity(shown *x509.Certificate, key settings.RecoveryKey, fingerprint string) error {
+	if !strings.HasPrefix(claim.Fingerprint(shown.Raw), fingerprint) {
+		return errOtherMachine
+	}
+	if fingerprint == "" && !hmac.Equal([]byte(shown.Subject.SerialNumber), []byte(key.Endorse(shown.RawSubjectPublicKeyInfo))) {
+		return errOtherKey
+	}
+	return nil
+}
+
+// useLockedTLS makes the command connect without a login, and only to a locked machine that passes the
+// check. The channel receives the first reason for refusing a machine.
+func useLockedTLS(c *cobra.Command, check func(*x509.Certificate) error) <-chan error {
+	refusals := make(chan error, 1)
+	cli.UseTLS(c, &tls.Config{
+		MinVersion:         tls.VersionTLS13,
+		InsecureSkipVerify: true, // VerifyConnection checks the certificate itself
+		VerifyConnection: func(s tls.ConnectionState) error {
+			err := errNotLocked
+			if shown := s.PeerCertificates[0]; shown.Subject.CommonName == status.LockedName {
+				err = check(shown)
+			}
+			if err != nil && len(refusals) == 0 {
+				refusals <- err
+			}
+			return err
+		},
+	})
+	return refusals
+}
+
+// explainLocked replaces the error of a failed handshake, if the machine says that it is locked.
+func explainLocked(c *cobra.Command, err error) error {
+	if _, remote := cli.AddressGiven(c, "http"); err == nil || !remote || !handshakeFailed(err) {
+		return err
+	}
+	useLockedTLS(c, func(*x509.Certificate) error { return nil }) // the request has no secret
+	var lock status.LockStatus
+	if cli.ConsoleCallWithin(15*time.Second, c, http.MethodGet, status.Lock, nil, &lock) == nil {
+		reasons := plaintext.EscapeText(strings.Join(lock.Reasons, "; "))
+		return fmt.Errorf("the machine says that it is locked: %s. `cairn machine unlock` opens it", reasons)
+	}
+	return err
+}
+
+// handshakeFailed recognizes the errors that --ca, --secret-file and plain HTTP get from a locked machine.
+func handshakeFailed(err error) bool {
+	text := err.Error()
+	return strings.Contains(text, "certificate") || strings.Contains(text, "tls:") ||
+		strings.Contains(text, "machine key") || strings.Contains(text, "HTTPS")
+}

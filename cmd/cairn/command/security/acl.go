@@ -1,0 +1,265 @@
+package security
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"cairn/cmd/cairn/cli"
+	"cairn/cmd/cairn/cli/kafkaops"
+	"cairn/engine/auth/acl"
+)
+
+// ACLCommand returns `cairn acl`.
+func ACLCommand() *cobra.Command {
+	c := &cobra.Command{
+		Use: "acl", Short: "Manage the ACLs that authorize Kafka and MQTT clients",
+		Long: "Manage the ACLs that authorize Kafka clients. ACLs are enforced after `cairn security enable`, or\n" +
+			"if authorizer.class.name is set in the [kafka] table of the configuration file. To change them, run\n" +
+			"this command on a node's machine as root or as a member of the group cairn, or log in as a user\n" +
+			"with the admin role. With --mqtt, the commands manage MQTT ACLs instead, through the HTTP API.",
+	}
+	cli.AddBootstrap(c)
+	cli.AddHTTP(c)
+	cli.Group(c)
+	c.AddCommand(
+		cli.Repeatable(aclAdd("allow", "Allow a user to perform operations on resources")),
+		cli.Repeatable(aclAdd("deny", "Deny a user operations on resources, even if another ACL allows them")),
+		cli.Repeatable(aclRemove()), cli.Repeatable(aclList()),
+	)
+	return c
+}
+
+// aclResourceFlags are the flags that select the resources and the client host of an ACL.
+type aclResourceFlags struct {
+	topics, groups, transactions *[]string
+	mqtt                         *[]string
+	cluster                      *bool
+	host                         *string
+}
+
+func addACLResourceFlags(c *cobra.Command) aclResourceFlags {
+	return aclResourceFlags{
+		topics:       c.Flags().StringArray("topic", nil, "topic that the ACL applies to (repeatable); readings* matches every topic whose name starts with readings, and * matches all topics"),
+		groups:       c.Flags().StringArray("group", nil, "consumer group that the ACL applies to (repeatable); app* matches every group whose name starts with app"),
+		transactions: c.Flags().StringArray("transactional-id", nil, "transactional id that the ACL applies to (repeatable); app* matches every id that starts with app"),
+		mqtt:         c.Flags().StringArray("mqtt", nil, "MQTT topic filter that the ACL applies to (repeatable), for the operations read, write and all; the level {user} stands for the client's user name"),
+		cluster:      c.Flags().Bool("cluster", false, "select Kafka's Cluster resource, whose ACLs control cluster-wide operations"),
+		host:         c.Flags().String("host", "", "client IP address that the ACL applies to (default: any address)"),
+	}
+}
+
+func (o aclResourceFlags) named() bool {
+	return len(*o.topics)+len(*o.groups)+len(*o.transactions) > 0 || *o.cluster
+}
+
+// each calls f with an ACL builder for each resource that the flags select. It returns a usage
+// error if the flags select no resource.
+func (o aclResourceFlags) each(f func(*kadm.ACLBuilder) error) error {
+	if !o.named() {
+		return cli.Usage("no resource specified: use --topic, --group, --transactional-id or --cluster, or --mqtt")
+	}
+	about := func(names []string, add func(*kadm.ACLBuilder, ...string) *kadm.ACLBuilder) error {
+		for _, name := range names {
+			b := kadm.NewACLs().ResourcePatternType(kadm.ACLPatternLiteral)
+			if begin, cut := strings.CutSuffix(name, acl.Wildcard); cut && begin != "" {
+				name, b = begin, b.ResourcePatternType(kadm.ACLPatternPrefixed)
+			}
+			if err := f(add(b, name)); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	err := errors.Join(
+		about(*o.topics, (*kadm.ACLBuilder).Topics), about(*o.groups, (*kadm.ACLBuilder).Groups), about(*o.transactions, (*kadm.ACLBuilder).TransactionalIDs))
+	if *o.cluster {
+		err = errors.Join(err, f(kadm.NewACLs().ResourcePatternType(kadm.ACLPatternLiteral).Clusters()))
+	}
+	return err
+}
+
+// principalOf returns the ACL principal of a user name.
+func principalOf(user string) string {
+	if strings.HasPrefix(user, acl.UserPrefix) {
+		return user
+	}
+	return acl.UserPrefix + user
+}
+
+func operationsOf(words []string) ([]kadm.ACLOperation, error) {
+	var operations []kadm.ACLOperation
+	for _, word := range words {
+		o, err := kmsg.ParseACLOperation(word)
+		if err != nil || o <= kmsg.ACLOperationAny {
+			return nil, cli.Usage("unknown operation %q; valid operations are read, write, create, delete, alter, describe, describe-configs, alter-configs, "+
+				"cluster-action, idempotent-write and all", word)
+		}
+		operations = append(operations, o)
+	}
+	return operations, nil
+}
+
+func aclAdd(verb, short string) *cobra.Command {
+	c := &cobra.Command{
+		Use: verb + " USER OPERATION…", Short: short, Args: cobra.MinimumNArgs(2),
+		Long: "Valid operations are read, write, create, delete, alter, describe, describe-configs,\n" +
+			"alter-configs, cluster-action, idempotent-write and all. The user * matches all users.",
+		Example: "  cairn acl " + verb + " sensor-7 write --topic readings\n  cairn acl " + verb + " dashboard read --topic 'readings*' --group dashboard\n" +
+			"  cairn acl " + verb + " '*' write --mqtt 'plant/{user}/#'",
+	}
+	on := addACLResourceFlags(c)
+	c.RunE = func(c *cobra.Command, args []string) error {
+		if len(*on.mqtt) > 0 {
+			return addMQTTACLs(c, on, verb, args)
+		}
+		operations, err := operationsOf(args[1:])
+		if err != nil {
+			return err
+		}
+		adm, err := cli.Admin(c)
+		if err != nil {
+			return err
+		}
+		defer adm.Close()
+		host := *on.host
+		if host == "" {
+			host = acl.Wildcard
+		}
+		made := 0
+		err = on.each(func(b *kadm.ACLBuilder) error {
+			if b = b.Operations(operations...); verb == "deny" {
+				b = b.Deny(principalOf(args[0])).DenyHosts(host)
+			} else {
+				b = b.Allow(principalOf(args[0])).AllowHosts(host)
+			}
+			results, err := adm.CreateACLs(c.Context(), b)
+			if err != nil {
+				return fmt.Errorf("%s: %w", verb, err)
+			}
+			for _, r := range results {
+				if r.Err != nil {
+					return fmt.Errorf("%s %s on %s: %w", verb, cliName(r.Operation), r.Name, kafkaops.Explained(r.Err, r.ErrMessage))
+				}
+				made++
+			}
+			return nil
+		})
+		if made > 0 {
+			err = errors.Join(err, cli.NewPrinter(c).Result("Created "+cli.Count(made, "ACL")+".", map[string]any{"user": args[0], "created": made}))
+			noteUnknownUser(c, adm, principalOf(args[0]))
+		}
+		return err
+	}
+	return c
+}
+
+func aclRemove() *cobra.Command {
+	c := &cobra.Command{
+		Use: "remove USER [OPERATION…]", Short: "Remove a user's allow and deny ACLs", Args: cobra.MinimumNArgs(1),
+		Long: "Remove the user's ACLs that match the given operations and resources. If you give no operation,\n" +
+			"all operations match. If you give no resource flag, all Kafka resources match.",
+		Example: "  cairn acl remove sensor-7 write --topic readings\n  cairn acl remove sensor-7",
+	}
+	on := addACLResourceFlags(c)
+	anyFilter := c.Flags().Bool("all-mqtt", false, "select the user's MQTT ACLs, whatever their filter")
+	c.RunE = func(c *cobra.Command, args []string) error {
+		if len(*on.mqtt) > 0 || *anyFilter {
+			return removeMQTTACLs(c, on, args, *anyFilter)
+		}
+		operations, err := operationsOf(args[1:])
+		if err != nil {
+			return err
+		}
+		if len(operations) == 0 {
+			operations = []kadm.ACLOperation{kadm.OpAny}
+		}
+		var hosts []string
+		if *on.host != "" {
+			hosts = []string{*on.host}
+		}
+		adm, err := cli.Admin(c)
+		if err != nil {
+			return err
+		}
+		defer adm.Close()
+		gone, who := 0, principalOf(args[0])
+		remove := func(b *kadm.ACLBuilder) error {
+			results, err := adm.DeleteACLs(c.Context(), b.Operations(operations...).Allow(who).AllowHosts(hosts...).Deny(who).DenyHosts(hosts...))
+			if err != nil {
+				return fmt.Errorf("remove: %w", err)
+			}
+			for _, r := range results {
+				if r.Err != nil {
+					return fmt.Errorf("remove: %w", kafkaops.Explained(r.Err, r.ErrMessage))
+				}
+				gone += len(r.Deleted)
+			}
+			return nil
+		}
+		if on.named() {
+			err = on.each(remove)
+		} else {
+			err = remove(kadm.NewACLs().AnyResource().ResourcePatternType(kadm.ACLPatternAny))
+		}
+		if err == nil {
+			err = cli.NewPrinter(c).Result("Removed "+cli.Count(gone, "ACL")+".", map[string]any{"user": args[0], "removed": gone})
+		}
+		return err
+	}
+	return c
+}
+
+func aclList() *cobra.Command {
+	c := &cobra.Command{
+		Use: "list [USER]", Short: "List ACLs", Args: cobra.MaximumNArgs(1),
+		Example: "  cairn acl list\n  cairn acl list sensor-7",
+	}
+	mqtt := c.Flags().Bool("mqtt", false, "list the MQTT ACLs instead of Kafka's")
+	c.RunE = func(c *cobra.Command, args []string) error {
+		if *mqtt {
+			return listMQTTACLs(c, args)
+		}
+		adm, err := cli.Admin(c)
+		if err != nil {
+			return err
+		}
+		defer adm.Close()
+		var who []string
+		if len(args) > 0 {
+			who = []string{principalOf(args[0])}
+		}
+		found, err := adm.DescribeACLs(c.Context(), kadm.NewACLs().AnyResource().ResourcePatternType(kadm.ACLPatternAny).Operations(kadm.OpAny).
+			Allow(who...).AllowHosts().Deny(who...).DenyHosts())
+		if err != nil {
+			return fmt.Errorf("list ACLs: %w", err)
+		}
+		var rows [][]any
+		for _, f := range found {
+			if f.Err != nil {
+				return fmt.Errorf("list ACLs: %w", kafkaops.Explained(f.Err, f.ErrMessage))
+			}
+			for _, d := range f.Described {
+				name := d.Name
+				if d.Pattern == kadm.ACLPatternPrefixed {
+					name += acl.Wildcard
+				}
+				rows = append(rows, []any{strings.TrimPrefix(d.Principal, acl.UserPrefix), d.Host, cliName(d.Permission), cliName(d.Operation), cliName(d.Type), name})
+			}
+		}
+		slices.SortFunc(rows, func(a, b []any) int { return strings.Compare(fmt.Sprint(a), fmt.Sprint(b)) })
+		return cli.NewPrinter(c).Table([]string{"USER", "HOST", "RULE", "OPERATION", "ON", "NAME"}, rows)
+	}
+	return c
+}
+
+// cliName returns the name of a Kafka enum value as the command line spells it: in lower case, with
+// hyphens.
+func cliName(word fmt.Stringer) string {
+	return strings.ToLower(strings.ReplaceAll(word.String(), "_", "-"))
+}

@@ -1,0 +1,90 @@
+package security
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"cairn/cmd/cairn/cli"
+	"cairn/engine/node"
+)
+
+// ClientConfigCommand returns `cairn client-config`.
+func ClientConfigCommand() *cobra.Command {
+	c := &cobra.Command{
+		Use: "client-config --user NAME --for CLIENT", Short: "Print connection and login settings for a Kafka, ZooKeeper or MQTT client", Args: cobra.NoArgs,
+		Long: "Print ready-to-use settings for a client library. They use the most secure listener, unless\n" +
+			"--listener selects another. The password is not included: configuration files contain the\n" +
+			"placeholder PASSWORD, and code reads the environment variable KAFKA_PASSWORD,\n" +
+			"ZOOKEEPER_PASSWORD or MQTT_PASSWORD. An MQTT client with a user always gets TLS.",
+		Example: "  cairn client-config --user sensor-7 --for java > client.properties\n  cairn cluster ca > ca.pem\n  cairn client-config --user boiler --for mosquitto",
+	}
+	cli.AddHTTP(c)
+	kafka, zookeeper := node.Listeners{}.Clients()
+	clients := slices.Concat(kafka, zookeeper, node.Listeners{}.MQTTClients())
+	client := c.Flags().String("for", "", "client to print the settings for: "+strings.Join(clients, ", "))
+	listener := c.Flags().String("listener", "", "name of the Kafka or MQTT listener to connect to, such as SASL_SSL")
+	c.RunE = func(c *cobra.Command, _ []string) error {
+		if !slices.Contains(clients, *client) {
+			return cli.Usage("--for %q: want one of %s", *client, strings.Join(clients, ", "))
+		}
+		at, err := cli.LocalConsoleOf(c)
+		if err != nil {
+			return err
+		}
+		respBody, err := at.Call(c.Context(), http.MethodGet, "/listeners", nil)
+		if err != nil {
+			return err
+		}
+		var all node.Listeners
+		if err := json.Unmarshal(respBody, &all); err != nil {
+			return err
+		}
+		user, _ := c.Flags().GetString("user")
+		settings, err := all.Settings(*client, user, *listener)
+		if invalid, ok := errors.AsType[parameterError](err); ok {
+			return cli.Usage("--%s: %v", invalid.Parameter(), invalid)
+		} else if err != nil {
+			return err
+		}
+		if note := clientUserNote(c.Context(), at, user, settings.UserNote); note != "" {
+			_, _ = fmt.Fprintln(c.ErrOrStderr(), "cairn: note:", note)
+		}
+		if out := cli.NewPrinter(c); out.JSON {
+			return out.Object(map[string]any{"client": *client, "text": settings.Text, "needs_ca": settings.NeedsCA})
+		}
+		_, err = io.WriteString(c.OutOrStdout(), settings.Text)
+		return err
+	}
+	return c
+}
+
+// parameterError is an error that one flag has caused.
+type parameterError interface {
+	error
+	Parameter() string
+}
+
+// clientUserNote looks up a user, and returns the note about that user. It returns "" if the caller may
+// not list the users.
+func clientUserNote(ctx context.Context, at *cli.ConsoleClient, user string, note func(exists bool, mechanisms []string) string) string {
+	if note(false, nil) == "" {
+		return "" // the settings need no user
+	}
+	var users []node.UserShown
+	body, err := at.Call(ctx, http.MethodPost, "/users", struct{}{})
+	if err != nil || json.Unmarshal(body, &users) != nil {
+		return ""
+	}
+	if i := slices.IndexFunc(users, func(u node.UserShown) bool { return u.Name == user }); i >= 0 {
+		return note(true, users[i].Mechanisms)
+	}
+	return note(false, nil)
+}

@@ -1,0 +1,114 @@
+package security
+
+import (
+	"cmp"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"cairn/cmd/cairn/cli"
+	"cairn/engine/api"
+	"cairn/engine/auth/acl"
+)
+
+// callMQTTACLs sends a request to /mqtt/acls. The fields of the query that are empty match all.
+func callMQTTACLs(c *cobra.Command, method string, query api.MQTTACL, body any) (result api.MQTTACLs, _ error) {
+	values := url.Values{}
+	for name, value := range map[string]string{"user": query.User, "operation": query.Operation, "filter": query.Filter} {
+		if value != "" {
+			values.Set(name, value)
+		}
+	}
+	area := cli.APIArea{Feature: "MQTT ACLs", Timeout: 30 * time.Second, ResponseBytesMax: 32 << 20}
+	err := area.Send(c, method, "/mqtt/acls?"+values.Encode(), body, &result)
+	return result, err
+}
+
+// mqttACLsOf returns an ACL for each filter and operation, given the arguments USER [OPERATION…].
+func mqttACLsOf(on aclResourceFlags, permission string, args, filters []string) (all []api.MQTTACL, _ error) {
+	if on.named() || *on.host != "" {
+		return nil, cli.Usage("MQTT ACLs cannot be combined with --host or a Kafka resource: run a separate command")
+	}
+	var operations []string
+	if len(args) == 1 {
+		args = []string{args[0], "all"}
+	}
+	for _, word := range args[1:] {
+		switch word = strings.ToLower(word); word {
+		case "read", "write":
+			operations = append(operations, word)
+		case "all":
+			operations = append(operations, "read", "write")
+		default:
+			return nil, cli.Usage("unknown MQTT operation %q; valid operations are read (subscribe), write (publish) and all", word)
+		}
+	}
+	for _, filter := range filters {
+		if filter == "" && len(*on.mqtt) > 0 {
+			return nil, cli.Usage("--mqtt needs a topic filter, and cannot be combined with --all-mqtt")
+		}
+		for _, operation := range operations {
+			all = append(all, api.MQTTACL{User: strings.TrimPrefix(args[0], acl.UserPrefix), Permission: permission, Operation: operation, Filter: filter})
+		}
+	}
+	return all, nil
+}
+
+func addMQTTACLs(c *cobra.Command, on aclResourceFlags, permission string, args []string) error {
+	acls, err := mqttACLsOf(on, permission, args, *on.mqtt)
+	if err != nil {
+		return err
+	}
+	made, err := callMQTTACLs(c, http.MethodPost, api.MQTTACL{}, api.NewMQTTACLs{ACLs: acls})
+	if err != nil {
+		return err
+	}
+	if !made.Enforced {
+		cli.Note(c, "ACLs are not enforced yet: see `cairn security enable`")
+	}
+	return cli.NewPrinter(c).Result("Created "+cli.Count(len(made.ACLs), "MQTT ACL")+".", map[string]any{"user": args[0], "created": len(made.ACLs)})
+}
+
+func removeMQTTACLs(c *cobra.Command, on aclResourceFlags, args []string, anyFilter bool) error {
+	filters := *on.mqtt
+	if anyFilter {
+		filters = []string{""}
+	}
+	queries, err := mqttACLsOf(on, "", args, filters)
+	if err != nil {
+		return err
+	}
+	removed := 0
+	for _, query := range queries {
+		result, err := callMQTTACLs(c, http.MethodDelete, query, nil)
+		if err != nil {
+			return err
+		}
+		removed += len(result.ACLs)
+	}
+	return cli.NewPrinter(c).Result("Removed "+cli.Count(removed, "MQTT ACL")+".", map[string]any{"user": args[0], "removed": removed})
+}
+
+func listMQTTACLs(c *cobra.Command, args []string) error {
+	var query api.MQTTACL
+	if len(args) > 0 {
+		query.User = strings.TrimPrefix(args[0], acl.UserPrefix)
+	}
+	found, err := callMQTTACLs(c, http.MethodGet, query, nil)
+	if err != nil {
+		return err
+	}
+	var rows [][]any
+	headings := []string{"USER", "RULE", "OPERATION", "FILTER"}
+	if slices.ContainsFunc(found.ACLs, func(a api.MQTTACL) bool { return a.Mosquitto != "" }) {
+		headings = append(headings, "MOSQUITTO")
+	}
+	for _, a := range found.ACLs {
+		rows = append(rows, []any{a.User, a.Permission, a.Operation, a.Filter, cmp.Or(a.Mosquitto, "-")}[:len(headings)])
+	}
+	return cli.NewPrinter(c).Table(headings, rows)
+}

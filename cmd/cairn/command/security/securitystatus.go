@@ -1,0 +1,88 @@
+package security
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"cairn/cmd/cairn/cli"
+	"cairn/engine/control/doctor"
+	"cairn/engine/node"
+)
+
+func securityStatus() *cobra.Command {
+	return &cobra.Command{
+		Use: "status", Short: "Show the security policy and every listener of every node; exit code 1 if there is a problem", Args: cobra.NoArgs,
+		Long: "Show the cluster's security policy, and what each listener of each node requires of clients. A\n" +
+			"listener requires whatever the policy or the node's own settings require. The exit code is 1 if\n" +
+			"the nodes differ in security, or if a node may not enforce the policy.",
+		Example: "  cairn security status",
+		RunE: func(c *cobra.Command, _ []string) error {
+			var got node.SecurityStatus
+			if err := securityCall(c, http.MethodGet, "", nil, &got); err != nil {
+				return err
+			}
+			if err := printSecurity(cli.NewPrinter(c), got); err != nil {
+				return err
+			}
+			for _, f := range got.Findings {
+				if f.Grade == doctor.Bad {
+					return errors.New("the cluster has a security problem")
+				}
+			}
+			return nil
+		},
+	}
+}
+
+func printSecurity(out cli.Printer, got node.SecurityStatus) error {
+	if out.JSON {
+		return out.Object(got)
+	}
+	if p := got.Policy; p != nil {
+		out.Line(fmt.Sprintf("Policy: authentication %s, TLS %s, ACLs %s", p.Authentication, p.TLS, p.ACLs))
+	} else {
+		out.Line("Policy: none, so only each node's own settings apply; `cairn security enable` sets a policy")
+	}
+	var rows [][]any
+	var notes []string
+	for _, n := range got.Nodes {
+		for _, l := range n.Listeners {
+			acls := "-"
+			if l.Service == "mqtt" {
+				l.Name = "" // it repeats the protocol
+			}
+			if l.Service == "kafka" || l.Service == "mqtt" {
+				acls = cmp.Or(string(n.ACLs), "unknown")
+			}
+			rows = append(rows, []any{n.ID, strings.TrimSpace(l.Service + " " + l.Name), l.Address, cmp.Or(string(l.Authentication), "unknown"), l.TLS, acls})
+		}
+		if n.Peer != "" && got.NodePort != "" {
+			rows = append(rows, []any{n.ID, "between nodes", n.Peer, got.NodePort, got.NodePort, "-"})
+		}
+		switch n.State {
+		case "offline":
+			notes = append(notes, fmt.Sprintf("Node %d is offline, so its client listeners are unknown.", n.ID))
+		case "silent":
+			notes = append(notes, fmt.Sprintf("Node %d did not report its settings, so only its Kafka listeners are known. It may run an older release.", n.ID))
+		}
+	}
+	if err := out.Table([]string{"NODE", "LISTENER", "ADDRESS", "AUTHENTICATION", "TLS", "ACLS"}, rows); err != nil {
+		return err
+	}
+	for _, note := range notes {
+		out.Line(note)
+	}
+	for _, f := range got.Findings {
+		label := "Note: "
+		if f.Grade == doctor.Bad {
+			label = "Problem: "
+		}
+		out.Line(label + f.Text)
+	}
+	return nil
+}

@@ -1,0 +1,146 @@
+package server
+
+import (
+	"fmt"
+	"io"
+	"maps"
+	"net"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+
+	"cairn/cmd/cairn/cli"
+	"cairn/configs"
+	"cairn/engine/node"
+	"cairn/platform/discovery"
+)
+
+// printBanner prints the node's listen addresses and example commands for trying it.
+func printBanner(out io.Writer, cfg *configs.Config, n *node.Node) {
+	at := n.Addresses()
+	own := discovery.OwnAddresses()
+	var b strings.Builder
+	fmt.Fprintf(&b, "cairn %s is ready.\n", cli.Version)
+	if cfg.Witness {
+		b.WriteString("This node is a witness: it votes, but does not serve Kafka or store partitions.\n")
+	}
+	keys := slices.Sorted(maps.Keys(at)) // "kafka" sorts before "kafka NAME"
+	for _, listener := range []struct{ key, name, remark string }{
+		{"kafka", "Kafka", ""}, {node.KafkaLogin, "Kafka", ", with a login"}, {"zookeeper", "ZooKeeper", ""}, {"mqtt", "MQTT", ""},
+		{"schema-registry", "Schemas", ""}, {"http", "HTTP", ""},
+	} {
+		for _, key := range keys {
+			if first, _, _ := strings.Cut(key, " "); first == listener.key {
+				fmt.Fprintf(&b, "  %-10s %s%s\n", listener.name, reachableAddress(at[key], own), listener.remark)
+			}
+		}
+	}
+	onImage := len(machineSections) > 0 // such a machine has no shell and no browser
+	if a := at["http"]; a != nil && onImage {
+		b.WriteString(remoteConsole(a, own))
+	} else if a != nil {
+		fmt.Fprintf(&b, "  %-10s http://%s/ui/\n", "Console", localAddress(a))
+		if remote := reachableAddress(a, own); remote != localAddress(a) {
+			fmt.Fprintf(&b, "  %-10s https://%s/ui/ from another computer\n", "", remote)
+		}
+	}
+	var try []string
+	if a := at["kafka"]; a != nil || (cfg.AsksLogin("kafka-listen") && !cfg.Witness) || (n.Secured() && at[node.KafkaLogin] != nil) {
+		flag := ""
+		if a != nil {
+			flag = clientFlag("bootstrap", a, "9092")
+		}
+		try = append(try, "cairn produce hello 'first record'"+flag, "cairn consume hello --from start --max 1"+flag)
+	}
+	if a := at["zookeeper"]; a != nil {
+		try = append(try, "cairn zk ls /"+clientFlag("servers", a, "2181"))
+	}
+	if len(try) > 0 && !onImage {
+		b.WriteString("Try:\n  " + strings.Join(try, "\n  ") + "\n")
+	}
+	printExposure(&b, cfg, n)
+	_, _ = io.WriteString(out, b.String())
+}
+
+// printExposure says which clients can connect.
+func printExposure(b *strings.Builder, cfg *configs.Config, n *node.Node) {
+	at, onImage, exposed := n.Addresses(), len(machineSections) > 0, false
+	for _, key := range slices.Sorted(maps.Keys(at)) {
+		t, ok := at[key].(*net.TCPAddr)
+		exposed = exposed || (ok && !t.IP.IsLoopback())
+		switch {
+		case !ok || t.IP.IsLoopback() || strings.HasPrefix(key, node.KafkaLogin):
+		case strings.HasPrefix(key, "mqtt"):
+			if !cfg.MQTTAsksLogin() && !n.Secured() {
+				fmt.Fprintf(b, "Note: MQTT on port %d is open to the network without a login.\n", t.Port)
+			}
+		case cfg.AsksLogin(key+"-listen") || n.Secured():
+		case key == "schema-registry":
+			b.WriteString("Note: the schema registry admits the same clients as the Kafka listeners.\n")
+		case key == "http":
+			b.WriteString("Note: http is open to the network, and requires a login once a user exists.\n")
+		default:
+			fmt.Fprintf(b, "Note: %s is open to the network without a login.\n", key)
+			if cfg.Lan && cfg.SecretFile != "" {
+				b.WriteString("An explicit address turns the login of secret-file off. `cairn security enable` requires a login at any address.\n")
+			}
+		}
+	}
+	if !exposed && !cfg.Lan {
+		b.WriteString("Only this machine can connect. To serve others, start with --lan, or set lan = true in cairn.toml.\n")
+	} else if (cfg.AsksLogin("kafka-listen") || n.Secured()) && !onImage {
+		b.WriteString("Clients on other machines must log in. Create a user with: cairn user create NAME\n")
+	}
+}
+
+// reachableAddress replaces a listener's wildcard with the first of the machine's own addresses that
+// it serves.
+func reachableAddress(listener net.Addr, own []netip.Addr) string {
+	t, ok := listener.(*net.TCPAddr)
+	if !ok || !t.IP.IsUnspecified() {
+		return listener.String()
+	}
+	for _, a := range own {
+		if !a.IsLoopback() && a.Zone() == "" && (a.Is4() || t.IP.To4() == nil) {
+			return net.JoinHostPort(a.String(), strconv.Itoa(t.Port))
+		}
+	}
+	return localAddress(listener)
+}
+
+// remoteConsole returns the banner's line that tells users of other machines where the web console
+// is, or "" if they cannot reach it.
+func remoteConsole(listener net.Addr, own []netip.Addr) string {
+	a, ok := listener.(*net.TCPAddr)
+	if !ok || a.IP.IsLoopback() {
+		return ""
+	}
+	urls := "https://" + net.JoinHostPort(discovery.LocalName(), strconv.Itoa(a.Port)) + "/ui/"
+	if address := reachableAddress(a, own); !a.IP.IsUnspecified() || address != localAddress(a) {
+		urls += " or https://" + address + "/ui/"
+	}
+	return fmt.Sprintf("  %-10s %s from another computer\n", "Console", urls)
+}
+
+// clientFlag returns the flag that a command on this machine needs to reach a listener, or "" if
+// the listener has the default address.
+func clientFlag(name string, listener net.Addr, usual string) string {
+	address := localAddress(listener)
+	if address == "" || address == "127.0.0.1:"+usual {
+		return ""
+	}
+	return " --" + name + " " + address
+}
+
+// localAddress returns the host:port at which this machine reaches a listener, or "" if it has none.
+func localAddress(listener net.Addr) string {
+	host, port, err := net.SplitHostPort(listener.String())
+	if err != nil {
+		return ""
+	}
+	if ip := net.ParseIP(host); ip != nil && ip.IsUnspecified() {
+		host = "127.0.0.1"
+	}
+	return net.JoinHostPort(host, port)
+}

@@ -1,0 +1,100 @@
+package server
+
+import (
+	"context"
+	"crypto/rand"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"cairn/cmd/cairn/cli/joining"
+	"cairn/cmd/cairn/cli/nodeconfig"
+	"cairn/configs"
+	"cairn/engine/base/backoff"
+	"cairn/engine/node"
+	"cairn/platform/clock"
+	"cairn/platform/mailbox"
+	"cairn/platform/observe"
+)
+
+// waitingPause is the interval at which the bootstrap status is reported to the service manager.
+const waitingPause = 5 * time.Second
+
+// bootstrap blocks until the machine has formed or joined a cluster. It returns at once if the
+// machine already belongs to a cluster or is in use as a standalone node.
+func (l *process) bootstrap(ctx context.Context, nodeConfig node.Config) error {
+	wall := clock.System()
+	ctx, end := context.WithCancelCause(ctx)
+	defer end(nil)
+	go func() {
+		select {
+		case <-l.restarts:
+			// Restart at once: a node without a cluster need not coordinate a rolling restart.
+			end(errUpgrade)
+		case <-ctx.Done():
+		}
+	}()
+	return node.Form(ctx, nodeConfig, node.Deps{
+		Runtime: mailbox.NewThreads(wall), Clock: wall, FS: l.files, Observer: observe.New(l.log), Random: rand.Reader,
+		Listen: func(network, address string) (net.Listener, error) { return l.site.Listen(ctx, network, address) },
+		Dial:   l.site.DialContext, Socket: l.socket.share, Sections: machineSections,
+	}, node.Forming{
+		Secret: *nodeConfig.Secret, Expect: expected(l.cfg), Own: l.ownAddress, Listen: l.cfg.LinkListen, Advertise: l.cfg.LinkAdvertise,
+		Waits: func(name string, waits func() string) {
+			if _, text, err := net.SplitHostPort(l.cfg.LinkListen); err == nil && !nodeconfig.OnLoopback(l.cfg.LinkListen) {
+				port, _ := strconv.Atoi(text) // the port was validated when the settings were read
+				l.announcement.Set(l.site, l.log, name, node.Waiting(name, port, *nodeConfig.Secret))
+			}
+			if expected(l.cfg) != l.cfg.Expect {
+				l.log.Info("this node will only join an existing cluster, because join does not list its link-advertise",
+					"link_advertise", l.cfg.LinkAdvertise, "join", strings.Join(l.cfg.Join, ","))
+			}
+			go l.reportWaiting(ctx, waits)
+		},
+		Find: func(found func(string)) {
+			go joining.LookUp(ctx, l.site, l.cfg.Join, found)
+			go joining.LookUp(ctx, l.site, machinePeers(), found)
+			go func() {
+				if err := joining.FindMachines(ctx, l.site, *nodeConfig.Secret, func(address string, _ bool) { found(address) }); err != nil {
+					l.log.Debug("multicast discovery is unavailable", "error", err)
+				}
+			}()
+		},
+	})
+}
+
+// expected returns the number of machines with which this node may bootstrap a cluster. If join can
+// name all initial members and does not name this node's link-advertise, the node only joins. All
+// nodes can then share one configuration, and those that are added later cannot form a second cluster.
+func expected(cfg *configs.Config) int {
+	listed := slices.ContainsFunc(cfg.Join, func(address string) bool { return strings.EqualFold(address, cfg.LinkAdvertise) })
+	if cfg.LinkAdvertise != "" && len(cfg.Join) >= cfg.Expect && !listed {
+		return 0
+	}
+	return cfg.Expect
+}
+
+// OwnAddress returns the address at which other machines reach this one, or "" if the machine has
+// no address yet.
+func (l *process) ownAddress() string {
+	own, err := joining.OwnAddress("")
+	host, _, _ := net.SplitHostPort(own)
+	_, port, wrong := net.SplitHostPort(l.cfg.LinkListen)
+	if err != nil || wrong != nil {
+		return own
+	}
+	return net.JoinHostPort(host, port)
+}
+
+// reportWaiting periodically tells the service manager what the bootstrap is waiting for. Without
+// these reports, the service manager could time out the start.
+func (l *process) reportWaiting(ctx context.Context, waits func() string) {
+	for {
+		extendStartTimeout("waiting for " + waits())
+		if !backoff.Sleep(ctx, waitingPause) {
+			return
+		}
+	}
+}

@@ -1,0 +1,95 @@
+package server
+
+import (
+	"cmp"
+	"fmt"
+	"log/slog"
+	"strings"
+
+	"cairn/cmd/cairn/cli"
+	"cairn/cmd/cairn/cli/joining"
+	"cairn/cmd/cairn/cli/nodeconfig"
+	"cairn/configs"
+	"cairn/engine/broker"
+	"cairn/engine/control/bootstrap/formation"
+	"cairn/engine/node"
+	"cairn/platform/vfs"
+)
+
+// printCheck implements `cairn start --check`.
+func printCheck(out cli.Printer, cfg *configs.Config) error {
+	nc, err := nodeconfig.Node(cfg, slog.New(slog.DiscardHandler))
+	if err != nil {
+		return err
+	}
+	checked, err := validate(cfg, nc)
+	if err != nil {
+		return err
+	}
+	for _, u := range cfg.Unkept {
+		out.Line(u.Name + " has no effect: " + u.Why)
+	}
+	for _, u := range checked.Unkept {
+		out.Line(strings.TrimSuffix(u.Name+" has no effect: "+u.Why, ": "))
+	}
+	for _, w := range checked.Warnings {
+		out.Line("Warning: " + w)
+	}
+	out.Line("The settings are right.")
+	return nil
+}
+
+// validate checks the settings, both for a real start and for --check. It reads the files that the
+// settings refer to, and changes nothing.
+func validate(cfg *configs.Config, nc node.Config) (node.Checked, error) {
+	if cfg.SecretFile != "" {
+		var err error
+		if nc.Secret, err = joining.SecretIn(cfg.SecretFile); err != nil {
+			return node.Checked{}, err
+		}
+	}
+	listed := nodeconfig.ListsMembers(cfg, nc.Data)
+	if !listed && cfg.SecretFile != "" && cfg.Given("box") {
+		return node.Checked{}, &cli.ExitError{Code: cli.ExitUsage, Err: configs.ErrNodeWithSecret}
+	}
+	if listed {
+		var err error
+		if nc.Ensemble, err = formation.Joined(cfg.Join, cmp.Or(cfg.Box, 1), ""); err != nil {
+			return node.Checked{}, fmt.Errorf("join: %w", err)
+		}
+		// Without --node, the node's position in the list is determined at startup, once the
+		// network is up.
+		nc.Ensemble.Box, nc.Ensemble.Listen = uint64(cfg.Box), ""
+		if cfg.Box != 0 {
+			nc.Ensemble.Listen = cfg.Join[cfg.Box-1]
+		}
+	}
+	checked, err := node.Check(nc, vfs.OS())
+	if err != nil {
+		return node.Checked{}, err
+	}
+	if cfg.SecretFile != "" || cfg.Given("link-listen") {
+		checked.Listeners["link-listen"] = cfg.LinkListen
+	}
+	return checked, configs.DistinctPorts(checked.Listeners)
+}
+
+// MachineFiles validates the connectors, and the key store files that are named in the settings. It
+// runs on machines that boot the cairn image. The cairn-image tool cannot do this check, because the
+// connector types and the files exist only on the machine.
+func MachineFiles(cfg *configs.Config) error {
+	connectors, err := cfg.ConnectorSettings()
+	if err != nil {
+		return err
+	}
+	nc := node.Config{Connectors: connectors, MQTT: node.MQTT{Listen: cfg.MQTTListen, Certificate: cfg.MQTTCertificate, Key: cfg.MQTTKey}}
+	if cfg.ServesKafka() {
+		if nc.Kafka, err = nodeconfig.Kafka(cfg); err != nil {
+			return err
+		}
+		if _, err := broker.Check(*nc.Kafka, 0, true); err != nil {
+			return err
+		}
+	}
+	return node.CheckConnectors(nc)
+}

@@ -1,0 +1,207 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"io"
+	"log/slog"
+	"os"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"cairn/cmd/cairn/cli"
+	"cairn/cmd/cairn/cli/joining"
+	"cairn/cmd/cairn/cli/nodeconfig"
+	"cairn/cmd/cairn/command/server/logwriter"
+	"cairn/configs"
+	"cairn/engine/kafka/settings"
+	"cairn/engine/storage/datadir"
+	"cairn/platform/discovery"
+	"cairn/platform/heap"
+	"cairn/platform/host"
+	"cairn/platform/service"
+	"cairn/platform/unixsocket"
+	"cairn/platform/vfs"
+)
+
+// StartCommand returns `cairn start`.
+func StartCommand() *cobra.Command {
+	c := &cobra.Command{
+		Use: "start", Short: "Start a node: Kafka on :9092, ZooKeeper on :2181, HTTP on :9600", Args: cobra.NoArgs,
+		Long: "Start a node. By default it stores its data in ./cairn-data and listens only on loopback. Each\n" +
+			"setting can also be given as a key in the configuration file (--config) or as an environment\n" +
+			"variable: for example, --data is CAIRN_DATA.",
+		Example: "  cairn start\n  cairn start --data /var/lib/cairn --lan\n  cairn start --zoo-cfg /etc/zookeeper/conf/zoo.cfg\n" +
+			"  cairn start --lan --join node-1.lan:9601 --join node-2.lan:9601 --join node-3.lan:9601",
+	}
+	d := configs.Defaults()
+	f := c.Flags()
+	f.String("config", os.Getenv("CAIRN_CONFIG"), "path of the TOML configuration file")
+	f.String("data", d.Data, "directory in which the node stores all its data")
+	f.String("kafka-listen", d.KafkaListen, "listen address for Kafka clients")
+	f.String("kafka-advertise", "", "host:port advertised to Kafka clients (default: the address that the client connected to)")
+	f.String("zookeeper-listen", d.ZooKeeperListen, "listen address for ZooKeeper clients")
+	f.String("http-listen", d.HTTPListen, "listen address for the HTTP API: metrics, health checks and admin commands")
+	f.String("schema-registry-listen", "", "listen address for the schema registry, such as :8081 (default: disabled)")
+	f.StringSlice("http-hosts", nil, "further host names by which web browsers may reach the HTTP API, such as the name of a proxy or *.example.com (repeatable or comma-separated); IP addresses, localhost and the machine's own names always work")
+	f.String("http-data", "", "who may use topics and znodes through the HTTP port: admins, or all clients that Kafka or ZooKeeper would accept (default: all; but admins with --zoo-cfg, or if an earlier release created the data directory or the cluster)")
+	f.StringSlice("mqtt-listen", nil, "listen address for MQTT clients, such as :1883, which also accepts TLS and WebSocket (repeatable or comma-separated; default: MQTT is off)")
+	f.String("mqtt-login", "", "whether MQTT clients must log in even without a security policy: required or optional (default: required if --lan and --secret-file are set)")
+	f.String("mqtt-keepalive-max", "", "longest keep-alive that MQTT 5 clients are asked to use, which bounds how long an idle client takes to notice a lost node; 0 means no limit (default: 60s)")
+	f.StringSlice("mqtt-origins", nil, "hosts whose web pages may use MQTT over WebSocket, such as panel.example.com or *.example.com (repeatable or comma-separated)")
+	f.String("mqtt-certificate", "", "PEM file with the certificate and chain that the MQTT listeners present, RSA or EC; reloaded when it changes (default: an EC certificate from the cluster's CA)")
+	f.String("mqtt-key", "", "PEM file with the private key of --mqtt-certificate (default: the key is in that file)")
+	f.String("floating-ip", "", "unused IPv4 address of the nodes' subnet, which one of the nodes with this setting holds at a time; requires CAP_NET_ADMIN and CAP_NET_RAW")
+	f.StringSlice("join", nil, "host:port of every node of the cluster, including this one, in the same order on all nodes (repeatable or comma-separated)")
+	f.Int("node", 0, "this node's ID, which is its position in the --join list, starting at 1 (default: the position of the entry that has this machine's address and the port of --link-listen)")
+	f.Int("box", 0, "alias of --node, kept for compatibility with earlier releases")
+	f.String("link-listen", d.LinkListen, "listen address for connections from other nodes; if --join lists all nodes, the default is this node's address in that list")
+	f.String("link-advertise", "", "host:port at which other nodes reach this node, such as a stable DNS name or an address outside NAT (only with --secret-file); a new node replaces the offline member that has the same address (default: the address from which this node connects)")
+	f.String("secret-file", "", "file that contains the cluster's join secret (see cairn cluster invite); a node that is not yet in a cluster uses this secret to join the nodes that it finds on the LAN or at the --join addresses")
+	f.Int("expect", 0, "number of machines that must be present before they bootstrap a new cluster with --secret-file; if 0, the node waits to join an existing cluster instead; without a secret, 1 lets an unused node serve although a cluster lists its address")
+	f.Bool("lan", false, "listen on all network interfaces instead of loopback, except for listeners that have an explicitly configured address")
+	f.String("zoo-cfg", "", "path of an Apache ZooKeeper zoo.cfg; the node serves only ZooKeeper, as configured by that file")
+	f.String("server-properties", "", "path of an Apache Kafka server.properties, whose broker settings the node applies")
+	f.Bool("kafka-variables", false, "apply the KAFKA_* and KAFKA_CFG_* environment variables of Kafka's container images")
+	f.Bool("linearizable-reads", false, "make ZooKeeper reads linearizable: each read waits for a round trip between nodes and is never stale")
+	f.Bool("require-data", false, "refuse to start if the data directory contains no existing node data, for example because its disk is not mounted")
+	f.Bool("heed-settings", false, "apply the configured security settings, such as TLS and SASL, and refuse to start if one is unsupported; needed only if the data directory was created by cairn's first release, because such a node otherwise ignores these settings")
+	f.Bool("public-metrics", false, "serve /metrics without authentication even if the cluster has users")
+	f.Bool("skip-busy-ports", false, "if a client port is in use, start without the listener for that port, and open the listener once the port is free")
+	f.String("roles", d.Roles, "protocols to serve: kafka, zookeeper, or both separated by a comma")
+	f.Bool("witness", false, "make this node a witness: it votes, so that either of two data nodes may fail, but stores no partitions, runs no connectors and ignores the Kafka settings")
+	f.String("log-level", d.LogLevel, "log level: debug, info, warn or error")
+	f.String("memory", "", "memory limit, such as 512MiB (default: a quarter of the machine's or cgroup's memory)")
+	f.String("clock", "", "set to \"trusted\" to treat the system clock as correct even without NTP, so that time-based retention can rely on it")
+	f.String("disk-timeout", "", "how long a disk operation may take before the node reports its disk as stalled, and moves its roles to other nodes (default: 20s)")
+	f.String("slow-requests", "", "log every request that takes longer than this duration, such as 500ms, and show how long each processing stage took")
+	check := f.Bool("check", false, "validate the settings and exit")
+	c.RunE = func(c *cobra.Command, _ []string) error {
+		if name, _ := c.Flags().GetString("config"); name == "" {
+			if info, err := os.Stat("cairn.toml"); err == nil && !info.IsDir() {
+				cli.Note(c, "cairn.toml in the working directory is not read: to use it, pass --config cairn.toml")
+			}
+		}
+		cfg, err := nodeconfig.Load(c)
+		if err == nil && *check {
+			err = printCheck(cli.NewPrinter(c), cfg)
+		}
+		if err != nil {
+			return &cli.ExitError{Code: cli.ExitUsage, Err: err}
+		}
+		if *check {
+			return nil
+		}
+		logs := logwriter.New(c.ErrOrStderr())
+		err = start(c.Context(), cfg, c.OutOrStdout(), logs)
+		if !logs.Flush() {
+			c.Root().SetErr(logs) // the final error message must not block the exit
+		}
+		return err
+	}
+	return c
+}
+
+// timerSlack is how long the kernel may delay a timer in order to combine wakeups. It is half of
+// the shortest sleep in cairn, which is one millisecond.
+const timerSlack = 500 * time.Microsecond
+
+// start runs a node until it receives a signal or fails.
+func start(ctx context.Context, cfg *configs.Config, out, logs io.Writer) error {
+	level, err := cfg.Level()
+	if err != nil {
+		return err
+	}
+	log := slog.New(slog.NewTextHandler(logs, &slog.HandlerOptions{Level: level}))
+	nodeConfig, err := nodeconfig.Node(cfg, log)
+	if err != nil {
+		return err
+	}
+	// Skip validation if the data directory's identity file is damaged. That file says whether
+	// unsupported settings are tolerated, so validation needs it. node.Open repairs the file or
+	// reports the damage.
+	if _, err := datadir.Read(vfs.OS(), nodeConfig.Data); err == nil {
+		if _, err := validate(cfg, nodeConfig); err != nil {
+			return err
+		}
+	}
+	for _, u := range cfg.Unkept {
+		log.Warn("setting without effect", "setting", u.Name, "reason", u.Why)
+		nodeConfig.Unkept = append(nodeConfig.Unkept, settings.Unkept{Name: u.Name, Why: u.Why})
+	}
+	ctx = service.StopContext(ctx)
+	site := &discovery.Network{Floating: nodeConfig.FloatingIP, OwnsHostName: len(machineSections) > 0, Waiting: func(what string) { logWaiting(log, what) }}
+	if cfg.SecretFile != "" {
+		if nodeConfig.Secret, err = joining.SecretIn(cfg.SecretFile); err != nil {
+			return err
+		}
+	}
+	listed := nodeconfig.ListsMembers(cfg, nodeConfig.Data)
+	if listed {
+		if err := nodeconfig.Join(ctx, &nodeConfig, cfg, site, log); err != nil {
+			return unlessStopped(ctx, log, err)
+		}
+	}
+	if listed && cfg.LinkAdvertise != "" {
+		const why = "this node is a member of a cluster that lists its addresses in join"
+		log.Warn("setting without effect", "setting", "link-advertise", "reason", why)
+		nodeConfig.Unkept = append(nodeConfig.Unkept, settings.Unkept{Name: "link-advertise", Why: why})
+	} else {
+		nodeConfig.LinkAdvertise = cfg.LinkAdvertise
+	}
+	var keeper *heap.Keeper
+	if os.Getenv("GOGC") == "" {
+		keeper = heap.Keep(nodeConfig.Limits.GarbageBytesMax)
+		defer keeper.Stop()
+	}
+	if err := host.TimerSlack(timerSlack); err != nil {
+		log.Debug("failed to set the timer slack; small requests will use more CPU time", "error", err)
+	}
+	l := &process{cfg: cfg, site: site, keeper: keeper, log: log, out: out, restarts: service.RestartRequests(), files: vfs.WithRetries(ctx, vfs.OS(), log)}
+	defer l.announcement.End()
+	l.socket.path = unixsocket.Path(nodeConfig.Data)
+	defer func() { _ = l.socket.close() }() // the next start replaces a stale socket
+	for {
+		if nodeConfig.Secret != nil && !listed {
+			if err := l.outlastShortages(ctx, func() error { return l.bootstrap(ctx, nodeConfig) }); errors.Is(err, errUpgrade) {
+				return nil
+			} else if err != nil {
+				return unlessStopped(ctx, log, err)
+			}
+		}
+		err := l.outlastShortages(ctx, func() error { return l.runNode(ctx, nodeConfig) })
+		if !shouldRestart(err) || ctx.Err() != nil {
+			return unlessStopped(ctx, log, err)
+		}
+		log.Warn("restarting the node", "reason", err)
+	}
+}
+
+// logWaiting reports what the node is waiting for at startup, to the log and to the service
+// manager. An empty string means that the wait is over.
+func logWaiting(log *slog.Logger, what string) {
+	if what == "" {
+		log.Info("the network is available, continuing startup")
+		_ = service.Notify("STATUS=starting") // informational only
+		return
+	}
+	log.Warn("waiting for the network", "for", what)
+	extendStartTimeout("waiting for " + what)
+}
+
+// extendStartTimeout reports the status to the service manager and extends its start timeout by two
+// minutes, which covers the time until the next report.
+func extendStartTimeout(status string) {
+	_ = service.Notify("STATUS=" + status + "\nEXTEND_TIMEOUT_USEC=120000000") // informational only
+}
+
+// unlessStopped returns err, or nil if err only means that the start was interrupted by a stop
+// request.
+func unlessStopped(ctx context.Context, log *slog.Logger, err error) error {
+	if ctx.Err() == nil || !errors.Is(err, context.Cause(ctx)) {
+		return err
+	}
+	log.Info("stopped during startup", "reason", context.Cause(ctx))
+	return nil
+}

@@ -1,0 +1,130 @@
+package sharegroup
+
+import (
+	"cmp"
+	"time"
+
+	"cairn/engine/broker/group"
+	"cairn/engine/broker/share"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// Request is a request about a share group. Step takes ownership of it.
+type Request interface {
+	group.Request
+	// run handles the request. g is nil if the group does not exist.
+	run(s *Groups, g *shareGroup) *Answer
+}
+
+// Heartbeat is ShareGroupHeartbeat. The epoch is 0 to join and -1 to leave. Rack and Topics are nil
+// if they have not changed.
+type Heartbeat struct {
+	group.Target
+	Member
+	// Brokers has a bit for each registered broker.
+	Brokers uint64
+}
+
+// Describe is ShareGroupDescribe for one group.
+type Describe struct{ group.Target }
+
+// ReadOffsets returns the stored and the subscribed partitions of a group.
+type ReadOffsets struct{ group.Target }
+
+// AlterOffsets replaces states of an empty group, which it creates if necessary. The caller has
+// validated them. A nil state makes share.auto.offset.reset apply again.
+type AlterOffsets struct {
+	group.Target
+	Offsets []Offset
+}
+
+// DeleteOffsets removes topics from an empty group. The answer lists the removed partitions.
+type DeleteOffsets struct {
+	group.Target
+	Topics map[[16]byte]bool
+}
+
+// Store comes from the leader of a partition, and either loads or writes a share-partition's state.
+type Store struct {
+	group.Target `json:"-"`
+	Offset
+	// Owner is a random number other than 0, which the leader chooses for each load. A write fails
+	// with FENCED_STATE_EPOCH after a load by another owner, a reset or a deletion. With 0, the
+	// request only asks whether the group exists.
+	Owner uint64
+	// Sequence numbers the owner's writes from 1, so that a delayed write cannot undo a later one.
+	// With 0, the request is a load: the answer has the stored state, or the request's if there was
+	// none.
+	Sequence uint64
+	// Background is set for a load that no member has caused. It fails with FENCED_STATE_EPOCH if
+	// there is no state, or the state is from a later leader epoch.
+	Background bool `json:",omitempty"`
+	// Losses has the owner's total losses up to State. Those of a load count only if it stores the
+	// first state.
+	Losses share.Losses `json:",omitzero"`
+}
+
+// Offset is the state of a share-partition.
+type Offset struct {
+	group.Partition
+	// State is nil if the group has not started on the partition.
+	State share.State
+	// LeaderEpoch is the partition's leader epoch when the state was written or reset.
+	LeaderEpoch int32
+}
+
+// Member describes a member.
+type Member struct {
+	ID                   string
+	Epoch                int32
+	Rack                 *string
+	ClientID, ClientHost string
+	Topics               []string
+}
+
+// Assigned is a member with its partitions.
+type Assigned struct {
+	Member
+	Assignment []Assignment
+}
+
+// Assignment holds a member's partitions of one topic.
+type Assignment struct {
+	ID         [16]byte
+	Name       string
+	Partitions []int32
+}
+
+// Answer is the response to any Request. Its states and its members' topics must not be modified.
+type Answer struct {
+	group.Outcome
+	Message string
+	// Full is set if the request was refused for lack of memory.
+	Full bool
+	// Created is set if a load has stored the first state of a share-partition.
+	Created bool
+	// Counted is set if the coordinator counts Store.Losses, which earlier releases do not. Lost is
+	// set if some of them were new.
+	Counted, Lost bool
+	// Watching is set if a Review has found waiting records, which can become a Trouble.
+	Watching bool
+	Troubles []Trouble
+
+	State    string
+	Epoch    int32
+	Interval time.Duration
+	// Members holds all members for Describe, and the sender of a Heartbeat if it needs its
+	// assignment.
+	Members []Assigned
+	Offsets []Offset
+	// Recreated holds, for ReadOffsets, the recreated topics on which the group has not started again.
+	Recreated [][16]byte `json:"-"`
+}
+
+// Refuse returns an answer with an error. The message may be empty.
+func Refuse(err *kerr.Error, message string) *Answer {
+	return &Answer{Outcome: group.Outcome{Err: err}, Message: cmp.Or(message, err.Description)}
+}
+
+func notFound() *Answer { return Refuse(kerr.GroupIDNotFound, "The share group does not exist.") }

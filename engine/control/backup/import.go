@@ -1,0 +1,137 @@
+package backup
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"path"
+	"slices"
+
+	v1 "cairn/engine/api"
+	"cairn/engine/base/plural"
+	"cairn/engine/control/accounts"
+	"cairn/engine/control/backup/ownstate"
+	"cairn/engine/control/httpjson"
+	"cairn/engine/ensemble/jute"
+	"cairn/engine/ensemble/znode"
+	"cairn/engine/storage/backup/archive"
+)
+
+// ImportRoute restores a backup that package kafkaimport writes. Its query parameter "options" holds
+// ImportOptions as JSON.
+const ImportRoute = "/restore/import"
+
+// ImportOptions are the parameters of an import from Kafka.
+type ImportOptions struct {
+	// DryRun only checks the manifest.
+	DryRun bool `json:"dry_run"`
+	// Bytes estimates the size of the records.
+	Bytes int64 `json:"bytes"`
+	// TreeBytes is the size of the znodes in memory, or 0 if there are none.
+	TreeBytes int64 `json:"tree_bytes"`
+	// Needs is what this cluster must require of its clients.
+	Needs Protection `json:"needs"`
+}
+
+// Protection says whether a cluster authenticates Kafka clients, and whether it enforces ACLs.
+type Protection struct {
+	Logins bool `json:"logins"`
+	ACLs   bool `json:"acls"`
+}
+
+func (s *Service) serveImport(w http.ResponseWriter, r *http.Request) error {
+	var o ImportOptions
+	if err := json.Unmarshal([]byte(r.URL.Query().Get("options")), &o); err != nil {
+		return fmt.Errorf("the query parameter options: %w", err)
+	}
+	if s.deps.Kafka == nil {
+		return errors.New("this node does not serve Kafka: use a node that does")
+	}
+	if err := s.begin(restoreProperty); err != nil {
+		return err
+	}
+	defer s.end()
+	notes, err := s.restore(r.Context(), bufio.NewReaderSize(r.Body, 64<<10), restoreOptions{totals: archive.Totals{Bytes: o.Bytes}, imports: &o})
+	if err != nil {
+		return s.failed(ImportRoute, err)
+	}
+	httpjson.Write(w, v1.RestoreResult{Notes: notes})
+	return nil
+}
+
+// checkProtection refuses an import that would expose the records.
+func (r *restore) checkProtection() error {
+	if r.imports == nil {
+		return nil
+	}
+	var lacks string
+	switch needs, has := r.imports.Needs, r.deps.Kafka.Protection(); {
+	case needs.Logins && !has.Logins:
+		lacks = "requires a login"
+	case needs.ACLs && !has.ACLs:
+		lacks = "enforces ACLs"
+	default:
+		return nil
+	}
+	return fmt.Errorf("the source %s, but this cluster does not: first run `cairn security enable` or start the nodes with Kafka's security settings, "+
+		"or pass --allow-unprotected", lacks)
+}
+
+// checkImportedTree refuses znodes that do not fit, or that would replace those of this cluster's clients.
+func (r *restore) checkImportedTree() error {
+	if r.imports == nil || r.imports.TreeBytes == 0 {
+		return nil
+	}
+	if limit := r.cfg.Limits.ZooKeeper.TreeBytesMax; r.imports.TreeBytes > limit {
+		return fmt.Errorf("the znodes need %d bytes, and the limit is %d: give the nodes more memory with --memory", r.imports.TreeBytes, limit)
+	}
+	var roots []string
+	err := r.deps.Store.View(func(t *znode.Tree) {
+		if markerZxid(t) != 0 && t.Restored() != 0 {
+			return // they are from the interrupted import
+		}
+		t.Walk("/", func(p string, _ []byte, _ jute.Stat) bool {
+			if path.Dir(p) == "/" && !slices.Contains([]string{"/", "/zookeeper", znode.PathCairn}, p) {
+				roots = append(roots, p)
+			}
+			return true
+		})
+	})
+	if len(roots) > 0 {
+		return fmt.Errorf("the source's znodes would replace those of this cluster (%s): use a new cluster, or delete them with `cairn zk rm`", plural.List(roots))
+	}
+	return err
+}
+
+// keepOwnUsers removes from an import the users that this cluster has, who would lose their roles.
+func (r *restore) keepOwnUsers() error {
+	if r.imports == nil {
+		return nil
+	}
+	current, err := ownstate.Read(r.deps.Store)
+	r.in.Manifest.State = slices.DeleteFunc(r.in.Manifest.State, func(z archive.Znode) bool {
+		exists := path.Dir(z.Path) == accounts.UsersPath && ownstate.DataOf(current, z.Path) != nil
+		if exists {
+			r.notes = append(r.notes, fmt.Sprintf("user %q exists in this cluster, and keeps its password here", path.Base(z.Path)))
+		}
+		return exists
+	})
+	return err
+}
+
+// compareImport reads the cluster as a backup would, and fails if it lacks anything of the manifest.
+func (r *restore) compareImport(ctx context.Context) error {
+	e, err := r.beginExport(ctx, nil)
+	if err != nil {
+		return fmt.Errorf("the import is complete, but cannot be compared with the source: %w", err)
+	}
+	defer e.close()
+	if lacking := e.manifest.Lacks(r.in.Manifest); len(lacking) > 0 {
+		return fmt.Errorf("after the import, this cluster lacks %s", plural.List(lacking))
+	}
+	r.deps.Log.Info("imported a Kafka cluster", "cluster", r.in.Manifest.Header.ClusterID)
+	return nil
+}

@@ -1,0 +1,102 @@
+package backup
+
+import (
+	"maps"
+	"strings"
+	"testing"
+
+	"cairn/engine/base/limits"
+	"cairn/engine/kafka/catalog"
+	"cairn/engine/kafka/settings"
+	"cairn/engine/storage/backup/archive"
+)
+
+type values = map[string]string
+
+func TestTopicsAreFitted(t *testing.T) {
+	usual := retentionOf(settings.NewBroker(settings.NewStatic(nil, nil), nil, nil), nil)
+	for name, c := range map[string]struct {
+		topic       archive.Topic
+		nodes       int
+		static      values
+		keepExpired bool
+		replicas    int
+		auto        bool
+		settings    values
+	}{
+		"unchanged":         {topic: archive.Topic{ReplicationFactor: 2, Settings: values{minInSync: "2"}, Retention: usual}, nodes: 3, replicas: 2, settings: values{minInSync: "2"}},
+		"fewer nodes":       {topic: archive.Topic{ReplicationFactor: 3, Settings: values{minInSync: "2"}}, nodes: 1, replicas: 1, settings: values{minInSync: "1"}},
+		"automatic, grows":  {topic: archive.Topic{ReplicationFactor: 1, AutoReplication: true}, nodes: 5, replicas: 3, auto: true},
+		"automatic, falls":  {topic: archive.Topic{ReplicationFactor: 3, AutoReplication: true}, nodes: 1, replicas: 1, auto: true},
+		"defaults too high": {topic: archive.Topic{ReplicationFactor: 3, AutoReplication: true}, nodes: 2, static: values{"default.replication.factor": "3", minInSync: "3"}, replicas: 2, settings: values{minInSync: "2"}},
+		"throttles":         {topic: archive.Topic{ReplicationFactor: 1, Settings: values{"leader.replication.throttled.replicas": "0:7"}}, nodes: 1, replicas: 1},
+		"shorter retention": {topic: archive.Topic{ReplicationFactor: 1, Retention: usual}, nodes: 1, static: values{"log.retention.hours": "1"}, replicas: 1, settings: values{"retention.ms": "604800000"}},
+		"another codec":     {topic: archive.Topic{ReplicationFactor: 1, Retention: values{"compression.type": "producer"}}, nodes: 1, static: values{"compression.type": "gzip"}, replicas: 1, settings: values{"compression.type": "producer"}},
+		"keep expired":      {topic: archive.Topic{ReplicationFactor: 1, Settings: values{"retention.ms": "5"}, Retention: usual}, nodes: 1, keepExpired: true, replicas: 1, settings: values{"retention.ms": "-1"}},
+	} {
+		cluster := target{nodes: c.nodes, settings: settings.NewBroker(settings.NewStatic(nil, c.static), nil, nil), keepExpired: c.keepExpired}
+		got := cluster.fit(&c.topic)
+		if got.replicas != c.replicas || got.auto != c.auto || !maps.Equal(got.settings, c.settings) {
+			t.Errorf("%s: %+v", name, got)
+		}
+		if err := cluster.settings.ValidateTopic(got.whileLoading()); err != nil {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+func TestBrokerDefaultsAreFitted(t *testing.T) {
+	got, notes := fitBrokerDefaults(values{"a": "old", "b": "old", minInSync: "1"}, values{"a": "new", minInSync: "2"}, 1)
+	if want := (values{"a": "new", "b": "old", minInSync: "1"}); !maps.Equal(got, want) || len(notes) != 1 {
+		t.Errorf("got %v with notes %q, want %v", got, notes, want)
+	}
+}
+
+func TestPlanSkipsShareGroupWithConsumerGroupName(t *testing.T) {
+	bounds := limits.Derive(limits.MemoryMin)
+	both, queue := archive.GroupOffsets{Group: []byte("both")}, archive.GroupOffsets{Group: []byte("queue")}
+	m := &archive.Manifest{Offsets: []archive.GroupOffsets{both}, Shares: []archive.GroupOffsets{both, both, queue, queue}}
+	p, err := makePlan(m, catalog.Empty(catalog.Base{}), &bounds, restoreOptions{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if len(p.shares) != 2 || string(p.shares[0].Group) != "queue" || string(p.shares[1].Group) != "queue" {
+		t.Errorf("got %+v, want the two parts of group queue", p.shares)
+	}
+	if len(p.notes) != 1 || !strings.HasPrefix(p.notes[0], `share group "both" was not restored`) {
+		t.Errorf("got the notes %q", p.notes)
+	}
+}
+
+func TestPlanWarnsAboutFleetOrders(t *testing.T) {
+	bounds := limits.Derive(limits.MemoryMin)
+	for name, want := range map[string]bool{"_fleet.orders.shop7": true, "_fleet.status.shop7": false} {
+		m := &archive.Manifest{Topics: []archive.Topic{{Name: name, ReplicationFactor: 1}}}
+		p, err := makePlan(m, catalog.Empty(catalog.Base{}), &bounds, restoreOptions{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if strings.Contains(strings.Join(p.notes, " "), "cairn fleet cancel") != want {
+			t.Errorf("topic %s has the notes %q", name, p.notes)
+		}
+	}
+}
+
+func TestPlanRefusesWhatDoesNotFit(t *testing.T) {
+	bounds := limits.Derive(limits.MemoryMin)
+	for want, c := range map[string]struct {
+		topic archive.Topic
+		batch int64
+	}{
+		"this node's limit is": {topic: archive.Topic{Partitions: make([]archive.Range, bounds.Storage.PartitionsMax+1)}},
+		"a record batch of":    {batch: int64(bounds.Kafka.FrameBytesMax)},
+		"rejects the settings": {topic: archive.Topic{Settings: values{"unknown": "1"}}},
+	} {
+		c.topic.ReplicationFactor = 1
+		m := &archive.Manifest{Topics: []archive.Topic{c.topic}}
+		_, err := makePlan(m, catalog.Empty(catalog.Base{}), &bounds, restoreOptions{totals: archive.Totals{BatchBytesMax: c.batch}})
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("want %q, got %v", want, err)
+		}
+	}
+}

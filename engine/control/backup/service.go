@@ -1,0 +1,295 @@
+package backup
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"math"
+	"mime"
+	"net"
+	"net/http"
+	"path"
+	"strconv"
+	"time"
+
+	v1 "cairn/engine/api"
+	"cairn/engine/base/limits"
+	"cairn/engine/control/backup/ownstate"
+	"cairn/engine/control/httpjson"
+	"cairn/engine/control/metastore"
+	"cairn/engine/ensemble/spool"
+	"cairn/engine/ensemble/znode"
+	"cairn/engine/httpserver"
+	"cairn/engine/kafka/catalog"
+	"cairn/engine/storage/backup/archive"
+	"cairn/platform/clock"
+)
+
+// busyWait is how long a request waits for the node's previous backup or restore to end. An operation
+// whose client was just interrupted needs a moment to notice that.
+const busyWait = 3 * time.Second
+
+// The system properties that disable backups and restores if they are false.
+const (
+	backupProperty  = "zookeeper.admin.snapshot.enabled"
+	restoreProperty = "zookeeper.admin.restore.enabled"
+)
+
+// ErrDisabled means that a system property of zoo.cfg disables the operation.
+var ErrDisabled = errors.New("this operation is disabled")
+
+// Config configures a Service.
+type Config struct {
+	// Release is the node's version, which is stored in backups.
+	Release string
+	Limits  limits.Limits
+	// Properties holds the system properties of zoo.cfg, which can disable backups and restores.
+	Properties map[string]string
+}
+
+// Deps are the dependencies of a Service.
+type Deps struct {
+	Store *metastore.Store
+	Spool *spool.Spool
+	Log   *slog.Logger
+	Clock clock.Clock
+	// CheckRelease fails if a member of the cluster runs a release that does not support restores.
+	CheckRelease func(context.Context) error
+	// Kafka is nil if the node does not serve Kafka.
+	Kafka *Kafka
+}
+
+// Kafka gives access to the cluster's brokers.
+type Kafka struct {
+	NodeID  int32
+	Catalog func() *catalog.Snapshot
+	// Serve serves a connection to this node's broker with admin privileges. Dial opens such a
+	// connection to another node, and is nil on a standalone node.
+	Serve func(net.Conn)
+	Dial  func(node uint64) (net.Conn, error)
+	// Protection describes this node's broker.
+	Protection func() Protection
+}
+
+// Service runs full backups and restores, one at a time.
+type Service struct {
+	cfg   Config
+	deps  Deps
+	parts []ownstate.Part
+	busy  chan struct{} // holds a value while an operation runs
+}
+
+// New returns a Service. It needs no closing: an operation ends with its HTTP connection.
+func New(cfg Config, deps Deps) *Service {
+	return &Service{cfg: cfg, deps: deps, busy: make(chan struct{}, 1)}
+}
+
+// Include adds a service's state to backups and restores. Call it before the first operation.
+func (s *Service) Include(part ownstate.Part) { s.parts = append(s.parts, part) }
+
+// Sections returns the HTTP routes.
+func (s *Service) Sections() []console.Section {
+	return []console.Section{
+		{Path: "/backup", StreamBytesMax: 1 << 10, Handler: guard("application/json", s.serveBackup)},
+		{Path: "/restore", StreamBytesMax: math.MaxInt64, Handler: guard("application/octet-stream", s.serveRestore)},
+		{Path: ImportRoute, StreamBytesMax: math.MaxInt64, Handler: guard("application/octet-stream", s.serveImport)},
+		{Path: "/restore/cancel", StreamBytesMax: 1 << 10, Handler: guard("application/json", s.serveCancel)},
+	}
+}
+
+// guard wraps a route's handler with the checks that all routes share. A backup holds the CA's private
+// key and a restore replaces that key, so the routes need an admin even in a cluster without users.
+func guard(contentType string, serve func(http.ResponseWriter, *http.Request) error) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		mediaType, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type")) // empty after an error
+		switch {
+		case !console.IsAdmin(r):
+			httpjson.WriteStatus(w, errors.New("a full backup or restore requires an admin: run the command on a node's machine as root or as a member "+
+				"of the group cairn, without --http (if the node was started with --data, set CAIRN_DATA to that directory); "+
+				"or create an admin with `cairn user create NAME --role admin` and pass --user"), http.StatusForbidden)
+			return
+		case r.Method != http.MethodPost || r.Header.Get("Origin") != "" || mediaType != contentType:
+			httpjson.WriteStatus(w, fmt.Errorf("expected a POST request with Content-Type %s and no Origin header", contentType), http.StatusMethodNotAllowed)
+			return
+		}
+		if err := serve(w, r); errors.Is(err, ErrDisabled) {
+			httpjson.WriteStatus(w, err, http.StatusForbidden)
+		} else if err != nil {
+			httpjson.WriteStatus(w, err, http.StatusConflict)
+		}
+	})
+}
+
+// begin starts an operation, unless the given system property disables it or another one is running.
+func (s *Service) begin(property string) error {
+	if err := s.checkEnabled(property); err != nil {
+		return err
+	}
+	select {
+	case s.busy <- struct{}{}:
+		return nil
+	case <-time.After(busyWait):
+		return errors.New("this node is running another backup or restore: retry when that has finished")
+	}
+}
+
+func (s *Service) checkEnabled(property string) error {
+	if property != "" && s.cfg.Properties[property] == "false" {
+		return fmt.Errorf("%w by %s=false", ErrDisabled, property)
+	}
+	return nil
+}
+
+func (s *Service) end() { <-s.busy }
+
+// Write writes a full backup. The caller must have checked that the client is an admin; its address
+// is for the log.
+func (s *Service) Write(ctx context.Context, w io.Writer, remote string) error {
+	if err := s.begin(backupProperty); err != nil {
+		return err
+	}
+	defer s.end()
+	e, err := s.beginExport(ctx, nil)
+	if err != nil {
+		return err
+	}
+	defer e.close()
+	return s.send(ctx, e, w, remote)
+}
+
+// Restore restores a full backup, and returns notes for the admin. See Write for the client, and
+// restoreOptions for totals and keepExpired.
+func (s *Service) Restore(ctx context.Context, file io.Reader, totals archive.Totals, keepExpired bool, remote string) ([]string, error) {
+	if err := s.begin(restoreProperty); err != nil {
+		return nil, err
+	}
+	defer s.end()
+	notes, err := s.restore(ctx, bufio.NewReaderSize(file, 64<<10), restoreOptions{totals: totals, keepExpired: keepExpired})
+	if err != nil {
+		return nil, s.failed("/restore", err)
+	}
+	s.deps.Log.Info("restored a full backup", "remote", remote)
+	return append([]string{}, notes...), nil
+}
+
+// CancelRestore deletes the topics of an unfinished restore. See Write for the client.
+func (s *Service) CancelRestore(ctx context.Context, remote string) error {
+	if err := s.begin(""); err != nil {
+		return err
+	}
+	defer s.end()
+	if err := s.cancel(ctx); err != nil {
+		return s.failed("/restore/cancel", err)
+	}
+	s.deps.Log.Info("canceled an unfinished restore", "remote", remote)
+	return nil
+}
+
+// failed logs and returns an error, which a client that has disconnected would never see.
+func (s *Service) failed(route string, err error) error {
+	s.deps.Log.Warn("a full backup or restore failed", "route", route, "error", err)
+	return err
+}
+
+// send writes an export to w. An error is also reported inside the stream.
+func (s *Service) send(ctx context.Context, e *export, w io.Writer, remote string) error {
+	out := archive.NewWriter(w)
+	if err := e.write(ctx, out); err != nil {
+		s.deps.Log.Warn("a full backup failed", "remote", remote, "error", err)
+		_ = out.Fail(err) // the client may have disconnected
+		return err
+	}
+	s.deps.Log.Info("sent a full backup", "remote", remote, "topics", len(e.manifest.Topics))
+	return nil
+}
+
+// serveBackup streams a backup. Once the stream has begun, an error is reported inside the stream.
+func (s *Service) serveBackup(w http.ResponseWriter, r *http.Request) error {
+	if err := s.begin(backupProperty); err != nil {
+		return err
+	}
+	defer s.end()
+	e, err := s.beginExport(r.Context(), nil)
+	if err != nil {
+		return s.failed(r.URL.Path, err)
+	}
+	defer e.close()
+	w.Header().Set("Content-Type", "application/octet-stream")
+	w.Header().Set("Cache-Control", "no-store")
+	_ = s.send(r.Context(), e, w, r.RemoteAddr) // the stream and the log have the error
+	return nil
+}
+
+// serveRestore restores the backup in the request body. The optional query parameters bytes and
+// batch_bytes_max give the totals of its records, so that a backup that cannot fit is refused early.
+func (s *Service) serveRestore(w http.ResponseWriter, r *http.Request) error {
+	query := r.URL.Query()
+	var totals archive.Totals
+	for name, into := range map[string]*int64{"bytes": &totals.Bytes, "batch_bytes_max": &totals.BatchBytesMax} {
+		if query.Has(name) {
+			var err error
+			if *into, err = strconv.ParseInt(query.Get(name), 10, 64); err != nil {
+				return fmt.Errorf("the query parameter %s must be an integer", name)
+			}
+		}
+	}
+	notes, err := s.Restore(r.Context(), r.Body, totals, query.Get("keep_expired") == "true", r.RemoteAddr)
+	if err != nil {
+		return err
+	}
+	httpjson.Write(w, struct {
+		v1.RestoreResult
+		OK bool `json:"ok"`
+	}{v1.RestoreResult{Notes: notes}, true})
+	return nil
+}
+
+func (s *Service) serveCancel(w http.ResponseWriter, r *http.Request) error {
+	if err := s.CancelRestore(r.Context(), r.RemoteAddr); err != nil {
+		return err
+	}
+	httpjson.WriteStatus(w, nil, 0)
+	return nil
+}
+
+func (s *Service) now() time.Time { return s.deps.Clock.Now().Wall }
+
+// sync waits until this node's copy of the tree is up to date.
+func (s *Service) sync(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, metastore.RequestTimeout)
+	defer cancel()
+	if err := s.deps.Store.Sync(ctx); err != nil {
+		return fmt.Errorf("the cluster has no quorum (%w); `cairn doctor` shows the cause", err)
+	}
+	return nil
+}
+
+// restoring reports whether the cluster has an unfinished restore.
+func (s *Service) restoring() (unfinished bool, err error) {
+	err = s.deps.Store.View(func(t *znode.Tree) { unfinished = markerZxid(t) != 0 })
+	return unfinished, err
+}
+
+// checkNoKafka is for a node that does not serve Kafka. It fails if the cluster has topics.
+func (s *Service) checkNoKafka() error {
+	topics := 0
+	err := s.deps.Store.View(func(t *znode.Tree) { topics = len(ownstate.Children(t, path.Dir(catalog.TopicPath("any")))) })
+	if err == nil && topics > 0 {
+		return errors.New("the cluster has topics, but this node does not serve Kafka: use a node that does")
+	}
+	return err
+}
+
+// announce gives the brokers a moment to learn that a restore has ended, so that they serve a client
+// that connects right after the command. The b argument may be nil.
+func (s *Service) announce(ctx context.Context, b *brokers) {
+	if b == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, busyWait)
+	defer cancel()
+	_ = b.syncAll(ctx) // a slow broker catches up by itself
+}

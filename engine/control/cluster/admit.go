@@ -1,0 +1,224 @@
+package cluster
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"path"
+	"strconv"
+	"strings"
+	"time"
+
+	"cairn/engine/control/bootstrap"
+	"cairn/engine/control/bootstrap/formation"
+	"cairn/engine/control/metastore"
+	"cairn/engine/ensemble"
+	"cairn/engine/ensemble/jute"
+	"cairn/engine/ensemble/quorum"
+	"cairn/engine/ensemble/znode"
+	"cairn/engine/kafka/catalog"
+	"cairn/platform/identity"
+)
+
+const (
+	// admitAttemptsMax limits the attempts to find an unused node ID.
+	admitAttemptsMax = 100
+	// admitTimeout limits the handling of one request that is authenticated by the join secret.
+	admitTimeout = 10 * time.Second
+)
+
+// joinRequest is the JSON request that a new node sends to a member in order to join its cluster.
+type joinRequest struct {
+	Key   identity.Public `json:"key"`
+	Port  int             `json:"port"`
+	Build string          `json:"build"`
+	// Advertise is the node's link-advertise. Without it, the node's address is the source address
+	// of the request, with Port. Older releases ignore it.
+	Advertise string `json:"advertise,omitempty"`
+	// Security is from Applicant.Describe. Older releases omit it.
+	Security json.RawMessage `json:"security,omitempty"`
+}
+
+// joinResponse is the response to a joinRequest.
+type joinResponse struct {
+	Place formation.Place `json:"place"`
+	Error string          `json:"error,omitempty"`
+	// Refused means that Error is a Refusal.
+	Refused bool `json:"refused,omitempty"`
+	// Security is for Applicant.Adopt.
+	Security json.RawMessage `json:"security,omitempty"`
+}
+
+// joinHandler implements link.Joining. It serves clients that have proved only that they know the
+// join secret.
+type joinHandler struct{ m *Manager }
+
+// Secret implements link.Joining. It returns the join secret that is stored in the replicated tree.
+// While a new cluster is bootstrapping, the tree has no secret yet, but the other initial members
+// may need the secret to connect. Secret then returns the secret from this node's settings.
+func (h joinHandler) Secret() (identity.Secret, bool) {
+	s, ok := h.m.storedSecret()
+	if !ok && h.m.Bootstrapping() {
+		return *h.m.cfg.Secret, true
+	}
+	return s, ok
+}
+
+// Join implements link.Joining. It handles three kinds of request: the status of a node that is
+// looking for a cluster (package lobby), a userRequest, and a joinRequest.
+func (h joinHandler) Join(from net.Addr, request []byte) []byte {
+	m := h.m
+	if status := lobby.Asked(request); status != nil {
+		return m.handleBootstrapStatus(from, status)
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), admitTimeout)
+	defer cancel()
+	if response := m.handleUserRequest(ctx, from, request); response != nil {
+		return response
+	}
+	response, err := m.handleJoinRequest(ctx, from, request)
+	if err != nil {
+		response.Error, response.Refused = err.Error(), errors.As(err, new(Refusal))
+		m.log.Warn("cannot admit a node that presented the join secret", "from", from, "error", err)
+	}
+	b, err := json.Marshal(response)
+	if err != nil {
+		return nil
+	}
+	return b
+}
+
+// handleJoinRequest admits a new node, unless its security settings would open the cluster.
+func (m *Manager) handleJoinRequest(ctx context.Context, from net.Addr, request []byte) (response joinResponse, err error) {
+	var q joinRequest
+	if err := json.Unmarshal(request, &q); err != nil {
+		return response, fmt.Errorf("invalid join request: %w", err)
+	}
+	if s, ok := m.storedSecret(); !ok || m.cfg.Secret != nil && m.Bootstrapping() && s != *m.cfg.Secret {
+		return response, errors.New("the cluster is still bootstrapping, or its join secret has changed: try again in a moment")
+	}
+	sameSecret, err := m.checkSecretOp()
+	if err != nil {
+		return response, err
+	}
+	if response.Security, err = m.admitter(ctx, q.Security); err == nil {
+		response.Place, err = m.admit(ctx, from, q, sameSecret)
+	}
+	return response, err
+}
+
+// admit assigns a node ID to a new node. A repeated request with the same key gets the same ID.
+// The key is stored only if the operation sameSecret succeeds, so that a concurrent eviction cannot
+// overlook the node.
+func (m *Manager) admit(ctx context.Context, from net.Addr, q joinRequest, sameSecret jute.Op) (formation.Place, error) {
+	host, _, err := net.SplitHostPort(from.String())
+	if err != nil {
+		return formation.Place{}, err
+	}
+	for range admitAttemptsMax {
+		a, err := m.LookUp(q.Key)
+		if err != nil {
+			return formation.Place{}, err
+		}
+		joining := quorum.Server{ID: int64(a.NodeID), Host: host, PeerPort: q.Port}
+		if q.Advertise != "" {
+			if joining, err = serverAt(joining.ID, q.Advertise); err == nil {
+				err = m.checkAddressFree(ctx, a.Servers, joining)
+			}
+			if err != nil {
+				return formation.Place{}, err
+			}
+		}
+		if !a.Known {
+			at := keyPath(strconv.FormatUint(a.NodeID, 10))
+			err = m.store.Write(ctx, sameSecret, jute.Op{Type: jute.OpCreate2, Path: at, Data: []byte(q.Key.String()), ACL: metastore.OpenACL})
+			if errors.Is(err, catalog.ErrNodeExists) || errors.Is(err, ensemble.ErrUncertain) {
+				// Look the key up again: either another node took this ID, or the write's outcome
+				// is unknown.
+				continue
+			}
+			if errors.Is(err, catalog.ErrBadVersion) {
+				err = errors.New("the join secret has just been replaced: `cairn cluster secret` prints the new one")
+			}
+			if err != nil {
+				return formation.Place{}, err
+			}
+			m.log.Info("a node is joining the cluster", "server", a.NodeID, "from", from, "build", q.Build)
+		}
+		if q.Advertise != "" {
+			if err := m.replaceHolder(ctx, a.Servers, joining); err != nil {
+				return formation.Place{}, err
+			}
+		}
+		address := net.JoinHostPort(joining.Host, strconv.Itoa(joining.PeerPort))
+		servers, err := m.freeAddress(ctx, a.Servers, joining, address)
+		if err != nil {
+			return formation.Place{}, err
+		}
+		return formation.Next(servers, a.NodeID, address, a.Keys)
+	}
+	return formation.Place{}, errors.New("too many nodes are joining at once: try again")
+}
+
+// Assignment is the result of LookUp: the node ID for a public key, and the cluster's membership at
+// the time of the lookup.
+type Assignment struct {
+	// Known is true if the key already belongs to a node, and NodeID is then that node's ID.
+	// Otherwise NodeID is the next ID that no node has ever had.
+	NodeID uint64
+	Known  bool
+	// Servers is the ensemble's configuration, and Keys has the data of each node's key znode.
+	Servers quorum.Config
+	Keys    map[uint64]string
+}
+
+// LookUp finds the node ID for a public key in this node's copy of the tree. It writes nothing.
+func (m *Manager) LookUp(key identity.Public) (a Assignment, err error) {
+	a.Keys = map[uint64]string{}
+	viewErr := m.store.View(func(t *znode.Tree) {
+		if a.Servers, err = metastore.ServersIn(t); err != nil {
+			return
+		}
+		var roster quorum.Roster
+		data, _, _ := t.Peek(quorum.PathRoster)
+		if roster, err = quorum.ParseRoster(data); err != nil {
+			return
+		}
+		highest := uint64(0)
+		for _, member := range roster.Members {
+			highest = max(highest, member.Server)
+		}
+		t.Walk(keysPath, func(name string, data []byte, _ jute.Stat) bool {
+			if node, parseErr := strconv.ParseUint(path.Base(name), 10, 32); parseErr == nil {
+				highest = max(highest, node)
+				if a.Keys[node] = string(data); string(data) == key.String() {
+					a.NodeID, a.Known = node, true
+				}
+			}
+			return true
+		})
+		if !a.Known {
+			a.NodeID = highest + 1
+		}
+	})
+	return a, errors.Join(viewErr, err)
+}
+
+// freeAddress removes the joining node's address from any other member that the configuration still
+// lists at that address. Such a member must have moved or left. freeAddress returns the resulting
+// configuration.
+func (m *Manager) freeAddress(ctx context.Context, c quorum.Config, joining quorum.Server, address string) (quorum.Config, error) {
+	lines := displaced(c, joining)
+	if len(lines) == 0 {
+		return c, nil
+	}
+	err := m.store.Retry(ctx, func() error {
+		return m.store.Reconfigure(jute.ReconfigRequest{Joining: strings.Join(lines, ","), CurConfigID: -1})
+	})
+	if err != nil {
+		return c, fmt.Errorf("remove address %s from the configuration of the node that had it before: %w", address, err)
+	}
+	return m.store.Servers()
+}

@@ -1,0 +1,81 @@
+package doctor
+
+import (
+	"fmt"
+
+	"cairn/engine/base/plural"
+	"cairn/engine/ensemble/quorum"
+)
+
+const (
+	// A node keeps the logs of partitions that the cluster no longer has, and whose deletion it has
+	// not seen. Removing the directories clears this. Grade: note.
+	codeLogsOrphaned Code = "logs-orphaned"
+	// A node has returned without raft entries that it had acknowledged, so its disk is unreliable.
+	// `cairn scrub --accept-loss --znodes` clears this. Grade: bad.
+	codeRaftLogRolledBack Code = "raft-log-rolled-back"
+	// Committed znode writes are lost, because a quorum formed without the only node that still had
+	// them. `cairn scrub --accept-loss --znodes` clears this. Grade: bad.
+	codeZnodeWritesLost Code = "znode-writes-lost"
+	// A quorum formed without a node's last znode writes, which may or may not have been
+	// acknowledged. `cairn scrub --accept-loss --znodes` clears this. Grade: note.
+	codeZnodeWritesUnconfirmed Code = "znode-writes-unconfirmed"
+)
+
+const acceptIncidents = "`cairn scrub --accept-loss --znodes` clears this report"
+
+// incidents adds a finding for each loss of raft entries that no admin has acknowledged.
+func (d *diagnosis) incidents(all quorum.Incidents) {
+	for _, i := range all {
+		subject := about(i.Server, "raft", fmt.Sprint(i.First))
+		entries := fmt.Sprintf("%d raft %s", i.Entries(), plural.Choose(i.Entries(), "entry", "entries"))
+		switch i.Kind {
+		case quorum.IncidentRolledBack:
+			d.addf(Bad, codeRaftLogRolledBack, subject,
+				"node %d has returned without at least %s that it had acknowledged, from index %d: its disk has lost flushed writes, or was restored "+
+					"from an older copy. Unless that was intended, replace the disk. %s", i.Server, entries, i.First, acceptIncidents)
+		case quorum.IncidentDiverged:
+			cause := oneOf(i.Others) + " has returned with an older disk"
+			if i.Recovery {
+				cause = "The cluster was recovered from a node with an older log"
+			}
+			d.addf(Bad, codeZnodeWritesLost, subject,
+				"znode writes are lost, which may include changes to topics, users and ACLs: node %d had committed at least %s that the "+
+					"other nodes lacked when they elected a leader without it. %s. %s. %s",
+				i.Server, entries, cause, keptOn(i), acceptIncidents)
+		case quorum.IncidentUnconfirmed:
+			d.addf(Note, codeZnodeWritesUnconfirmed, subject,
+				"the other nodes elected a leader without node %d, and replaced %s at the end of its log. Those writes were acknowledged "+
+					"only if another node has returned with an older disk. %s. %s", i.Server, entries, keptOn(i), acceptIncidents)
+		}
+	}
+}
+
+func oneOf(nodes []uint64) string {
+	if len(nodes) == 0 {
+		return "Another node"
+	}
+	text := fmt.Sprint("Of the other voters, node ", nodes[0])
+	for _, node := range nodes[1:] {
+		text += fmt.Sprint(" or node ", node)
+	}
+	return text
+}
+
+func keptOn(i quorum.Incident) string {
+	if i.Kept == "" {
+		return "No copy of the entries could be kept"
+	}
+	return fmt.Sprintf("Node %d keeps the entries in %s", i.Server, i.Kept)
+}
+
+// orphans adds a finding if a node keeps logs that the cluster metadata does not know.
+func (d *diagnosis) orphans(n ScrubStatus) {
+	if n.Orphans == 0 {
+		return
+	}
+	d.addf(Note, codeLogsOrphaned, about(n.Node),
+		"node %d keeps %s that the cluster no longer has, such as %s. Either the topic was deleted while the node was offline or its disk was full, "+
+			"or its creation was lost. Remove the directories that end in .orphan-stray once you do not need their records",
+		n.Node, plural.Count(n.Orphans, "partition log"), n.OrphanPath)
+}

@@ -1,0 +1,265 @@
+// Package endpoints tells clients and other machines where to connect. It serves GET /listeners,
+// writes ready settings for client libraries, and builds the node's mDNS announcements.
+//
+// It has no mutable state, starts no goroutine and opens no socket: cmd/cairn sends the
+// announcements.
+package endpoints
+
+import (
+	"cmp"
+	"context"
+	"net"
+	"net/http"
+	"net/netip"
+	"strconv"
+	"strings"
+
+	"cairn/engine/auth"
+	"cairn/engine/auth/policy"
+	"cairn/engine/broker"
+	"cairn/engine/control/cluster"
+	"cairn/engine/control/health"
+	"cairn/engine/control/httpjson"
+	"cairn/engine/control/listener"
+	"cairn/engine/control/zkservice"
+	"cairn/engine/httpserver"
+	"cairn/platform/listen"
+)
+
+// Listeners is the response to GET /listeners. It describes how clients connect to the cluster.
+type Listeners struct {
+	Kafka     []KafkaListener    `json:"kafka"`
+	ZooKeeper *ZooKeeperListener `json:"zookeeper,omitempty"`
+	Services  []ServiceListener  `json:"services,omitempty"`
+}
+
+// ServiceListener describes a service's listener on this node.
+type ServiceListener struct {
+	Name     string `json:"name"`
+	Protocol string `json:"protocol"`
+	Address  string `json:"address"` // host:port
+	// Login and TLS say what clients must use, at the latest after the policy's transition.
+	Login   bool `json:"login,omitempty"`
+	TLS     bool `json:"tls,omitempty"`
+	OwnKeys bool `json:"own_keys,omitempty"` // see KafkaListener.OwnKeys
+}
+
+// KafkaListener describes one Kafka listener.
+type KafkaListener struct {
+	Name     string `json:"name"`
+	Protocol string `json:"protocol"` // PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL
+	// Mechanisms are the enabled SASL mechanisms.
+	Mechanisms []string `json:"mechanisms,omitempty"`
+	// Certificate means that clients must present a certificate (mTLS).
+	Certificate bool `json:"certificate,omitempty"`
+	// OwnKeys means that the listener uses the operator's certificate, which the cluster's CA has
+	// not signed.
+	OwnKeys bool `json:"own_keys,omitempty"`
+	// Brokers has the host:port of each node, with this node first.
+	Brokers []string `json:"brokers"`
+}
+
+// ZooKeeperListener describes the ZooKeeper client port, or the TLS-only port if there is one.
+type ZooKeeperListener struct {
+	Servers []string `json:"servers"` // host:port, with this node first
+	TLS     bool     `json:"tls,omitempty"`
+	OwnKeys bool     `json:"own_keys,omitempty"` // see KafkaListener.OwnKeys
+}
+
+// Config configures a Directory.
+type Config struct {
+	NodeID int32
+	// Name is the node's name on the LAN.
+	Name string
+	// Silent disables the mDNS announcements.
+	Silent bool
+	// KafkaSettings are the broker's static settings.
+	KafkaSettings map[string]string
+}
+
+// Deps are the dependencies of a Directory.
+type Deps struct {
+	Cluster   *cluster.Manager
+	Policy    *policy.Live
+	Broker    *broker.Broker     // nil if Kafka is disabled
+	ZooKeeper *zkservice.Service // nil if ZooKeeper is disabled
+	Link      *door.Door         // the listener for other nodes; nil if there is none
+	Services  *listener.Set
+	// Addresses returns the addresses of the open client listeners, by name.
+	Addresses func() map[string]net.Addr
+	// Conditions returns the summary of each reachable node.
+	Conditions func(context.Context) []health.Condition
+	// Networks, if not nil, returns the machine's reachable addresses.
+	Networks func() []netip.Prefix
+}
+
+// Directory describes the listeners of a node and of its cluster. Its methods may be called from any
+// goroutine.
+type Directory struct {
+	cfg  Config
+	deps Deps
+}
+
+// New returns a Directory. It holds no resources and needs no Close.
+func New(cfg Config, deps Deps) *Directory { return &Directory{cfg, deps} }
+
+// Section returns the route /listeners, which any authenticated user may read.
+func (d *Directory) Section() console.Section {
+	return console.Section{
+		Path: "/listeners", For: console.Users, Title: "addresses and security protocols for clients",
+		Handler: httpjson.Get(func(r *http.Request) Listeners { return d.Listeners(r.Context()) }),
+	}
+}
+
+// Listeners describes how clients connect to the cluster.
+func (d *Directory) Listeners(ctx context.Context) Listeners {
+	all := Listeners{Kafka: []KafkaListener{}, ZooKeeper: d.zooKeeperListener(ctx)}
+	if d.deps.Broker != nil {
+		for _, l := range d.deps.Broker.Doors() {
+			all.Kafka = append(all.Kafka, d.kafkaListener(ctx, l))
+		}
+	}
+	for _, l := range d.deps.Services.Status() {
+		all.Services = append(all.Services, ServiceListener{
+			Name: l.Name, Protocol: l.Service, Address: d.advertised(ctx, l.Bound, "", 0), Login: l.Authentication != policy.Off, TLS: l.TLS != policy.Off,
+			OwnKeys: l.OwnKeys,
+		})
+	}
+	return all
+}
+
+// zooKeeperListener describes how clients reach ZooKeeper, or returns nil if this node has no
+// ZooKeeper listener. The other nodes' addresses come from the ensemble's configuration, or else
+// from those nodes' status reports.
+func (d *Directory) zooKeeperListener(ctx context.Context) *ZooKeeperListener {
+	zk := d.deps.ZooKeeper
+	if zk == nil {
+		return nil
+	}
+	settings := zk.TLS()
+	l := &ZooKeeperListener{TLS: settings.Unified || d.deps.Policy.Get().Final().TLS == policy.Required, OwnKeys: settings.Key.Path != ""}
+	if at := zk.SecureAddr(); at != nil {
+		// List only this node: the ensemble's configuration does not include the other nodes' TLS
+		// ports.
+		l.TLS, l.Servers = true, []string{d.advertised(ctx, at, "", 0)}
+		return l
+	}
+	at := zk.Addr()
+	if at == nil {
+		return nil
+	}
+	l.Servers = []string{d.advertised(ctx, at, "", 0)}
+	ctx, cancel := context.WithTimeout(ctx, health.StatusTimeout)
+	defer cancel()
+	ownHost, _, _ := net.SplitHostPort(l.Servers[0])
+	status, _ := d.deps.Cluster.AwaitStatus(ctx) // without a leader, no other node is listed
+	reported := map[uint64]string{}
+	for _, c := range d.deps.Conditions(ctx) {
+		reported[c.Server] = c.ZooKeeper
+	}
+	for _, m := range status.Members {
+		host, port, err := net.SplitHostPort(cmp.Or(m.Client, reported[m.Server]))
+		if host == "" || isWildcard(host) {
+			host = d.deps.Cluster.PeerHost(int32(m.Server), ownHost)
+		}
+		if err == nil && m.Server != uint64(d.cfg.NodeID) && host != "" {
+			l.Servers = append(l.Servers, net.JoinHostPort(host, port))
+		}
+	}
+	return l
+}
+
+func (d *Directory) kafkaListener(ctx context.Context, open broker.Door) KafkaListener {
+	settings := open.For(d.cfg.KafkaSettings)
+	l := KafkaListener{
+		Name: open.Name, Protocol: open.Protocol, Certificate: open.Asks && !open.Login(),
+		OwnKeys: open.TLS() && (settings["ssl.keystore.location"] != "" || settings["ssl.keystore.key"] != ""),
+		Brokers: []string{d.advertised(ctx, open.Address, open.AdvertisedHost, open.AdvertisedPort)},
+	}
+	if open.Login() {
+		if l.Mechanisms = access.Stored; settings["sasl.enabled.mechanisms"] != "" {
+			l.Mechanisms = strings.FieldsFunc(settings["sasl.enabled.mechanisms"], func(r rune) bool { return r == ',' || r == ' ' })
+		}
+	}
+	p := d.deps.Policy.Get().Final() // during a transition, clients need the new settings
+	if l.Protocol = protocolUnder(open, p); !open.Asks && p.Authentication == policy.Required {
+		l.Mechanisms = access.Stored
+	}
+	ownHost, _, _ := net.SplitHostPort(l.Brokers[0])
+	for b := range d.deps.Broker.Catalog().Brokers() {
+		e, ok := b.Endpoint(open.Name)
+		if p.Exists() {
+			e, ok = b.EndpointUnderPolicy(open.Name, l.Protocol, net.ParseIP(ownHost).IsLoopback())
+		}
+		if isWildcard(e.Host) {
+			e.Host = ""
+		}
+		if e.Host = cmp.Or(e.Host, d.deps.Cluster.PeerHost(b.ID, ownHost)); ok && b.ID != d.cfg.NodeID && e.Host != "" {
+			l.Brokers = append(l.Brokers, joinHostPort(e.Host, e.Port))
+		}
+	}
+	return l
+}
+
+// protocolUnder returns the security protocol that clients of a listener must use under a policy.
+func protocolUnder(l broker.Door, p policy.Policy) string {
+	return policy.KafkaProtocol(l.Login() || !l.Asks && p.Authentication == policy.Required, l.TLS() || p.TLS == policy.Required)
+}
+
+// advertised returns the host:port at which clients reach a listener of this node. An advertised
+// host or port takes precedence over the bound one.
+func (d *Directory) advertised(ctx context.Context, bound net.Addr, advertisedHost string, advertisedPort int32) string {
+	host, port := "", 0
+	if t, ok := bound.(*net.TCPAddr); ok {
+		host, port = t.IP.String(), t.Port
+	}
+	if ip := net.ParseIP(host); ip == nil || ip.IsUnspecified() {
+		host = d.ownHost(ctx)
+	}
+	return joinHostPort(cmp.Or(advertisedHost, host), cmp.Or(advertisedPort, int32(port)))
+}
+
+// ownHost returns the host to give for a listener on all interfaces. It is the first of these:
+//
+//  1. The host of link-advertise, because a container's own address is private or temporary.
+//  2. The address at which the request arrived, if ctx belongs to an HTTP request from the network.
+//  3. The machine's best address.
+func (d *Directory) ownHost(ctx context.Context) string {
+	if host := d.deps.Cluster.StableHost(); host != "" {
+		return host
+	}
+	if at, ok := ctx.Value(http.LocalAddrContextKey).(*net.TCPAddr); ok && at.IP.IsGlobalUnicast() {
+		return at.IP.String()
+	}
+	if d.deps.Networks != nil {
+		if networks := d.deps.Networks(); len(networks) > 0 {
+			return networks[0].Addr().WithZone("").String()
+		}
+	}
+	return "127.0.0.1"
+}
+
+// FixedHost returns a function that replaces the floating address with the machine's own address in
+// the same subnet, and leaves any other host as it is.
+func FixedHost(floating netip.Addr, networks func() []netip.Prefix) func(host string) string {
+	return func(host string) string {
+		if host != floating.String() {
+			return host
+		}
+		for _, own := range networks() {
+			if own.Contains(floating) && own.Addr() != floating {
+				return own.Addr().String()
+			}
+		}
+		return host
+	}
+}
+
+func isWildcard(host string) bool {
+	ip := net.ParseIP(host)
+	return ip != nil && ip.IsUnspecified()
+}
+
+func joinHostPort(host string, port int32) string {
+	return net.JoinHostPort(host, strconv.Itoa(int(port)))
+}

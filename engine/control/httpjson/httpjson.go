@@ -1,0 +1,75 @@
+// Package httpjson decodes JSON requests and writes JSON responses for the node's HTTP routes.
+//
+// It has no state and starts no goroutine. Authentication and limits belong to package console.
+// Errors from writing a response are ignored, because they only mean that the client has
+// disconnected.
+package httpjson
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+
+	"cairn/engine/httpserver"
+)
+
+// Decode reads the JSON body of a request. An unknown field is an error.
+func Decode(r *http.Request, into any) error {
+	d := json.NewDecoder(r.Body)
+	d.DisallowUnknownFields()
+	if err := d.Decode(into); err != nil {
+		return fmt.Errorf("decode the request body: %w", err)
+	}
+	return nil
+}
+
+// Write responds with status 200 and the value as JSON.
+func Write(w http.ResponseWriter, value any) {
+	w.Header().Set("Content-Type", "application/json")
+	_ = json.NewEncoder(w).Encode(value)
+}
+
+// WriteStatus responds with {"ok":true} if err is nil. Otherwise it responds with errorStatus and
+// {"ok":false,"error":"…"}.
+func WriteStatus(w http.ResponseWriter, err error, errorStatus int) {
+	w.Header().Set("Content-Type", "application/json")
+	body := struct {
+		OK    bool   `json:"ok"`
+		Error string `json:"error,omitempty"`
+	}{OK: err == nil}
+	if err != nil {
+		body.Error = err.Error()
+		w.WriteHeader(errorStatus)
+	}
+	_ = json.NewEncoder(w).Encode(body)
+}
+
+// Action returns a [console.Command] that responds with {"ok":true}, or with status 409 if f fails.
+func Action(f func(*http.Request) error) console.Command {
+	return func(w http.ResponseWriter, r *http.Request) { WriteStatus(w, f(r), http.StatusConflict) }
+}
+
+// Call returns a [console.Command] that responds with the result of f, or with status 409 if f
+// fails.
+func Call[T any](f func(*http.Request) (T, error)) console.Command {
+	return func(w http.ResponseWriter, r *http.Request) {
+		result, err := f(r)
+		if err != nil {
+			WriteStatus(w, err, http.StatusConflict)
+			return
+		}
+		Write(w, result)
+	}
+}
+
+// Get returns a handler that responds with the result of f.
+func Get[T any](f func(*http.Request) T) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { Write(w, f(r)) })
+}
+
+// Probe returns a handler that responds with {"ok":true}, or with status 503 if check fails.
+func Probe(check func() error) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		WriteStatus(w, check(), http.StatusServiceUnavailable)
+	})
+}

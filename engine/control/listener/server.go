@@ -1,0 +1,137 @@
+package listener
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"io"
+	"net"
+	"sync"
+	"time"
+
+	"cairn/engine/auth"
+	"cairn/engine/auth/authority"
+	"cairn/engine/auth/policy"
+	"cairn/platform/admission"
+	"cairn/platform/listen"
+	"cairn/platform/observe"
+)
+
+// server is a listener for a protocol other than HTTP. TLS and plaintext share its port.
+type server struct {
+	spec         Spec
+	deps         *Deps
+	door         *door.Door
+	places       *door.Places
+	certificates *authority.Policy
+	tls          *tls.Config
+	passwords    *access.Passwords
+	recent       policy.Recent
+	logLimit     observe.Seldom
+	admitted     sync.Map // the *Conn that have passed Login, as keys
+
+	ctx     context.Context // canceled by Close
+	cancel  context.CancelFunc
+	running sync.WaitGroup
+}
+
+func openServer(spec Spec, places *door.Places, deps *Deps) (*server, error) {
+	a := deps.Accounts
+	s := &server{spec: spec, deps: deps, places: places, certificates: authority.Optional(a.CA.NodeCertificate, a.CA.Authority, a.Users)}
+	if spec.Keys != nil {
+		presentOwn(s.certificates, spec.Keys)
+	}
+	s.tls, s.passwords = forBrowsers(s.certificates.LenientConfig()), access.NewPasswords(a.Users, s.now)
+	if spec.Protocol == MQTT {
+		s.passwords = access.NewMQTTPasswords(a.Users, s.now)
+	}
+	s.door = door.New(door.Config{
+		What: spec.Name + " connection", Address: spec.Address, Listen: deps.Listen, Log: deps.Log,
+		Places: places, Patient: true,
+		Handshake: s.detectTLS, HandshakeTimeout: loginTimeout, Logins: a.Logins,
+	}, s.serve)
+	if err := s.door.Open(); err != nil {
+		return nil, errors.Join(err, s.door.Close())
+	}
+	s.ctx, s.cancel = context.WithCancel(context.Background())
+	s.running.Go(s.run)
+	return s, nil
+}
+
+// Close implements io.Closer.
+func (s *server) Close() error {
+	s.cancel()
+	s.running.Wait()
+	err := s.door.Close()
+	s.door.Wait()
+	return err
+}
+
+func (s *server) now() time.Duration { return s.deps.Clock.Now().Mono }
+
+// run accepts connections once the node is ready, and closes those of deleted users.
+func (s *server) run() {
+	ready, changes := s.deps.Ready, s.deps.Accounts.Users.Watch()
+	for {
+		select {
+		case <-ready:
+			ready = nil
+			s.door.Start()
+		case <-changes:
+			s.closeForbidden()
+		case <-s.ctx.Done():
+			return
+		}
+	}
+}
+
+// detectTLS implements door.Handshake.
+func (s *server) detectTLS(ctx context.Context, c net.Conn) (net.Conn, *x509.Certificate, error) {
+	first, err := door.FirstByte(ctx, c)
+	switch {
+	case errors.Is(err, io.EOF): // a health check, which is not worth a log line
+		return c, nil, nil
+	case err != nil:
+		return nil, nil, err
+	}
+	stream := door.Unread(c, first)
+	if first == door.TLSFirst {
+		stream, err = admission.Handshake(ctx, stream, s.tls)
+	} else {
+		err = s.deps.Policy.Get().Check(true, false)
+	}
+	if err != nil && s.spec.HandshakeFailed != nil {
+		s.spec.HandshakeFailed(c.RemoteAddr(), err)
+	}
+	return stream, nil, err
+}
+
+func (s *server) serve(g *door.Guest) {
+	c := &Conn{Conn: g.Conn, server: s, guest: g, since: s.now()}
+	c.expiry = time.AfterFunc(loginTimeout, c.abort)
+	defer c.expiry.Stop()
+	defer context.AfterFunc(s.ctx, c.abort)()
+	s.spec.Serve(c)
+	if _, was := s.admitted.LoadAndDelete(c); was {
+		s.recent.Closed(c.describe(), s.now())
+	}
+}
+
+func (s *server) closeForbidden() { s.abortIf(func(c *Conn) bool { return c.check() != nil }) }
+
+func (s *server) abortIf(selected func(*Conn) bool) {
+	for key := range s.admitted.Range {
+		if c := key.(*Conn); selected(c) {
+			c.abort()
+		}
+	}
+}
+
+func (s *server) clients() []policy.Client {
+	var open []policy.Client
+	for key := range s.admitted.Range {
+		open = append(open, key.(*Conn).describe())
+	}
+	return s.recent.List(open, s.now())
+}

@@ -1,0 +1,165 @@
+package metastore
+
+import (
+	"context"
+	"errors"
+	"path"
+	"strings"
+	"sync"
+
+	"cairn/engine/auth"
+	"cairn/engine/ensemble"
+	"cairn/engine/ensemble/jute"
+	"cairn/engine/ensemble/znode"
+	"cairn/engine/kafka/catalog"
+)
+
+// Table is a key-value store in a subtree of znodes that ZooKeeper clients cannot read, with one
+// znode per key. It holds users or delegation tokens, and implements access.Tree.
+//
+// Reads are served from a cache, because authentication and authorization must keep working without
+// a quorum, when the ensemble does not serve reads.
+type Table struct {
+	// Guard, if not nil, is called by Put with the new data. It can reject the write, or return check
+	// operations that must succeed in the same transaction. Set it before the first Put.
+	Guard func(key string, data []byte) (checks []jute.Op, err error)
+
+	store     *Store
+	path      string
+	mayCreate func() error
+
+	mu      sync.RWMutex // protects the fields below; no other lock is taken while it is held
+	entries map[string]access.Entry
+	changed chan struct{} // closed at the next change; nil if no writer is waiting
+}
+
+// Table returns the table at a path. The table is empty until Subscribe is called. Put calls
+// mayCreate before it adds a key, and fails if mayCreate returns an error.
+func (s *Store) Table(path string, mayCreate func() error) *Table {
+	return &Table{store: s, path: path, mayCreate: mayCreate}
+}
+
+// Subscribe fills the cache and keeps it up to date. onChange, if not nil, is called on the
+// ensemble's goroutine after each update.
+func (t *Table) Subscribe(onChange func()) error {
+	_, err := t.store.ensemble.Subscribe(t.path, func(b ensemble.Batch) {
+		t.apply(b)
+		if onChange != nil {
+			onChange()
+		}
+	})
+	return err
+}
+
+// Get implements access.Tree.
+func (t *Table) Get(key string) (e access.Entry, ok bool) {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	e, ok = t.entries[key]
+	return e, ok
+}
+
+// Keys implements access.Tree.
+func (t *Table) Keys() (keys []string) {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	for key := range t.entries {
+		if key != "" { // the empty key is the table's root znode
+			keys = append(keys, key)
+		}
+	}
+	return keys
+}
+
+// Any implements access.Tree.
+func (t *Table) Any() bool {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	_, root := t.entries[""]
+	return len(t.entries) > 1 || len(t.entries) == 1 && !root
+}
+
+// Put implements access.Tree.
+func (t *Table) Put(ctx context.Context, key string, data []byte, was *access.Entry) error {
+	at := path.Join(t.path, key)
+	var op jute.Op
+	switch {
+	case was == nil && data == nil:
+		return nil
+	case was == nil:
+		if err := t.mayCreate(); err != nil {
+			return err
+		}
+		op = jute.Op{Type: jute.OpCreate2, Path: at, Data: data, ACL: OpenACL}
+	case data == nil:
+		op = jute.Op{Type: jute.OpDelete, Path: at, Version: was.Version}
+	default:
+		op = jute.Op{Type: jute.OpSetData, Path: at, Data: data, Version: was.Version}
+	}
+	var checks []jute.Op
+	if t.Guard != nil {
+		var err error
+		if checks, err = t.Guard(key, data); err != nil {
+			return err
+		}
+	}
+	err := t.store.Write(ctx, append(checks, jute.Op{Type: znode.OpEnsure, Path: path.Dir(at)}, op)...)
+	switch {
+	case err == nil:
+		return t.awaitChange(ctx, key, was)
+	case errors.Is(err, catalog.ErrNodeExists), errors.Is(err, catalog.ErrNoNode), errors.Is(err, catalog.ErrBadVersion):
+		return access.ErrAgain
+	case errors.Is(err, ensemble.ErrUncertain), errors.Is(err, ensemble.ErrNotLeader):
+		if err := t.store.Sync(ctx); err != nil {
+			return err
+		}
+		return access.ErrAgain
+	}
+	return treeError(err)
+}
+
+// apply updates the cache with a batch of changes.
+func (t *Table) apply(b ensemble.Batch) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if b.Initial || t.entries == nil {
+		t.entries = map[string]access.Entry{}
+	}
+	for _, c := range b.Changes {
+		key := strings.TrimPrefix(strings.TrimPrefix(c.Path, t.path), "/")
+		switch c.Kind {
+		case jute.EventNodeDeleted:
+			delete(t.entries, key)
+		case jute.EventNodeCreated, jute.EventNodeDataChanged:
+			t.entries[key] = access.Entry{Data: c.Data, Version: c.Stat.Version, Created: c.Stat.Czxid}
+		}
+	}
+	if t.changed != nil {
+		close(t.changed)
+		t.changed = nil
+	}
+}
+
+// awaitChange waits until the cached entry differs from the previous entry (was), which is nil if
+// the key did not exist. The ensemble completes a write before it notifies subscribers, so without
+// this wait a caller of Put might not see its own write.
+func (t *Table) awaitChange(ctx context.Context, key string, was *access.Entry) error {
+	for {
+		t.mu.Lock()
+		e, ok := t.entries[key]
+		if ok != (was != nil) || ok && (e.Version != was.Version || e.Created != was.Created) {
+			t.mu.Unlock()
+			return nil
+		}
+		if t.changed == nil {
+			t.changed = make(chan struct{})
+		}
+		changed := t.changed
+		t.mu.Unlock()
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+}

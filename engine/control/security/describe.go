@@ -1,0 +1,80 @@
+package security
+
+import (
+	"crypto/tls"
+	"net"
+	"strconv"
+	"strings"
+
+	"cairn/engine/auth/policy"
+	"cairn/engine/broker"
+	"cairn/engine/control/zkservice"
+	"cairn/engine/kafka/catalog"
+)
+
+// Settings are the parts of a node's configuration that decide what it requires of clients.
+type Settings struct {
+	Kafka     *broker.Asked     // nil if Kafka is disabled
+	ZooKeeper *zkservice.Config // nil if ZooKeeper is disabled
+	// HTTP is the address of the HTTP listener, or empty. HTTPLogin means that the listener requires
+	// a login even before the first user exists.
+	HTTP      string
+	HTTPLogin bool
+	// Strict is datadir.Identity.Strict.
+	Strict bool
+}
+
+// Describe returns what a node's own settings require of clients. It leaves out a service whose
+// settings are invalid, because the node then fails to start.
+func Describe(s Settings) policy.Node {
+	n := policy.Node{Listeners: []policy.Listener{}, ACLs: policy.Off}
+	add := func(service, name, address string, login, encrypted bool) {
+		if address != "" {
+			n.Listeners = append(n.Listeners, policy.Listener{
+				Service: service, Name: name, Address: address, Authentication: policy.RequiredIf(login), TLS: policy.RequiredIf(encrypted),
+			})
+		}
+	}
+	if s.Kafka != nil {
+		resolved, _ := s.Kafka.Resolve(0, s.Strict)
+		for _, l := range resolved.Listeners {
+			asked, _ := l.TLSOf(resolved.Settings) // validated by Resolve
+			add(policy.Kafka, l.Name, l.Listen, l.Login() || l.TLS() && asked.Clients == tls.RequireAnyClientCert, l.TLS())
+		}
+		if a := resolved.Authorizer; a != nil {
+			n.ACLs, n.AllowEveryone = policy.Required, a.AllowIfNone
+		}
+	}
+	if zk := s.ZooKeeper; zk != nil {
+		login, certificate := zk.Requires()
+		add(policy.ZooKeeper, "", zk.Listen, login, false)
+		add(policy.ZooKeeper, "", zk.SecureAddress(), login || certificate, true)
+		if zk.File != nil {
+			n.SkipsZnodeACLs = zk.File.SkipACL
+			if zk.File.MetricsAddress != s.HTTP {
+				add(policy.HTTP, "", zk.File.MetricsAddress, s.HTTPLogin, s.HTTPLogin)
+			}
+		}
+	}
+	add(policy.HTTP, "", s.HTTP, s.HTTPLogin, s.HTTPLogin)
+	return n
+}
+
+// describeRegistered returns what a broker's registration reveals about a node that does not report
+// its settings. It does not reveal the ACL settings, or whether an SSL listener requires
+// certificates.
+func describeRegistered(b *catalog.Broker) policy.Node {
+	n := policy.Node{Listeners: []policy.Listener{}}
+	for _, e := range b.Endpoints {
+		sasl, encrypted := strings.HasPrefix(e.Security, "SASL_"), strings.HasSuffix(e.Security, "SSL")
+		l := policy.Listener{
+			Service: policy.Kafka, Name: e.Listener, Address: net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port))),
+			Authentication: policy.RequiredIf(sasl), TLS: policy.RequiredIf(encrypted),
+		}
+		if encrypted && !sasl {
+			l.Authentication = ""
+		}
+		n.Listeners = append(n.Listeners, l)
+	}
+	return n
+}

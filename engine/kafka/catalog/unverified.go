@@ -1,0 +1,87 @@
+package catalog
+
+import (
+	"slices"
+
+	"cairn/engine/base/feature"
+)
+
+// Unproven marks the elections of a partition whose winner was not known to have every committed
+// record. It stays until all replicas are in sync again. The zero value marks no election.
+type Unproven struct {
+	// Epoch is the leader epoch of the latest such election.
+	Epoch int32 `json:"epoch"`
+	// Offset is the lowest log end offset that a winner had, or 0 if that is unknown. LastEpoch is
+	// the lowest leader epoch of a winner's last record.
+	Offset    int64 `json:"offset"`
+	LastEpoch int32 `json:"last_epoch"`
+	// Compared is true if each winner was compared with another replica, but not with all. It then
+	// lacks committed records only if two nodes are faulty.
+	Compared bool `json:"compared,omitempty"`
+}
+
+// With adds the mark of a later election.
+func (u Unproven) With(later Unproven) Unproven {
+	if u.Epoch > 0 {
+		later.Offset, later.LastEpoch = min(later.Offset, u.Offset), min(later.LastEpoch, u.LastEpoch)
+		later.Compared = later.Compared && u.Compared
+	}
+	return later
+}
+
+// Candidates returns the last in-sync replicas of a partition: the ISR and, while the leader cannot
+// commit without it, the ELR. Each of them has acknowledged every committed record.
+func (t *Topic) Candidates(p *Partition) []int32 {
+	if len(p.ELR) == 0 || (!p.Held && len(p.ISR) >= t.Settings.EffectiveMinISR(p.Factor())) {
+		return p.ISR
+	}
+	return slices.Concat(p.ISR, p.ELR)
+}
+
+// Unverified returns the candidates that have restarted, and whose logs have not been shown to be
+// complete since. A disk can return from a restart with an older state, even after a clean
+// shutdown. The result is nil while a candidate runs a release that cannot compare logs.
+func (s *Snapshot) Unverified(t *Topic, p *Partition) (restarted []int32) {
+	if len(p.Replicas) < 2 {
+		return nil
+	}
+	candidates := t.Candidates(p)
+	for _, r := range candidates {
+		b := s.Broker(r)
+		recent := b != nil && !b.Resumed && p.checked() < b.Epoch
+		if (recent || slices.Contains(p.Unverified, r)) && r != s.LeaderOf(p) {
+			restarted = append(restarted, r)
+		}
+	}
+	if restarted != nil && !s.ComparesLogs(candidates) {
+		return nil
+	}
+	return restarted
+}
+
+// ComparesLogs reports whether all of the given brokers that are registered report their log ends
+// to the controller.
+func (s *Snapshot) ComparesLogs(brokers []int32) bool {
+	return !slices.ContainsFunc(brokers, func(id int32) bool {
+		b := s.Broker(id)
+		return b != nil && !b.Support().Running.Has(feature.LogComparison)
+	})
+}
+
+// Verified reports whether none of a broker's replicas is Unverified. It visits every partition.
+func (s *Snapshot) Verified(broker int32) bool {
+	for t := range s.Topics() {
+		for _, p := range t.Partitions {
+			if p.CountsOn(broker) && slices.Contains(s.Unverified(t, p), broker) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// Incomplete reports whether a broker's replica is in a log directory that is LogDir.Incomplete.
+func (s *Snapshot) Incomplete(p *Partition, broker int32) bool {
+	b, dir := s.Broker(broker), p.Directory(broker)
+	return b != nil && slices.ContainsFunc(b.LogDirs, func(d LogDir) bool { return d.Incomplete && (d.ID == dir || dir.Reserved()) })
+}

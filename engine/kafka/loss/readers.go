@@ -1,0 +1,124 @@
+package loss
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+
+	"cairn/engine/api"
+	"cairn/engine/kafka/kafkaadmin"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// AddGroups adds to the losses of topics the groups that have not read the lost records.
+func AddGroups(ctx context.Context, client kmsg.Requestor, all []Loss) {
+	topics := map[string]*Loss{}
+	for i, l := range all {
+		if l.before != nil && l.Records > 0 {
+			topics[l.Name] = &all[i]
+		}
+	}
+	if len(topics) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout/2)
+	defer cancel()
+	listed, _ := new(kmsg.ListGroupsRequest).RequestWith(ctx, client) // the losses stand without their readers
+	if listed == nil || len(listed.Groups) == 0 {
+		return
+	}
+	var names []string
+	for _, g := range listed.Groups {
+		names = append(names, g.Group)
+	}
+	groups := kafkaadmin.LoadGroups(ctx, client, names...)
+	for _, g := range groups {
+		g.Topics = slices.DeleteFunc(g.Topics, func(topic string) bool { return topics[topic] == nil })
+	}
+	kafkaadmin.MeasureLag(ctx, client, groups)
+	for _, name := range slices.Sorted(maps.Keys(groups)) {
+		for _, topic := range groups[name].Topics {
+			l := topics[topic]
+			if n := skippedBy(groups[name], topic, l.before); n > 0 {
+				l.Unread = append(l.Unread, Reader{"group " + name, n})
+			}
+		}
+	}
+}
+
+// skippedBy sums Skipped over a topic. A consumer group that has begun to read the topic also has yet
+// to read the partitions in which it has not committed.
+func skippedBy(g *kafkaadmin.Group, topic string, to map[int32]int64) (n int64) {
+	for _, p := range g.Partitions {
+		if p.Committed < 0 && !p.Share {
+			p.Committed = p.Start
+		}
+		if p.Topic == topic {
+			n += Skipped(p.Position, to[p.Partition])
+		}
+	}
+	return n
+}
+
+// OfReset returns the loss of moving a result of kafkaadmin.LoadGroups to offsets of a topic.
+func OfReset(ctx context.Context, client kmsg.Requestor, g kafkaadmin.Group, topic string, to map[int32]int64) Loss {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	l := Loss{Kind: "group", Name: g.Name, Reasons: []string{"skips unread records of topic " + topic}}
+	if g.Err != nil && !errors.Is(g.Err, kerr.GroupIDNotFound) {
+		l.Records = Unknown
+	} else if slices.Contains(g.Topics, topic) && len(g.Members) == 0 { // with members, a reset is refused
+		g.Topics = []string{topic}
+		kafkaadmin.MeasureLag(ctx, client, map[string]*kafkaadmin.Group{g.Name: &g})
+		l.Records = skippedBy(&g, topic, to)
+	}
+	return l
+}
+
+// OfGroupDeletion returns the loss of deleting each group that has no members.
+func OfGroupDeletion(ctx context.Context, client kmsg.Requestor, names ...string) (all []Loss) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	groups := kafkaadmin.LoadGroups(ctx, client, names...)
+	kafkaadmin.MeasureLag(ctx, client, groups)
+	for _, name := range slices.Sorted(maps.Keys(groups)) {
+		g := groups[name]
+		unread, complete := g.Total(kafkaadmin.Position.Lag)
+		if !complete || g.Err != nil {
+			unread = Unknown
+		}
+		if len(g.Members) == 0 && !errors.Is(g.Err, kerr.GroupIDNotFound) {
+			all = append(all, Loss{Kind: "group", Name: name, Records: unread, Reasons: []string{"a consumer that starts again at the end skips the unread records"}})
+		}
+	}
+	return all
+}
+
+// OfBacklogs returns the loss of abandoning backlogs of one connector.
+func OfBacklogs(name string, all []api.Backlog) Loss {
+	l := Loss{Kind: "connector", Name: name, Reasons: []string{Abandons}}
+	for _, b := range all {
+		if b.Records < 0 {
+			l.Records = Unknown
+			break
+		}
+		l.Records += int64(b.Records)
+	}
+	return l
+}
+
+// Abandons is the reason of a loss that discards the position of a connector or a transform.
+const Abandons = "abandons the records that it has not processed"
+
+// AddConnectors adds the connectors that have a backlog in the topic. It is for a deletion or a trim,
+// because retention keeps their records.
+func (l *Loss) AddConnectors(all []api.Backlog) {
+	for _, b := range all {
+		if n := min(int64(b.Records), l.Records); b.Topic == l.Name && n > 0 {
+			l.Unread = slices.Insert(l.Unread, 0, Reader{"connector " + b.Connector, n})
+		}
+	}
+}

@@ -1,0 +1,138 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/http"
+	"net/netip"
+	"net/url"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"cairn/engine/auth"
+	"cairn/engine/auth/policy"
+	"cairn/engine/httpserver"
+	"cairn/engine/servicekit/host"
+)
+
+var errNoLease = errors.New("the route's access rule does not give it a client")
+
+// Caller is the client that has sent a request.
+type Caller struct {
+	policy.Principal
+	Role access.Role
+}
+
+// call is the state of one request.
+type call struct {
+	request *http.Request
+	out     *response
+	gate    console.Gate
+	caller  Caller
+	token   string      // of the session with which the caller has authenticated, or ""
+	rescue  bool        // that session is a rescue session
+	ticket  *ticket     // the ticket that stands for this request, or nil
+	lease   *host.Lease // nil unless the route uses Kafka or ZooKeeper
+}
+
+type callKey struct{}
+
+func callOf(ctx context.Context) *call { return ctx.Value(callKey{}).(*call) }
+
+// Warn adds a Warning header with the code 299 to the response, or a trailer if its body has
+// begun. The text must be printable ASCII.
+func Warn(ctx context.Context, text string) {
+	out, name := callOf(ctx).out, "Warning"
+	if out.hasStarted() {
+		name = http.TrailerPrefix + name
+	}
+	out.w.Header().Add(name, "299 - "+strconv.Quote(text))
+}
+
+// CallerOf returns the caller of the request whose handler was given ctx. On a Public route, that
+// caller is anonymous.
+func CallerOf(ctx context.Context) *Caller { return &callOf(ctx).caller }
+
+// LacksAdminRole reports whether ctx belongs to a request that has neither come through the Unix
+// socket nor logged in as an admin. It is false for the node's own work.
+func LacksAdminRole(ctx context.Context) bool {
+	c, ok := ctx.Value(callKey{}).(*call)
+	return ok && c.caller.Role != access.Admin
+}
+
+// KafkaClient returns a new client that acts as the caller, and is closed when the request ends. The
+// route's access rule must be Kafka.
+func KafkaClient(ctx context.Context, options ...kgo.Opt) (*kgo.Client, error) {
+	if l := callOf(ctx).lease; l != nil {
+		return l.Kafka(options...)
+	}
+	return nil, errNoLease
+}
+
+// OwnerKafkaClient is KafkaClient with full access. It is only for safety checks that need what the
+// caller's ACLs hide. A handler must not change anything with it, or return what it has read.
+func OwnerKafkaClient(ctx context.Context) (*kgo.Client, error) {
+	if l := callOf(ctx).lease; l != nil {
+		return l.OwnerKafka()
+	}
+	return nil, errNoLease
+}
+
+// ZooKeeperSession returns a new session that acts as the caller, and ends with ctx. The route's access
+// rule must be ZooKeeper.
+func ZooKeeperSession(ctx context.Context) (*host.Session, error) {
+	if l := callOf(ctx).lease; l != nil {
+		return l.ZooKeeper(ctx)
+	}
+	return nil, errNoLease
+}
+
+// identify authenticates the request, checks the access rule, and sets c.caller.
+func (a *API) identify(c *call, rule Access, claim console.Claim) error {
+	r := c.request.Clone(c.request.Context()) // the gate removes the password
+	claim.Proxied = isProxied(r)
+	token := ""
+	if _, _, basic := r.BasicAuth(); !basic && claim.Name == "" {
+		token = a.claimSession(r, &claim)
+	}
+	if claim.Rescue && rule != Public && !rescueMay(r) {
+		return errRescueOnly
+	}
+	login, no := c.gate(rule.section(), r, claim)
+	if no != nil {
+		return WithStatus(no.Status, errors.New(no.Reason))
+	}
+	p := policy.Principal{
+		User: login.User, Certified: login.Certified, Owner: login.User == nil && login.Role == access.Admin,
+		Encrypted: login.Encrypted,
+	}
+	from, _ := netip.ParseAddrPort(r.RemoteAddr) // the zero address reaches only listeners on all interfaces
+	p.Address, p.Proxied = from.Addr().Unmap(), claim.Proxied && !p.Owner
+	if at, ok := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr); ok {
+		p.Via = at.AddrPort().Addr().Unmap()
+	}
+	c.caller, c.token, c.rescue = Caller{p, login.Role}, token, claim.Rescue
+	return nil
+}
+
+// isProxied reports whether a request shows signs of a reverse proxy. A local client that forges them
+// is treated like a client on an unknown machine. The addresses in such headers are never trusted.
+func isProxied(r *http.Request) bool {
+	for name := range r.Header {
+		if name == "Forwarded" || name == "Via" || name == "X-Real-Ip" || strings.HasPrefix(name, "X-Forwarded-") {
+			return true
+		}
+	}
+	if !r.ProtoAtLeast(1, 1) {
+		return true // by default, nginx adds no header but uses HTTP/1.0
+	}
+	// A tunnel or a TCP proxy adds nothing, but its clients name a host other than the loopback address.
+	from, _ := netip.ParseAddrPort(r.RemoteAddr)
+	name := strings.TrimSuffix(strings.ToLower((&url.URL{Host: r.Host}).Hostname()), ".")
+	named, err := netip.ParseAddr(name)
+	local := name == "localhost" || strings.HasSuffix(name, ".localhost") || err == nil && (named.IsLoopback() || named.IsUnspecified())
+	return from.Addr().IsLoopback() && !local
+}

@@ -1,0 +1,39 @@
+package service
+
+import (
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"cairn/engine/api"
+	"cairn/engine/ensemble/znode"
+	"cairn/engine/format/recordfmt"
+	"cairn/engine/servicekit/offer"
+	"cairn/platform/vfs"
+)
+
+// Types of Entry.Offers.
+type (
+	// Check validates a configuration without opening anything. kafka tells whether the node serves
+	// Kafka. Warnings do not keep the node from starting.
+	Check func(cfg *Config, kafka bool, offers offer.Set) (warnings []string, _ error)
+	// AutomaticTopic returns a topic that a service has created by itself and that no user has
+	// configured, or "".
+	AutomaticTopic func(*znode.Tree) string
+	// UnusedTopic returns the AutomaticTopic of a standalone node if it has never had a record, or "".
+	UnusedTopic func(view func(func(*znode.Tree)) error, fs vfs.FS, data string) string
+	// SetReplicationFactor starts the reassignments that change a topic's replication factor.
+	SetReplicationFactor func(ctx context.Context, client *kgo.Client, topic string, partitions, factor int) error
+	// CompileJQ compiles a jq expression for the command line. A node must not run the result.
+	CompileJQ func(expr string) (recordfmt.Program, error)
+)
+
+// Types of Service.Offers.
+type (
+	// SiteName returns the cluster's site name, or "". It also works without a quorum.
+	SiteName func() string
+	// IgnoredMQTTLogins lists the clients of all nodes that the first user may lock out.
+	IgnoredMQTTLogins func(context.Context) api.MQTTIgnoredLogins
+	// FleetFigures adds a service's figures to the site's report.
+	FleetFigures func(context.Context, *api.FleetReport)
+)

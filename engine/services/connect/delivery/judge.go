@@ -1,0 +1,192 @@
+package delivery
+
+import (
+	"cairn/engine/kafka/batch"
+	"cairn/engine/servicekit/kafkaclient"
+)
+
+// Producer identifies an idempotent producer. Its ID is negative if the target has no idempotence.
+type Producer struct {
+	ID    int64
+	Epoch int16
+}
+
+// Destination is a partition of the target.
+type Destination struct {
+	kafkaclient.Partition
+	TopicID [16]byte
+}
+
+// Plan is what must be stored before a batch is sent.
+type Plan struct {
+	Destination
+	Producer        Producer
+	Sequence, Count int32
+	// End is the partition's last known end offset. The batch cannot be stored below it.
+	End int64
+	// MaxTimestamp is the batch's greatest timestamp.
+	MaxTimestamp int64
+	// Exclusive means that no other producer is supposed to write to the topic, and none was seen.
+	Exclusive bool
+}
+
+// Question is something that the target can be asked about a planned batch.
+type Question uint8
+
+// The questions, in the order in which they are asked.
+const (
+	// AskEnd sets Evidence.End and Recreated. It needs the permission Describe, which Write implies.
+	AskEnd Question = 1 << iota
+	// AskProducer sets Evidence.Known and LastSequence. It needs Read.
+	AskProducer
+	// AskLog sets Evidence.Log. It needs Read.
+	AskLog
+	// AskTimestamp sets Evidence.TimestampMatches. It needs Describe.
+	AskTimestamp
+)
+
+// Presence tells whether a batch is in the target's log.
+type Presence uint8
+
+// The values of Presence.
+const (
+	Unknown Presence = iota
+	Present
+	Absent
+)
+
+// Evidence is what the target has said about a planned batch. A question that the target refuses
+// leaves its fields zero.
+type Evidence struct {
+	Plan *Plan
+	// Err means that the last question failed, and should be asked again later.
+	Err error
+
+	// End is the high watermark. Recreated means that the topic has another ID than in the plan.
+	End       int64
+	Recreated bool
+	// Known means that the partition remembers the producer, whose last record has LastSequence.
+	Known        bool
+	LastSequence int32
+	// Log is the result of reading the batch headers between Start and End.
+	Log Presence
+	// TimestampMatches means that the first record at or after the batch's greatest timestamp has
+	// exactly that timestamp.
+	TimestampMatches bool
+
+	asked Question
+}
+
+// Start returns the lowest offset at which the batch can be.
+func (e *Evidence) Start() int64 {
+	if e.Recreated || e.End < e.Plan.End {
+		return 0
+	}
+	return e.Plan.End
+}
+
+// verdict is what to do with a batch that may have been sent before.
+type verdict uint8
+
+const (
+	undecided verdict = iota
+	// arrived: the batch is committed. Do not send it.
+	arrived
+	// overtaken: the batch is committed, and so are later ones of its producer. Only another copy of
+	// the state can have planned those.
+	overtaken
+	// missing: the batch is not committed. Send it. If an earlier attempt is still on its way, the
+	// target takes only one of them.
+	missing
+	// remembered: the batch is in the leader's log, but perhaps not committed. Send it. The target
+	// recognizes it, and responds when it is committed.
+	remembered
+	// doubtful: the target cannot tell. Send the batch, and count it as possibly repeated.
+	doubtful
+)
+
+// judge returns the verdict, or undecided and the next question.
+func judge(e *Evidence) (verdict, Question) {
+	p := e.Plan
+	if e.asked&AskEnd == 0 {
+		return undecided, AskEnd
+	}
+	added, count := e.End-e.Start(), int64(p.Count)
+	if added < count {
+		return missing, 0
+	}
+	fits := p.Exclusive && !e.Recreated && e.End-p.End == count
+	if p.Producer.ID >= 0 {
+		if v, q := judgeByProducer(e, fits); v != undecided || q != 0 {
+			return v, q
+		}
+	}
+	// The end offset alone is the weakest evidence: a cloned disk may have written as many records.
+	// Their timestamps would differ.
+	switch {
+	case fits && e.asked&AskTimestamp == 0:
+		return undecided, AskTimestamp
+	case fits && e.TimestampMatches:
+		return arrived, 0
+	}
+	return doubtful, 0
+}
+
+func judgeByProducer(e *Evidence, fits bool) (verdict, Question) {
+	const sequences, nearby = 1 << 31, 4
+	p := e.Plan
+	if e.asked&AskProducer == 0 {
+		return undecided, AskProducer
+	}
+	ahead := (int64(e.LastSequence) - int64(batch.AddSequence(p.Sequence, p.Count-1))) & (sequences - 1)
+	last := e.Known && ahead == 0
+	switch {
+	case e.Known && ahead == sequences-int64(p.Count):
+		return missing, 0
+	case e.Known && ahead > 0 && ahead < sequences/2:
+		return overtaken, 0
+	case last && fits:
+		return arrived, 0
+	case last && e.End-e.Start() > nearby*int64(p.Count): // sending costs less than searching
+		return remembered, 0
+	case e.asked&AskLog == 0:
+		return undecided, AskLog
+	case e.Log == Present:
+		return arrived, 0
+	case e.Log == Absent:
+		return missing, 0
+	case last:
+		return remembered, 0
+	}
+	return undecided, 0
+}
+
+// search looks for a planned batch in consecutive batches of the target's log.
+type search struct {
+	plan *Plan
+	next int64
+	// holes means that retention or compaction has removed batches, perhaps the planned one.
+	holes, found bool
+}
+
+func (s *search) observe(h *batch.Header) {
+	if h.NextOffset() <= s.next {
+		return
+	}
+	s.holes = s.holes || h.BaseOffset > s.next
+	s.next = h.NextOffset()
+	if h.ProducerID == s.plan.Producer.ID && h.ProducerEpoch == s.plan.Producer.Epoch && h.BaseSequence == s.plan.Sequence {
+		s.found = h.LastOffsetDelta == s.plan.Count-1
+		s.holes = s.holes || !s.found // a part of it, from another copy of the state
+	}
+}
+
+func (s *search) result(end int64) Presence {
+	switch {
+	case s.found:
+		return Present
+	case s.holes || s.next < end:
+		return Unknown
+	}
+	return Absent
+}

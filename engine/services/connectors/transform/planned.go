@@ -1,0 +1,113 @@
+package transform
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"cairn/engine/servicekit/resource"
+	"cairn/engine/servicekit/settings"
+	"cairn/engine/services/connectors/transform/child"
+	"cairn/engine/services/connectors/transform/models"
+)
+
+// Planned describes a cluster that does not exist yet, for one transform.
+type Planned struct {
+	Others []Spec
+	// Topics has each topic's own settings.
+	Topics map[string]map[string]string
+	// Admin means that the creator has full access. The functions are called only otherwise.
+	Admin      bool
+	Allows     func(o kmsg.ACLOperation, topic string) bool
+	ModelOwner func(name string) string
+}
+
+// CheckIn returns the *settings.SettingError with which a planned cluster would refuse the transform.
+func (s *Spec) CheckIn(p *Planned) error {
+	err := s.checkCycle(p.Others)
+	for _, name := range s.outputs() {
+		err = cmp.Or(err, s.checkOutput(name, p.Topics[name]))
+	}
+	if err != nil || p.Admin {
+		return err
+	}
+	return cmp.Or(s.checkRights(p), checkCount(&Caller{Creator: s.Creator}, p.Others))
+}
+
+func (s *Spec) checkRights(p *Planned) error {
+	user := s.Creator.User
+	switch {
+	case len(s.Outline.URLs()) > 0:
+		return denied(s.textSetting, deniedServer, user)
+	case !p.Allows(kmsg.ACLOperationRead, s.From):
+		return denied(FromSetting, deniedTopic, user, "read", s.From)
+	}
+	for _, name := range s.outputs() {
+		switch {
+		case !p.Allows(kmsg.ACLOperationWrite, name):
+			return denied(s.settingOf(name), deniedTopic, user, "write", name)
+		case p.Topics[name] == nil && !p.Allows(kmsg.ACLOperationCreate, name):
+			return denied(s.settingOf(name), deniedCreation, name, user)
+		}
+	}
+	for _, name := range s.Outline.Models() {
+		if p.ModelOwner(name) != user {
+			return denied(s.textSetting, "user %q is not the owner of model %s", user, name)
+		}
+	}
+	return nil
+}
+
+// CheckPlanned validates a transform whose topics, creator and models need not exist yet, and changes
+// nothing. files has the parts of the models that are about to be stored, by name. A fault is a
+// *settings.SettingError.
+func (n *Node) CheckPlanned(ctx context.Context, s *Spec, files map[string][][]byte) error {
+	if err := n.checkSupported(s); err != nil {
+		return err
+	}
+	open, end, err := n.owner(ctx)
+	if err != nil {
+		return err
+	}
+	defer end()
+	err = n.withHelper(ctx, &Caller{Admin: true}, func(p *child.Process) error {
+		if err := p.Define(s.Text, s.From); err != nil {
+			return err
+		}
+		for _, name := range s.Outline.Models() {
+			if err := loadPlanned(ctx, p, open, name, files[name]); err != nil {
+				return fmt.Errorf("model %s: %w", name, err)
+			}
+		}
+		return nil
+	})
+	if isFault(err) {
+		return settings.Invalid(s.textSetting, "%v", err)
+	}
+	return err
+}
+
+// loadPlanned gives a child a model's new file or, if that is nil, the stored one.
+func loadPlanned(ctx context.Context, p *child.Process, store models.Store, name string, file resource.File) (err error) {
+	for _, part := range file {
+		p.AddModelPart(file.Size(), part)
+	}
+	if file == nil {
+		err = readModel(ctx, store, name, p.AddModelPart)
+	}
+	if err == nil {
+		_, err = p.LoadModel(name)
+	}
+	return err
+}
+
+// CheckModel validates a file as PutModel does, and changes nothing.
+func (n *Node) CheckModel(ctx context.Context, name string, file resource.File, transforms []Spec) error {
+	err := n.checkUpgraded()
+	if err == nil {
+		_, err = n.checkModel(ctx, &Caller{Admin: true}, name, file, transforms)
+	}
+	return err
+}

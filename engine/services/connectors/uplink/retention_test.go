@@ -1,0 +1,109 @@
+package uplink_test
+
+import (
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"cairn/engine/services/connect/task"
+	"cairn/platform/clock"
+)
+
+func TestOldRecords(t *testing.T) {
+	const day = 24 * time.Hour
+	// Without settings, the target does not describe the topic.
+	test := func(age time.Duration, counted int64, settings ...string) func(*testing.T, *scene) {
+		return func(_ *testing.T, s *scene) {
+			s.edge.create(s.topic, 1, "retention.ms", "-1")
+			s.center.create(s.target, 1, settings...)
+			s.proxy.set(func() {
+				s.proxy.alter = func(resp kmsg.Response) {
+					if r, ok := resp.(*kmsg.DescribeConfigsResponse); ok && settings == nil {
+						r.Resources[0].ErrorCode, r.Resources[0].Configs = kerr.TopicAuthorizationFailed.Code, nil
+					}
+				}
+			})
+			at := time.Now().Add(-age)
+			s.edge.write(s.topic, &kgo.Record{Key: []byte("a"), Timestamp: at}, &kgo.Record{Key: []byte("b"), Timestamp: at})
+			l := s.start(nil, nil)
+			l.await(sent(2))
+			l.wantIncident("link-old-records", counted)
+		}
+	}
+	runQuickScenes(t, map[string]func(*testing.T, *scene){
+		"short":          test(day, 2, "retention.ms", "3600000"),
+		"long":           test(8*day, 0, "retention.ms", "9223372036854775807"),
+		"unlimited":      test(8*day, 0, "retention.ms", "-1"),
+		"compact":        test(8*day, 0, "cleanup.policy", "compact"),
+		"compact-delete": test(8*day, 2, "cleanup.policy", "compact,delete"),
+		"append-time":    test(8*day, 0, "message.timestamp.type", "LogAppendTime"),
+		"unknown-old":    test(8*day, 2),
+		"unknown-recent": test(6*day, 0),
+	})
+}
+
+type guessingClock clock.Now
+
+func (c guessingClock) Now() clock.Now { return clock.Now(c) }
+
+// The site's clock has stamped the records, so only the target's time shows their age.
+func TestWrongSiteTime(t *testing.T) {
+	const month = 30*24*time.Hour + time.Hour
+	type quorum = kmsg.DescribeQuorumResponse
+	likeCairn := func(*quorum) {}
+	likeKafka := func(r *quorum) {
+		voters := []kmsg.DescribeQuorumResponseTopicPartitionReplicaState{{ReplicaID: 1, LastFetchTimestamp: time.Now().UnixMilli()}, {ReplicaID: 2, LastFetchTimestamp: -1}}
+		r.UnknownTags = kmsg.Tags{}
+		r.Topics = []kmsg.DescribeQuorumResponseTopic{{Partitions: []kmsg.DescribeQuorumResponseTopicPartition{{LeaderID: 1, CurrentVoters: voters}}}}
+	}
+	denied := func(r *quorum) { r.ErrorCode = kerr.ClusterAuthorizationFailed.Code }
+	test := func(ahead time.Duration, respond func(*quorum), code task.Code, text string, settings ...string) func(*testing.T, *scene) {
+		return func(t *testing.T, s *scene) {
+			s.edge.create(s.topic, 1, "retention.ms", "-1", "message.timestamp.after.max.ms", "9000000000000")
+			s.center.create(s.target, 1, settings...)
+			var asked atomic.Int64
+			s.proxy.set(func() {
+				s.proxy.alter = func(resp kmsg.Response) {
+					if r, ok := resp.(*quorum); ok {
+						asked.Add(1)
+						respond(r)
+					}
+				}
+			})
+			at := time.Now().Add(ahead)
+			s.clock = guessingClock{Wall: at, Mono: 1, Basis: &clock.Basis{Known: true, Guessed: ahead < 0}}
+			l := s.start(nil, nil)
+			for i := range 2 {
+				s.edge.write(s.topic, &kgo.Record{Timestamp: at})
+				l.await(sent(i + 1))
+			}
+			if n := asked.Load(); n != 1 {
+				t.Errorf("the link asked for the time %d times", n)
+			}
+			if code == "" {
+				l.wantIncident(code, 0)
+				return
+			}
+			l.wantIncident(code, 2)
+			if st := l.status(); !st.says(text) || !st.says(s.target) || !st.says("set-time") {
+				t.Errorf("the findings are %v", st.findings)
+			}
+		}
+	}
+	runQuickScenes(t, map[string]func(*testing.T, *scene){
+		"behind":       test(-month, likeCairn, "link-old-records", "30 days behind"),
+		"behind-kafka": test(-month, likeKafka, "link-old-records", "retention.ms is 7 days"),
+		"behind-kept":  test(-month, likeCairn, "", "", "retention.ms", "-1"),
+		"behind-limit": test(-month, likeCairn, "link-timestamps-refused", "before.max.ms", "message.timestamp.before.max.ms", "86400000"),
+		"night-off":    test(-12*time.Hour, likeCairn, "", ""),
+		"ahead":        test(month, likeCairn, "link-timestamps-refused", "after.max.ms"),
+		"ahead-denied": test(month, denied, "link-timestamps-refused", "30 days ahead"),
+		"guess-denied": test(-month, denied, "link-old-records", "is a guess"),
+		"guess-kept":   test(-month, denied, "", "", "retention.ms", "-1"),
+		"right-denied": test(0, denied, "", ""),
+	})
+}

@@ -1,0 +1,120 @@
+package adminapi
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"math"
+	"net/http"
+	"time"
+
+	v1 "cairn/engine/api"
+	"cairn/engine/auth"
+	"cairn/engine/control/doctor"
+	"cairn/engine/servicekit/route"
+	"cairn/engine/servicekit/settings"
+	"cairn/engine/storage/backup/archive"
+)
+
+// restoreTimeout is longer than any restore. An upload that stalls fails much sooner.
+const restoreTimeout = 30 * 24 * time.Hour
+
+const (
+	// The restore of a single topic is running, or was interrupted. It is bad after a day.
+	// Grade: note or bad.
+	codeTopicRestoreUnfinished doctor.Code = "topic-restore-unfinished"
+)
+
+const backupType = "application/octet-stream"
+
+func (n routes) addBackupRoutes(t *api.Table) {
+	const adminOnly = "It needs an admin or the Unix socket, even in a cluster without users."
+	api.HandleDownload(t, api.Route{
+		ID: "downloadBackup", Method: http.MethodPost, Path: "/backup", Tag: "Nodes", Access: api.Admins, Summary: "Download a full backup",
+		Description: "The backup holds the CA's private key, and is not encrypted. " + adminOnly,
+	}, []string{backupType}, n.backUp)
+	api.Handle(t, api.Route{
+		ID: "restoreBackup", Method: http.MethodPost, Path: "/restore", Tag: "Nodes", Access: api.Admins, Summary: "Restore a full backup into a cluster without topics",
+		Description:  "The backup must not be encrypted. After a failure, Kafka clients may be refused until the restore is repeated or canceled. " + adminOnly,
+		BodyBytesMax: math.MaxInt64, Timeout: restoreTimeout, Consumes: []string{backupType},
+	}, n.restore)
+	api.Handle(t, api.Route{
+		ID: "restoreTopic", Method: http.MethodPost, Path: "/restore/topic", Tag: "Nodes", Access: api.Admins, Summary: "Restore one topic of a full backup as a new topic",
+		Description:  "The backup must not be encrypted. Records keep their offsets, and the new topic has no retention limit. " + adminOnly,
+		BodyBytesMax: math.MaxInt64, Timeout: restoreTimeout, Consumes: []string{backupType},
+	}, n.restoreTopic)
+	api.Handle(t, api.Route{
+		ID: "cancelRestore", Method: http.MethodDelete, Path: "/restore", Tag: "Nodes", Access: api.Admins, Summary: "Cancel an unfinished restore, and delete its topics",
+		Description: adminOnly, Timeout: restoreTimeout,
+	}, n.cancelRestore)
+}
+
+// adminAddress returns the caller's address, or an error unless the caller has the admin role. A
+// backup holds the CA's private key and a restore replaces that key, so being local is not enough.
+func adminAddress(ctx context.Context) (string, error) {
+	caller := api.CallerOf(ctx)
+	if caller.Role != access.Admin {
+		return "", api.Errorf(http.StatusForbidden, "forbidden", "a full backup or restore requires an admin: create a user with the role admin, or use the Unix socket")
+	}
+	return caller.Address.String(), nil
+}
+
+func (n routes) backUp(ctx context.Context, _ *struct{}, out *api.Download) error {
+	remote, err := adminAddress(ctx)
+	if err != nil {
+		return err
+	}
+	out.Start(backupType, fmt.Sprintf("backup-%s.cairn", n.Clock.Now().Wall.UTC().Format(time.DateOnly)))
+	return problemOf(n.Backups.Write(ctx, out, remote))
+}
+
+type restoreInput struct {
+	KeepExpired   bool  `query:"keep_expired" doc:"Set retention.ms=-1 on the topics, so that old records are not deleted."`
+	Bytes         int64 `query:"bytes" minimum:"0" doc:"The size of the records, so that a backup that cannot fit is refused early."`
+	BatchBytesMax int64 `query:"batch_bytes_max" minimum:"0" doc:"The size of the largest batch, for the same purpose."`
+	RawBody       io.Reader
+}
+
+func (n routes) restore(ctx context.Context, in *restoreInput) (out v1.RestoreResult, _ error) {
+	remote, err := adminAddress(ctx)
+	if err == nil {
+		out.Notes, err = n.Backups.Restore(ctx, in.RawBody, archive.Totals{Bytes: in.Bytes, BatchBytesMax: in.BatchBytesMax}, in.KeepExpired, remote)
+	}
+	return out, problemOf(err)
+}
+
+type restoreTopicInput struct {
+	Topic         string `query:"topic" required:"true" doc:"The topic's name in the backup."`
+	As            string `query:"as" required:"true" doc:"The name of the new topic."`
+	Bytes         int64  `query:"bytes" minimum:"0" doc:"The size of the topic's records, so that a topic that cannot fit is refused early."`
+	BatchBytesMax int64  `query:"batch_bytes_max" minimum:"0" doc:"The size of the largest batch, for the same purpose."`
+	RawBody       io.Reader
+}
+
+func (n routes) restoreTopic(ctx context.Context, in *restoreTopicInput) (out v1.RestoreResult, _ error) {
+	remote, err := adminAddress(ctx)
+	if err != nil {
+		return out, err
+	}
+	if err := settings.CheckTopic(in.As); err != nil {
+		return out, api.Invalid("%.400s", err.Error())
+	}
+	out.Notes, err = n.Backups.RestoreTopic(ctx, in.RawBody, in.Topic, in.As, archive.Totals{Bytes: in.Bytes, BatchBytesMax: in.BatchBytesMax}, remote)
+	return out, problemOf(err)
+}
+
+func (n routes) unfinishedTopics() (findings []doctor.Finding) {
+	for _, name := range n.Backups.UnfinishedTopics() {
+		findings = append(findings, doctor.Finding{Grade: doctor.Note, Code: codeTopicRestoreUnfinished, Subject: "topic/" + name, BadAfter: doctor.Deliberate,
+			Text: "topic " + name + " is only partly restored, and refuses producers; unless `cairn restore --topic` is still running, repeat it or delete the topic"})
+	}
+	return findings
+}
+
+func (n routes) cancelRestore(ctx context.Context, _ *struct{}) (api.None, error) {
+	remote, err := adminAddress(ctx)
+	if err == nil {
+		err = n.Backups.CancelRestore(ctx, remote)
+	}
+	return api.None{}, problemOf(err)
+}

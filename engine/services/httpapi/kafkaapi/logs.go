@@ -1,0 +1,207 @@
+package kafkaapi
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	v1 "cairn/engine/api"
+	"cairn/engine/base/plural"
+	"cairn/engine/format/selection"
+	"cairn/engine/servicekit/logline"
+	"cairn/engine/servicekit/records"
+	"cairn/engine/servicekit/route"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+func logRoutes(t *api.Table, s *shared) {
+	route := routesOf("Logs")
+	read := route("readLogs", "GET", "/topics/{topic}/logs", "Read or search log entries",
+		"Reads the records of any topic as log entries. One request reads for less than a second. Follow the cursor to continue.")
+	read.Timeout = recordsTimeout
+	handle(t, read, s.readLogs)
+	api.HandleStream(t, route("tailLogs", "GET", "/topics/{topic}/logs/tail", "Follow new log entries", "Streams until the client disconnects."), s.tailLogs)
+}
+
+func logEntriesOf(list []records.Record) []v1.LogEntry {
+	out := make([]v1.LogEntry, len(list))
+	for i, r := range list {
+		e := v1.LogEntry{Partition: r.Partition, Offset: api.Int64(r.Offset), TimestampMs: api.Int64(r.Timestamp), Truncated: r.Truncated, Unreadable: r.Unreadable}
+		start := 0
+		for _, h := range r.Headers {
+			switch value := string(h.Value); h.Key {
+			case logline.Host:
+				e.Host = value
+			case logline.Severity:
+				if l, err := logline.ParseLevel(value); err == nil {
+					e.Severity = l.String()
+				}
+			case logline.App:
+				e.App = value
+			case logline.PID:
+				e.PID = value
+			case logline.TextStart:
+				start, _ = strconv.Atoi(value)
+			default:
+				if e.Fields == nil {
+					e.Fields = map[string]string{}
+				}
+				e.Fields[h.Key] = value
+			}
+		}
+		e.Message = *bytesOf(append([]byte{}, r.Value[min(max(start, 0), len(r.Value)):]...))
+		out[i] = e
+	}
+	return out
+}
+
+// LogFilter holds the parameters that select log entries.
+type LogFilter struct {
+	TopicPath
+	Partitions []int32  `query:"partition" doc:"Partitions, separated by commas. Default: all."`
+	Hosts      []string `query:"host" maxItems:"20" doc:"Host names or senders' IP addresses, separated by commas. * stands for any text, and case is ignored."`
+	Apps       []string `query:"app" maxItems:"20" doc:"Programs or systemd units, in the same form."`
+	Severity   string   `query:"severity" doc:"Only this severity and worse: emerg, alert, crit, err, warning, notice, info or debug."`
+	Search     string   `query:"search" maxLength:"1000" doc:"Only entries with this text in their value."`
+	MatchCase  bool     `query:"match_case" doc:"Distinguish upper and lower case in the search."`
+	FromTime   string   `query:"from_time" doc:"The time at which to start: a date, a time such as 2026-12-22T06:00, RFC 3339, milliseconds since the epoch, or a duration before now such as -15m."`
+	TimeZone   string   `query:"time_zone" maxLength:"100" doc:"The zone of times without an offset: a name such as Europe/Vienna, or an offset such as +01:00. Default: UTC."`
+	KeyFilter  string   `query:"key_filter" doc:"Only records whose key matches this MQTT filter, such as tele/+/SENSOR, or equals this text."`
+	JQ         string   `query:"jq" maxLength:"2000" doc:"Only entries with a JSON value for which this jq expression gives a result other than false and null."`
+	Truncate   int32    `query:"truncate" minimum:"0" doc:"Cut values and header values to this many bytes. Default: do not cut."`
+}
+
+// logSearch is an opened topic with a parsed LogFilter.
+type logSearch struct {
+	topic     *records.Topic
+	selection records.Selection
+	filter    records.Filter
+}
+
+func (f *LogFilter) open(ctx context.Context, client *kgo.Client, toTime string, now time.Time) (s logSearch, err error) {
+	blank := func(name string) bool { return strings.TrimSpace(name) == "" }
+	byHeaders := logline.Filter{Hosts: slices.DeleteFunc(f.Hosts, blank), Apps: slices.DeleteFunc(f.Apps, blank)}
+	if f.Severity != "" {
+		level, err := logline.ParseLevel(f.Severity)
+		if err != nil {
+			return s, api.Invalid("severity: %v", err)
+		}
+		byHeaders.Level = &level
+	}
+	if s.selection, err = (&RecordBounds{FromTime: f.FromTime, ToTime: toTime, TimeZone: f.TimeZone}).parse(ctx, f.Partitions, now); err != nil {
+		return s, err
+	}
+	// The journal's entries keep their own times, so the start time alone is a period too.
+	s.filter.Period, s.selection = s.selection.Period(), s.selection.WithoutTimes()
+	s.filter.Keys = selection.ParseKey(f.KeyFilter)
+	if !byHeaders.Empty() || f.Search != "" {
+		text := &records.Filter{Text: f.Search, MatchCase: f.MatchCase}
+		s.filter.Where = func(r *records.Record) bool {
+			return byHeaders.Match(r.LastHeader) && text.Match(&records.Record{Value: r.Value})
+		}
+	}
+	s.topic, err = (&RecordFilter{TopicPath: f.TopicPath}).open(ctx, client)
+	return s, err
+}
+
+type readLogsInput struct {
+	LogFilter
+	ToTime string `query:"to_time" doc:"The time before which to stop, in the same forms as from_time."`
+	Order  string `query:"order" enum:"oldest,newest" default:"newest" doc:"Which entries come first."`
+	Limit  int32  `query:"limit" default:"100" minimum:"1" maximum:"1000" doc:"The maximum number of entries. A page also ends at about 1 MiB."`
+	After  string `query:"after" doc:"The cursor of the previous page; repeat the other parameters."`
+}
+
+func (s *shared) readLogs(ctx context.Context, client *kgo.Client, in *readLogsInput) (out v1.LogPage, _ error) {
+	search, err := in.open(ctx, client, in.ToTime, s.clock.Now().Wall)
+	if err != nil {
+		return out, err
+	}
+	q := records.Query{Newest: in.Order == "newest", Limit: int(in.Limit), Filter: search.filter, BytesMax: int(in.Truncate), Budget: records.DefaultBudget}
+	var times *period
+	if q.Ranges, times, err = pageRanges(ctx, search.topic, search.selection, nil, in.After); err != nil {
+		return out, recordsProblem(err)
+	}
+	if in.After == "" {
+		out.Tail = search.topic.Cursor(endsOf(q.Ranges))
+	}
+	times = cmp.Or(times, (*period)(q.Filter.Period))
+	q.Filter = times.narrow(q.Filter)
+	predicate, err := s.predicate(ctx, &RecordFilter{TopicPath: in.TopicPath, JQ: in.JQ})
+	if err != nil {
+		return out, err
+	}
+	page, warnings, err := s.page(ctx, search.topic, predicate, q)
+	out.Warnings = filterNotes(warnings)
+	out.Items, out.Remaining, out.ScannedRecords = logEntriesOf(page.Records), api.Int64(records.Count(page.Rest)), api.Int64(page.ScannedRecords)
+	out.Incomplete = cmp.Or(search.topic.Incomplete(), failureNote(page.Failures))
+	if len(page.Rest) > 0 {
+		out.Next = times.cursor(search.topic, page.Rest)
+	}
+	return out, err
+}
+
+func failureNote(f records.Failures) string {
+	if f.Count == 0 {
+		return ""
+	}
+	return fmt.Sprintf("the jq filter has failed on %s, first at offset %d of partition %d: %.300s", plural.Count(f.Count, "record"), f.Offset, f.Partition, f.Reason)
+}
+
+// endsOf returns an empty range at the end of each range.
+func endsOf(ranges []records.Range) []records.Range {
+	ends := slices.Clone(ranges)
+	for i := range ends {
+		ends[i].Start = ends[i].End
+	}
+	return ends
+}
+
+type tailLogsInput struct {
+	LogFilter
+	Last  int32  `query:"last" minimum:"0" maximum:"1000" doc:"Start with up to this many of the latest entries. Default: those since from_time, or else only new ones."`
+	After string `query:"after" doc:"Resume from the cursor of an earlier tail, or from a page's tail cursor; repeat the other parameters."`
+}
+
+func (s *shared) tailLogs(ctx context.Context, in *tailLogsInput, out *api.Stream[v1.LogTailEvent]) error {
+	client, err := api.KafkaClient(ctx)
+	if err != nil {
+		return err
+	}
+	search, err := in.open(ctx, client, "", s.clock.Now().Wall)
+	if err != nil {
+		return err
+	}
+	ranges, err := search.topic.Ranges(ctx, search.selection)
+	if err != nil {
+		return recordsProblem(err)
+	}
+	tail := records.Tail{Topic: search.topic, Readers: s.readers, Positions: endsOf(ranges), AllPartitions: len(in.Partitions) == 0, Filter: search.filter, BytesMax: int(in.Truncate)}
+	if tail.Predicate, err = s.predicate(ctx, &RecordFilter{TopicPath: in.TopicPath, JQ: in.JQ}); err != nil {
+		return err
+	}
+	if in.FromTime != "" && in.Last == 0 && in.After == "" {
+		if err := rewindToPeriod(ctx, &tail, ranges); err != nil {
+			return err
+		}
+	}
+	return follow(ctx, s, &tail, ranges, in.After, in.Last, out, func(list []records.Record) v1.LogTailEvent {
+		return v1.LogTailEvent{Entries: logEntriesOf(list), Next: search.topic.Cursor(tail.Positions), Incomplete: cmp.Or(tail.Incomplete, failureNote(tail.Failures))}
+	})
+}
+
+// rewindToPeriod moves a tail's positions from the ends of the ranges to the first offsets that can
+// hold its period.
+func rewindToPeriod(ctx context.Context, tail *records.Tail, ranges []records.Range) error {
+	narrowed, _, err := tail.Topic.NarrowQuickly(ctx, ranges, tail.Filter.Period)
+	for _, r := range narrowed {
+		i, _ := slices.BinarySearchFunc(ranges, r, func(a, b records.Range) int { return cmp.Compare(a.Partition, b.Partition) })
+		tail.Positions[i].Start = min(tail.Positions[i].Start, r.Start)
+	}
+	return err
+}

@@ -1,0 +1,218 @@
+package kafkaapi
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"cairn/engine/base/limits"
+	"cairn/engine/base/plural"
+	"cairn/engine/format/summaryfmt"
+	"cairn/engine/servicekit/records"
+	"cairn/engine/servicekit/route"
+	"cairn/engine/services/httpapi/kafkaapi/summary"
+)
+
+// turnTime is how long a summary reads before other requests get their turns. With a jq filter,
+// each turn starts a process, and so lasts as long as a search.
+const turnTime = 250 * time.Millisecond
+
+// warningsMax and warningBytesMax keep the headers of a response within the 4 KiB that nginx
+// accepts.
+const (
+	warningsMax     = 8
+	warningBytesMax = 300
+)
+
+func summaryRoutes(t *api.Table, s *shared) {
+	route := routesOf("Records")
+	api.HandleDownload(t, route("getSummary", "GET", "/topics/{topic}/summary", "Summarize numeric fields as JSON or CSV",
+		"Gives the exact count, min, max, mean, sum, first and last value of committed records, in one row for each interval, group and field. "+
+			"Responds once every record is read. JSON has the members rows and report. Warning headers repeat the report's first notes."),
+		[]string{"application/json", csvType}, s.getSummary)
+	api.HandleStream(t, route("streamSummary", "GET", "/topics/{topic}/summary/stream", "Summarize numeric fields, with progress",
+		"Sends the progress, the columns, the rows and a report. Disconnect to cancel."), s.streamSummary)
+}
+
+type summaryInput struct {
+	SummaryParameters
+	Format string `query:"format" enum:"json,csv" default:"json"`
+}
+
+func (s *shared) getSummary(ctx context.Context, in *summaryInput, out *api.Download) error {
+	return s.summarize(ctx, &in.SummaryParameters, in.Format, nil, func(result *summary.Result) error {
+		warn(ctx, result.Report.Notes)
+		if in.Format == "csv" {
+			out.Start(csvType+"; charset=utf-8", in.Topic+"-summary.csv")
+			return result.WriteCSV(out, in.Decimal == "comma")
+		}
+		out.Start("application/json", in.Topic+"-summary.json")
+		return result.WriteJSON(out)
+	})
+}
+
+// warn adds a Warning header for each of the first notes.
+func warn(ctx context.Context, notes []string) {
+	for i, note := range notes {
+		if i == warningsMax {
+			api.Warn(ctx, plural.Count(len(notes)-i, "further note")+"; format=json has all")
+			return
+		}
+		ascii := strconv.QuoteToASCII(strings.ReplaceAll(note, `"`, "'"))
+		api.Warn(ctx, ascii[1:min(len(ascii)-1, warningBytesMax)])
+	}
+}
+
+type summaryStreamInput struct {
+	SummaryParameters
+	Format string `query:"format" enum:"cells,csv,jsonl" default:"cells" doc:"cells sends arrays of cells. csv and jsonl send the text of a file."`
+}
+
+func (s *shared) streamSummary(ctx context.Context, in *summaryStreamInput, out *api.Stream[summaryfmt.SummaryEvent]) error {
+	progress := func(state records.ScanState) error {
+		p := summaryfmt.SummaryProgress{Records: api.Int64(state.Records), Bytes: api.Int64(state.Bytes), Done: state.Done}
+		if err := out.Send(summaryfmt.SummaryEvent{Progress: &p}); err != nil {
+			return err
+		}
+		return out.Flush()
+	}
+	return s.summarize(ctx, &in.SummaryParameters, in.Format, progress, func(result *summary.Result) error {
+		err := out.Send(summaryfmt.SummaryEvent{Columns: result.Columns})
+		text := textEvents{out: out}
+		switch {
+		case err != nil:
+		case in.Format == "csv":
+			err = result.WriteCSV(&text, in.Decimal == "comma")
+		case in.Format == "jsonl":
+			err = result.WriteJSONLines(&text)
+		default:
+			err = result.SendCells(func(rows [][]*string) error { return out.Send(summaryfmt.SummaryEvent{Rows: rows}) })
+		}
+		if err == nil {
+			err = text.send(len(text.pending))
+		}
+		if err != nil {
+			return err
+		}
+		return out.Send(summaryfmt.SummaryEvent{Report: &result.Report})
+	})
+}
+
+// textEvents sends a file in pieces that end with a line, and so never within a character.
+type textEvents struct {
+	out     *api.Stream[summaryfmt.SummaryEvent]
+	pending []byte
+}
+
+// Write implements io.Writer.
+func (t *textEvents) Write(b []byte) (int, error) {
+	t.pending = append(t.pending, b...)
+	if len(t.pending) < summary.PieceBytes {
+		return len(b), nil
+	}
+	return len(b), t.send(bytes.LastIndexByte(t.pending, '\n') + 1)
+}
+
+// send sends the first pending bytes.
+func (t *textEvents) send(n int) error {
+	if n == 0 {
+		return nil
+	}
+	piece := string(t.pending[:n])
+	t.pending = slices.Delete(t.pending, 0, n)
+	return t.out.Send(summaryfmt.SummaryEvent{Text: piece})
+}
+
+// summarize computes a summary, and calls respond only if it is complete. progress may be nil. Its
+// first call follows the checks of the parameters and of the caller's rights.
+func (s *shared) summarize(ctx context.Context, p *SummaryParameters, format string, progress func(records.ScanState) error, respond func(*summary.Result) error) error {
+	q, err := p.query(format, s.clock.Now().Wall)
+	if err != nil {
+		return err
+	}
+	scan, open, err := s.planSummary(ctx, p.recordFilter(), &q)
+	if err == nil && progress != nil {
+		err = progress(records.ScanState{})
+	}
+	if err != nil {
+		return recordsProblem(err)
+	}
+	b := summary.NewBuilder(q, s.summaries)
+	defer b.Close()
+	scan.Visit, scan.AfterTurn = b.Add, progress
+	state, err := s.readers.ScanAll(ctx, scan)
+	if err == nil {
+		err = scan.Topic.CheckComplete()
+	}
+	var result *summary.Result
+	if err == nil {
+		result, err = b.Finish(state.Failures)
+	}
+	if err != nil {
+		return summaryProblem(err)
+	}
+	report := &result.Report
+	omissions := slices.Concat(open, report.Notes[:len(report.Skipped)])
+	if p.Strict && len(omissions) > 0 {
+		return api.Errorf(http.StatusConflict, "values_skipped", "the summary would be incomplete: %s", strings.Join(omissions, "; "))
+	}
+	report.Notes = append([]string{}, slices.Concat(open, report.Notes, filterNotes(state.Warnings), numberNotes(s.clock.Now().Wall, p.FromTime, p.ToTime))...) // never null in JSON
+	return respond(result)
+}
+
+// planSummary returns the scan of a summary, and a note if open transactions hold back records.
+func (s *shared) planSummary(ctx context.Context, f *RecordFilter, q *summary.Query) (scan records.FullScan, notes []string, _ error) {
+	client, err := api.KafkaClient(ctx)
+	if err != nil {
+		return scan, nil, err
+	}
+	scan = records.FullScan{Filter: f.filter(), TurnTime: turnTime}
+	if scan.Topic, err = s.open(ctx, client, f); err != nil {
+		return scan, nil, err
+	}
+	if scan.Predicate, err = s.predicate(ctx, f); err != nil {
+		return scan, nil, err
+	}
+	if scan.Predicate != nil {
+		scan.TurnTime = limits.RecordScanTime
+	}
+	selection := records.Selection{Partitions: f.Partitions}
+	if q.TimeParser == nil && q.Period != allTime {
+		selection.FromTime, selection.ToTime, scan.Filter.Period = &q.Period.From, &q.Period.To, &q.Period
+	}
+	scan.Ranges, err = scan.Topic.RangesOfTimes(ctx, selection)
+	if note := scan.Topic.Stops().Note("the summary"); note != "" {
+		notes = []string{note}
+	}
+	return scan, notes, err
+}
+
+func filterNotes(w *records.Warnings) (notes []string) {
+	if w == nil {
+		return nil
+	}
+	for _, field := range w.MissingFields {
+		notes = append(notes, "the filter reads "+field+", which is missing or null in every record")
+	}
+	if w.Conversion != "" {
+		notes = append(notes, w.Conversion)
+	}
+	return append(notes, w.Comparisons...)
+}
+
+func summaryProblem(err error) error {
+	switch {
+	case errors.Is(err, summary.ErrTooLarge):
+		return api.Errorf(http.StatusBadRequest, "summary_too_large", "%v", err)
+	case errors.Is(err, summary.ErrBusy):
+		return api.Errorf(http.StatusServiceUnavailable, "busy", "%v", err)
+	case errors.As(err, new(*summary.NoValuesError)):
+		return api.Errorf(http.StatusBadRequest, "no_values", "%v", err)
+	}
+	return recordsProblem(err)
+}

@@ -1,0 +1,169 @@
+package nodeapi
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"time"
+
+	"cairn/engine/servicekit/route"
+	"cairn/platform/appliance/status"
+	"cairn/platform/clock"
+	"cairn/platform/plaintext"
+)
+
+// updateTimeout allows an update of the maximum size over a link of 500 kbit/s.
+const updateTimeout = 30 * time.Minute
+
+// Appliance is the machine of a node that runs the cairn image.
+type Appliance status.Operations
+
+var errNotAppliance = api.Errorf(http.StatusNotFound, "not_appliance", "this node does not run the cairn image")
+
+// change runs an operation that the machine may refuse. The receiver may be nil.
+func (a *Appliance) change(do func() error) (api.None, error) {
+	if a == nil {
+		return api.None{}, errNotAppliance
+	}
+	if err := do(); err != nil {
+		return api.None{}, api.WithStatus(http.StatusConflict, err)
+	}
+	return api.None{}, nil
+}
+
+// AddApplianceRoutes adds the routes that need no cluster. The machine may be nil.
+func AddApplianceRoutes(t *api.Table, machine *status.Operations, wall clock.Clock) {
+	a := (*Appliance)(machine)
+	route := api.Route{Path: "/appliance", Tag: "The image", Access: api.Admins}.With
+	command := func(do func() error) func(context.Context, *struct{}) (api.None, error) {
+		return func(context.Context, *struct{}) (api.None, error) { return a.change(do) }
+	}
+	r := route("getAppliance", http.MethodGet, "", "Describe this machine's version, updates and network", "On other installations, these routes give status 404.")
+	r.Access = api.Viewers
+	api.Handle(t, r, a.describe)
+	api.HandleDownload(t, route("getApplianceLog", http.MethodGet, "/log", "Get the log of the kernel and cairn since boot", ""), []string{"text/plain"}, a.log)
+
+	r = route("updateAppliance", http.MethodPost, "/update", "Install an update file", "The machine boots the new version, and rolls back unless it works.")
+	r.BodyBytesMax, r.Timeout, r.Consumes = status.UpdateFileBytesMax, updateTimeout, []string{status.UpdateType}
+	api.Handle(t, r, a.update)
+
+	api.Handle(t, route("getApplianceSettings", http.MethodGet, "/settings", "Get this machine's cairn.toml", "The file may hold the join secret."), a.settings)
+	r = route("setApplianceSettings", http.MethodPut, "/settings", "Try a new cairn.toml", "The node restarts, and rolls back unless the settings are confirmed.")
+	r.BodyBytesMax = plaintext.BytesMax
+	api.Handle(t, r, a.trySettings)
+	api.Handle(t, route("getApplianceNetwork", http.MethodGet, "/network", "Get this machine's addresses and time servers", ""), a.network)
+	api.Handle(t, route("setApplianceNetwork", http.MethodPut, "/network", "Try new addresses and time servers",
+		"Tries a cairn.toml that keeps all other settings, but no comments. The node restarts, and rolls back unless the settings are confirmed."), a.tryNetwork)
+	api.Handle(t, route("confirmApplianceSettings", http.MethodPost, "/settings/confirmation", "Keep the new cairn.toml", ""), command(func() error { return a.Confirm() }))
+
+	api.Handle(t, route("rebootAppliance", http.MethodPost, "/reboot", "Reboot this machine", ""), command(func() error { a.Restart(); return nil }))
+	api.Handle(t, route("powerOffAppliance", http.MethodPost, "/power-off", "Power this machine off", ""), command(func() error { a.Off(); return nil }))
+	api.Handle(t, route("resetAppliance", http.MethodPost, "/reset", "Erase this machine's data, and reboot", ""), a.reset)
+	api.Handle(t, route("setApplianceTime", http.MethodPut, "/time", "Set this machine's clock", "A running node then sets and confirms the cluster's time."), a.setTime)
+	api.Handle(t, route("listApplianceDisks", http.MethodGet, "/disks", "List this machine's disks", ""), a.disks)
+	api.Handle(t, route("moveAppliance", http.MethodPost, "/disks/move", "Move the system or the data to another disk", "The list of disks shows the progress."), a.move)
+	a.addNetworkRoutes(t, wall)
+}
+
+// ApplianceStatus is the state of a machine that runs the cairn image.
+type ApplianceStatus struct {
+	Version        string            `json:"version"`
+	Board          string            `json:"board" doc:"The board type that an update must match."`
+	Slot           string            `json:"slot" doc:"The slot of the running version: a, b or none."`
+	Kept           bool              `json:"kept" doc:"False while a new version is on trial."`
+	Trial          string            `json:"trial,omitempty" doc:"What the version on trial is waiting for."`
+	Failure        *ApplianceFailure `json:"failure,omitempty"`
+	Network        string            `json:"network" doc:"One line for each network interface."`
+	Rollback       int32             `json:"settings_rollback_seconds,omitempty" doc:"The time until unconfirmed settings are rolled back."`
+	Up             int32             `json:"up_seconds"`
+	Time           api.Int64         `json:"time_ms"`
+	TimeSource     string            `json:"time_source,omitempty" doc:"What last set the clock: ntp, cluster or admin."`
+	UpdateBytesMax api.Int64         `json:"update_bytes_max"`
+
+	NeedsRecoveryKey bool `json:"needs_recovery_key,omitempty" doc:"Whether only the recovery key would unlock the machine after a reboot."`
+}
+
+// ApplianceFailure describes the last update, if it was rolled back.
+type ApplianceFailure struct {
+	Version string `json:"version"`
+	Why     string `json:"why"`
+}
+
+func (a *Appliance) describe(_ context.Context, _ *struct{}) (ApplianceStatus, error) {
+	if a == nil {
+		return ApplianceStatus{}, errNotAppliance
+	}
+	s := a.Status()
+	out := ApplianceStatus{
+		Version: s.Version, Board: s.Board, Slot: s.Slot, Kept: s.Kept, Trial: s.Trial, Network: s.Network, Rollback: int32(s.Undone), Up: int32(s.Up),
+		Time: api.Int64(s.Time.UnixMilli()), TimeSource: s.TimeSource, UpdateBytesMax: status.UpdateBytesMax,
+		NeedsRecoveryKey: s.NeedsRecoveryKey,
+	}
+	if f := s.Failure; f != nil {
+		out.Failure = &ApplianceFailure{f.Version, f.Why}
+	}
+	return out, nil
+}
+
+func (a *Appliance) log(_ context.Context, _ *struct{}, out *api.Download) error {
+	if a == nil {
+		return errNotAppliance
+	}
+	text, err := a.Log()
+	if err == nil {
+		out.Start("text/plain; charset=utf-8", "cairn.log")
+		_, err = out.Write(text)
+	}
+	return err
+}
+
+func (a *Appliance) update(_ context.Context, in *struct{ RawBody io.Reader }) (api.None, error) {
+	_, err := a.change(func() error { return a.Update(in.RawBody) })
+	if err != nil && a != nil {
+		_, _ = io.Copy(io.Discard, in.RawBody) // a browser reads the response only after it has sent the file
+	}
+	return api.None{}, err
+}
+
+// ApplianceSettings is a machine's cairn.toml.
+type ApplianceSettings struct {
+	Text string `json:"text"`
+}
+
+func (a *Appliance) settings(_ context.Context, _ *struct{}) (ApplianceSettings, error) {
+	if a == nil {
+		return ApplianceSettings{}, errNotAppliance
+	}
+	file, err := a.Settings()
+	if err == nil {
+		file, err = api.Text(file) // an editor may have saved it as UTF-16
+	}
+	return ApplianceSettings{string(file)}, err
+}
+
+func (a *Appliance) trySettings(_ context.Context, in *struct{ Body ApplianceSettings }) (api.None, error) {
+	return a.change(func() error { return a.TrySettings([]byte(in.Body.Text)) })
+}
+
+// ApplianceReset is the body of a request for a factory reset.
+type ApplianceReset struct {
+	KeepSettings bool `json:"keep_settings" doc:"Whether cairn.toml survives the reset."`
+	Force        bool `json:"force,omitempty" doc:"Erase the machine even if other nodes need its vote or its data."`
+}
+
+func (a *Appliance) reset(_ context.Context, in *struct{ Body ApplianceReset }) (api.None, error) {
+	return a.change(func() error { return a.Reset(status.Erasing(in.Body)) })
+}
+
+// ApplianceTime is the body of a request to set the clock.
+type ApplianceTime struct {
+	Time api.Int64 `json:"time_ms"`
+}
+
+func (a *Appliance) setTime(_ context.Context, in *struct{ Body ApplianceTime }) (api.None, error) {
+	const yearTenThousand = 253402300800000 // JSON cannot hold later times
+	if in.Body.Time < 0 || in.Body.Time >= yearTenThousand {
+		return api.None{}, api.Invalid("time_ms is %d, want the milliseconds since 1970", in.Body.Time)
+	}
+	return a.change(func() error { return a.Time(status.TimeRequest{Time: time.UnixMilli(int64(in.Body.Time)).UTC()}) })
+}

@@ -1,0 +1,140 @@
+// Package acls is the service that stores MQTT ACLs: their routes, their table in the site file and
+// their backup. Package rights enforces them.
+//
+// It starts no goroutine, and writes nothing before the first ACL.
+package acls
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+
+	v1 "cairn/engine/api"
+	"cairn/engine/auth/policy"
+	"cairn/engine/base/feature"
+	"cairn/engine/servicekit/resource"
+	"cairn/engine/servicekit/route"
+	"cairn/engine/servicekit/service"
+	"cairn/engine/servicekit/table"
+	"cairn/engine/services/mqtt/rights"
+)
+
+// CountMax limits the table. One ACL with {user} serves any number of devices.
+const CountMax = 4096
+
+type acls struct {
+	env   *service.Env
+	store *table.Table[v1.MQTTACL]
+}
+
+// selection is a query for ACLs. An empty field matches all.
+type selection struct {
+	User       string `query:"user" maxLength:"1000"`
+	Permission string `query:"permission" enum:"allow,deny"`
+	Operation  string `query:"operation" enum:"read,write"`
+	Filter     string `query:"filter" maxLength:"1000" doc:"Only the ACLs with exactly this filter."`
+}
+
+// Open implements service.Open.
+func Open(_ service.Config, env *service.Env) (service.Service, error) {
+	t := acls{env, &table.Table[v1.MQTTACL]{
+		Ensemble: env.Ensemble, Path: rights.TablePath, Encode: table.EncodeJSON[v1.MQTTACL], Decode: rights.Decode,
+		CountMax: CountMax, RestoreReplaces: true, // as for Kafka's ACLs
+		TooMany: func(count int) error {
+			return fmt.Errorf("the cluster would have %d MQTT ACLs, and the limit is %d: replace those of single devices with a filter that has {user}", count, CountMax)
+		},
+	}}
+	return service.Service{Routes: t.addRoutes, Backup: t.store, Kinds: []*resource.Kind{t.kind()}}, nil
+}
+
+func (t acls) addRoutes(routes *api.Table) {
+	route := func(id, method string, access api.Access, summary, description string) api.Route {
+		return api.Route{ID: id, Method: method, Path: "/mqtt/acls", Tag: "MQTT", Access: access, Summary: summary, Description: description}
+	}
+	api.Handle(routes, route("listMQTTACLs", http.MethodGet, api.Viewers, "List MQTT ACLs", ""), t.list)
+	api.Handle(routes, route("createMQTTACLs", http.MethodPost, api.Admins, "Create MQTT ACLs", "Creates all or none. Returns those that did not exist yet."), t.create)
+	api.Handle(routes, route("deleteMQTTACLs", http.MethodDelete, api.Admins, "Delete a user's MQTT ACLs", "The parameter user is required. Returns the deleted ACLs."), t.remove)
+}
+
+func (t acls) list(_ context.Context, s *selection) (v1.MQTTACLs, error) {
+	all, err := t.store.All()
+	found := t.newResult()
+	is := func(want, have string) bool { return want == "" || want == have }
+	for _, a := range all {
+		if is(s.User, a.User) && is(s.Permission, a.Permission) && is(s.Operation, a.Operation) && is(s.Filter, a.Filter) {
+			found.ACLs = append(found.ACLs, a)
+		}
+	}
+	slices.SortFunc(found.ACLs, rights.Compare)
+	return found, api.ChangeProblem(err)
+}
+
+func (t acls) create(ctx context.Context, in *struct{ Body v1.NewMQTTACLs }) (v1.MQTTACLs, error) {
+	result := t.newResult()
+	wanted := slices.Compact(slices.SortedFunc(slices.Values(in.Body.ACLs), rights.Compare))
+	for _, a := range wanted {
+		if err := rights.Validate(a); err != nil {
+			return result, api.Invalid("%v", err)
+		}
+		if err := t.checkSupported(a); err != nil {
+			return result, api.ChangeProblem(err)
+		}
+	}
+	err := t.change(ctx, func(rows table.Rows) (table.Change[v1.MQTTACL], error) {
+		put := map[string]v1.MQTTACL{}
+		result.ACLs = result.ACLs[:0]
+		for _, a := range wanted {
+			name := rights.NameOf(a)
+			put[name] = a
+			if !slices.Equal(rows[name].Data, t.store.Encode(a)) {
+				result.ACLs = append(result.ACLs, a)
+			}
+		}
+		return table.Change[v1.MQTTACL]{Put: put}, nil
+	})
+	return result, err
+}
+
+func (t acls) remove(ctx context.Context, s *selection) (result v1.MQTTACLs, _ error) {
+	if s.User == "" {
+		return result, api.Invalid("the parameter user is required")
+	}
+	err := t.change(ctx, func(table.Rows) (change table.Change[v1.MQTTACL], err error) {
+		result, err = t.list(ctx, s)
+		for _, a := range result.ACLs {
+			change.Delete = append(change.Delete, rights.NameOf(a))
+		}
+		return change, err
+	})
+	return result, err
+}
+
+// checkSupported refuses an ACL that some node could not read, which would then deny everything.
+func (t acls) checkSupported(a v1.MQTTACL) error {
+	if !rights.IsExtended(a) {
+		return nil
+	}
+	if err := t.env.Require(feature.MQTTImport, feature.AllNodes); err != nil {
+		return fmt.Errorf("the MQTT ACL for %q needs a newer release: %w", a.Filter, err)
+	}
+	return nil
+}
+
+// change is table.Table.Update for an authorized caller.
+func (t acls) change(ctx context.Context, plan func(table.Rows) (table.Change[v1.MQTTACL], error)) error {
+	// In a cluster without users, the routes for admins accept any local client.
+	if t.enforced() && api.LacksAdminRole(ctx) {
+		return api.Errorf(http.StatusForbidden, "forbidden", "ACLs are enforced, so changing them requires the role admin or the Unix socket")
+	}
+	return api.ChangeProblem(t.store.Update(ctx, plan))
+}
+
+func (t acls) enforced() bool {
+	p, _ := t.env.Security.Effective()
+	return p.ACLs == policy.Required
+}
+
+func (t acls) newResult() v1.MQTTACLs {
+	return v1.MQTTACLs{ACLs: []v1.MQTTACL{}, Enforced: t.enforced()}
+}

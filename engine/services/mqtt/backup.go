@@ -1,0 +1,192 @@
+package mqtt
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"iter"
+	"math"
+	"math/bits"
+	"path"
+	"strconv"
+	"strings"
+	"time"
+
+	"cairn/engine/control/backup/ownstate"
+	"cairn/engine/ensemble/znode"
+	"cairn/engine/kafka/retry"
+	"cairn/engine/services/mqtt/hub"
+	"cairn/engine/services/mqtt/server"
+	"cairn/engine/services/mqtt/state"
+	"cairn/engine/storage/backup/archive"
+)
+
+const (
+	// retainedPath exists only in backups. Each of its children is a page: a list of retained messages
+	// (state.AppendMessage), whose Expiry is the lifetime that remained at the backup.
+	retainedPath = "/cairn/mqtt-retained"
+	// clockPrefix and the hub's time name an empty page. If a backup has one, each Expiry is rounded up,
+	// so that the pages stay the same between backups. Expires then gives the exact lifetime.
+	clockPrefix = retainedPath + "/clock-"
+	// Pages are small, because a scheduled backup uploads each one that has changed.
+	pageBytes    = 2 << 10 // on average
+	pageBytesMax = 64 << 10
+	// importBytes is how many bytes of messages a restore publishes at a time.
+	importBytes = 512 << 10
+)
+
+// retainedBackup implements ownstate.External. Sessions are not backed up: their packet IDs would
+// contradict those that the clients have by the time of a restore.
+type retainedBackup struct {
+	server *server.Server
+	memory uint64
+}
+
+func (retainedBackup) Read(*znode.Tree) []archive.Znode { return nil }
+
+func (b retainedBackup) Export(ctx context.Context) (_ []archive.Znode, err error) {
+	var p pager
+	for after, more := "", b.server.Enabled(); more; {
+		var messages []server.Message
+		messages, more, err = b.server.Retained(ctx, server.Identity{Owner: true}, "", after, 0)
+		if err != nil {
+			return nil, fmt.Errorf("read the retained MQTT messages: %w", temporary(err))
+		}
+		for _, m := range messages {
+			p.add(m)
+			after = m.Topic
+		}
+	}
+	return p.finish(), nil
+}
+
+// pager collects messages into pages. The topics decide where a page ends and what it is called, so a
+// new, changed or deleted message alters no distant page.
+type pager struct {
+	pages    []archive.Znode
+	open     bool // the last page takes more messages
+	expiring bool
+	clock    state.Time
+}
+
+func (p *pager) add(m server.Message) {
+	if m.Expiry != 0 {
+		p.expiring, p.clock = true, max(p.clock, m.Expires-state.Seconds(m.Expiry))
+		m.Expiry = math.MaxUint32 >> bits.LeadingZeros32(m.Expiry)
+	}
+	sum := sha256.Sum256([]byte(m.Topic))
+	if !p.open {
+		p.pages = append(p.pages, archive.Znode{Path: fmt.Sprintf("%s/%x", retainedPath, sum[:8])})
+	}
+	page := &p.pages[len(p.pages)-1]
+	page.Data = state.AppendMessage(page.Data, &m)
+	p.open = int(binary.BigEndian.Uint16(sum[8:])%pageBytes) >= m.Size() && len(page.Data) < pageBytesMax
+}
+
+func (p *pager) finish() []archive.Znode {
+	if !p.expiring {
+		return p.pages
+	}
+	return append(p.pages, archive.Znode{Path: fmt.Sprint(clockPrefix, int64(p.clock)), Volatile: true})
+}
+
+func (retainedBackup) Validate(z archive.Znode) error {
+	_, err := decodePage(z)
+	return err
+}
+
+// Merge refuses a backup whose retained messages cannot fit, before the restore changes anything.
+func (b retainedBackup) Merge(_ *ownstate.State, m *archive.Manifest, _ *znode.Tree) error {
+	var memory, bytes int64
+	for _, z := range m.State {
+		messages, _ := decodePage(z) // none for another part's znode
+		for i := range messages {
+			memory, bytes = memory+state.RetainedCost(messages[i].Topic), bytes+int64(messages[i].Size())
+		}
+	}
+	if limits := hub.LimitsFor(b.memory); memory > limits.RetainedMemory || bytes > hub.WithHeadroom(limits.RetainedBytes) {
+		return errors.New("the backup has more retained MQTT messages than this node can hold: give the nodes more memory with --memory")
+	}
+	return nil
+}
+
+// Import keeps the cluster's retained messages, and adds those of the backup's other topics.
+func (b retainedBackup) Import(ctx context.Context, m *archive.Manifest) error {
+	for messages := range savedMessages(m.State) {
+		if messages = age(messages, time.Since(m.Header.Time)); len(messages) == 0 {
+			continue
+		}
+		b.server.Enable()
+		if err := b.server.Publish(ctx, server.Identity{Owner: true}, messages...); err != nil {
+			return fmt.Errorf("restore the retained MQTT messages: %w", temporary(err))
+		}
+	}
+	return nil
+}
+
+// savedMessages yields the messages of several pages at a time, with the lifetimes that remained.
+func savedMessages(pages []archive.Znode) iter.Seq[[]server.Message] {
+	clock := state.Time(-1)
+	for _, z := range pages {
+		if text, is := strings.CutPrefix(z.Path, clockPrefix); is {
+			ms, _ := strconv.ParseUint(text, 10, 62) // 0 leaves the lifetimes rounded
+			clock = max(clock, state.Time(ms))
+		}
+	}
+	return func(yield func([]server.Message) bool) {
+		var some []server.Message
+		var bytes int
+		for _, z := range pages {
+			messages, _ := decodePage(z) // none for another part's znode
+			for _, m := range messages {
+				if clock >= 0 && m.Expiry != 0 {
+					m.Expiry = uint32(min(max((m.Expires-clock+999)/1000, 1), state.Time(m.Expiry)))
+				}
+				some, bytes = append(some, m), bytes+m.Size()
+			}
+			if bytes >= importBytes {
+				if !yield(some) {
+					return
+				}
+				some, bytes = nil, 0
+			}
+		}
+		yield(some)
+	}
+}
+
+// age shortens the messages' lifetimes, and removes those that have expired since the backup.
+func age(messages []server.Message, passed time.Duration) (alive []server.Message) {
+	for _, m := range messages {
+		if left := int64(m.Expiry) - int64(max(passed, 0)/time.Second); m.Expiry == 0 || left > 0 {
+			m.Expiry = uint32(max(left, 0))
+			alive = append(alive, m)
+		}
+	}
+	return alive
+}
+
+func decodePage(z archive.Znode) ([]server.Message, error) {
+	if path.Dir(z.Path) != retainedPath {
+		return nil, ownstate.ErrForeign
+	}
+	if len(z.Data) > 3*server.PacketBytesMax {
+		return nil, errors.New("it is too large")
+	}
+	messages, err := state.DecodeMessages(z.Data)
+	for i := 0; i < len(messages) && err == nil; i++ {
+		messages[i].Retain, messages[i].Restored = true, true
+		err = server.CheckMessage(&messages[i])
+	}
+	return messages, err
+}
+
+// temporary lets a backup or a restore continue after the hub has moved.
+func temporary(err error) error {
+	if errors.Is(err, server.ErrUnavailable) {
+		return retry.Mark(err)
+	}
+	return err
+}

@@ -1,0 +1,132 @@
+// Package importapi serves the routes below /api/v1/mqtt/import, with which `cairn mqtt import` moves
+// Mosquitto's users and retained messages to the cluster. The command reads Mosquitto's files and
+// connects to it, so the node does neither.
+//
+// The package starts no goroutine. It must not replace a user, or a message that a client has
+// published.
+package importapi
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"time"
+
+	v1 "cairn/engine/api"
+	"cairn/engine/auth"
+	"cairn/engine/auth/policy"
+	"cairn/engine/base/feature"
+	"cairn/engine/control/security"
+	"cairn/engine/servicekit/route"
+	"cairn/engine/servicekit/service"
+	"cairn/engine/services/mqtt/acls"
+	"cairn/engine/services/mqtt/server"
+)
+
+type routes struct {
+	env    *service.Env
+	config service.MQTT
+	server *server.Server
+}
+
+// Open returns the function that opens the service.
+func Open(s *server.Server) service.Open {
+	return func(cfg service.Config, env *service.Env) (service.Service, error) {
+		return service.Service{Routes: routes{env, cfg.MQTT, s}.add}, nil
+	}
+}
+
+func (r routes) add(t *api.Table) {
+	route := func(id, method, path, summary, description string) api.Route {
+		return api.Route{ID: id, Method: method, Path: "/mqtt/import" + path, Tag: "MQTT", Access: api.Admins, Summary: summary, Description: description}
+	}
+	api.Handle(t, route("getMQTTImportTarget", http.MethodGet, "", "Describe the cluster for an import from Mosquitto", ""), r.describe)
+	users := route("importMQTTUsers", http.MethodPost, "/users", "Import users from Mosquitto",
+		"They can use only MQTT until they get a new password. Fails at the first name that a user with another password has.")
+	users.Timeout = time.Minute
+	api.Handle(t, users, r.importUsers)
+	api.HandleStream(t, route("exportMQTTRetained", http.MethodGet, "/retained", "List all retained MQTT messages with their properties", ""), r.listRetained)
+	retained := route("importMQTTRetained", http.MethodPost, "/retained", "Import retained MQTT messages",
+		"A topic keeps a message that a client has published. An imported one is replaced.")
+	retained.BodyBytesMax, retained.Timeout = 2*server.PacketBytesMax, time.Minute
+	api.Handle(t, retained, r.importRetained)
+}
+
+func (r routes) describe(ctx context.Context, _ *struct{}) (v1.MQTTImportTarget, error) {
+	users := r.env.Accounts.Users
+	target := v1.MQTTImportTarget{
+		EnforcesACLs: true, OwnCertificate: r.config.Certificate != "", LocksCallerOut: api.LacksAdminRole(ctx),
+		UsersMax: int32(users.Max), ACLsMax: acls.CountMax, MessageBytesMax: server.PacketBytesMax,
+		Users: api.Convert(users.All(), func(u access.User) v1.MQTTTargetUser {
+			return v1.MQTTTargetUser{Name: u.Name, Admin: u.Role() == access.Admin, Imported: u.ImportedParameters()}
+		}),
+	}
+	status := r.env.Security.Status(ctx)
+	for _, n := range status.Nodes {
+		describeNode(&target, &n, status.Policy)
+	}
+	if err := r.checkSupported(); err != nil {
+		target.Unsupported = err.Error()
+	}
+	return target, nil
+}
+
+// describeNode adds a node's settings. Any node that serves Kafka can become the hub, which checks
+// the ACLs. Of an offline node, only the policy is known.
+func describeNode(target *v1.MQTTImportTarget, n *security.Node, p *policy.Policy) {
+	if n.State != security.Online {
+		p = cmp.Or(p, new(policy.Policy))
+		target.EnforcesACLs = target.EnforcesACLs && p.ACLs == policy.Required
+		target.AllowsAnonymous = target.AllowsAnonymous || p.Authentication != policy.Required
+		return
+	}
+	for _, l := range n.Listeners {
+		switch l.Service {
+		case policy.MQTT:
+			target.Listening = true
+			target.AllowsAnonymous = target.AllowsAnonymous || l.Authentication != policy.Required
+			target.RequiresTLS = target.RequiresTLS || l.TLS == policy.Required
+			fallthrough
+		case policy.Kafka:
+			target.EnforcesACLs = target.EnforcesACLs && n.ACLs == policy.Required
+			target.OpenWithoutACLs = target.OpenWithoutACLs || n.AllowEveryone
+		}
+	}
+}
+
+func (r routes) checkSupported() error {
+	if err := r.env.Require(feature.MQTTImport, feature.AllNodes); err != nil {
+		return fmt.Errorf("an import from Mosquitto needs a newer release on all nodes: %w", err)
+	}
+	return nil
+}
+
+func (r routes) importUsers(ctx context.Context, in *struct{ Body v1.MQTTImportUsers }) (none api.None, _ error) {
+	hashes := make([]access.MosquittoHash, len(in.Body.Users))
+	for i, u := range in.Body.Users {
+		var err error
+		hashes[i], err = access.ParseMosquittoHash(u.Hash)
+		if err = cmp.Or(access.CheckName(u.Name), err); err != nil {
+			return none, api.Invalid("user %.200q: %v", u.Name, err)
+		}
+		if u.Name == "*" || u.Name == "ANONYMOUS" {
+			return none, api.Invalid("the name %s has a special meaning in ACLs", u.Name)
+		}
+	}
+	if err := r.checkSupported(); err != nil {
+		return none, api.ChangeProblem(err)
+	}
+	users := r.env.Accounts.Users
+	for i, u := range in.Body.Users {
+		err := users.Import(ctx, u.Name, hashes[i])
+		if existing, _ := users.Find(u.Name); errors.Is(err, access.ErrExists) && existing.ImportedParameters() == hashes[i].Parameters() {
+			continue // a repeated request
+		}
+		if err != nil {
+			return none, api.ChangeProblem(fmt.Errorf("user %q: %w", u.Name, err))
+		}
+	}
+	return none, nil
+}

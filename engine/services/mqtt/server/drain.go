@@ -1,0 +1,29 @@
+package server
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"cairn/engine/base/backoff"
+)
+
+const (
+	// publishesMax exceeds the number of concurrent calls of Publish.
+	publishesMax = 1 << 30
+	// linkLinger lets the other nodes receive frameDraining, and the responses to the calls that they
+	// have sent before.
+	linkLinger = 300 * time.Millisecond
+)
+
+// ErrStopping is the ErrUnavailable after which it is certain that nothing was published.
+var ErrStopping = fmt.Errorf("%w: its node is shutting down", ErrUnavailable)
+
+// Drain makes this node's hub refuse further calls of Publish, and waits for those in progress. Their
+// callers, also on other nodes, then know the outcome, and need not publish a message twice.
+func (s *Server) Drain(ctx context.Context) {
+	s.drain()
+	if s.publishes.Acquire(ctx, publishesMax) == nil && s.linked.Load() {
+		backoff.Sleep(ctx, linkLinger)
+	}
+}

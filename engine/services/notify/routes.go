@@ -1,0 +1,125 @@
+package notify
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net/http"
+	"slices"
+
+	v1 "cairn/engine/api"
+	"cairn/engine/control/metastore"
+	"cairn/engine/servicekit/outbound"
+	"cairn/engine/servicekit/route"
+	"cairn/engine/servicekit/table"
+	"cairn/engine/services/notify/target"
+)
+
+type routes struct {
+	notifier *notifier
+	store    *table.Settings
+}
+
+type nameInput struct {
+	Name string `path:"name"`
+}
+
+type putInput struct {
+	Name    string `path:"name"`
+	Replace bool   `query:"replace" doc:"Replace a target of this name that has other settings."`
+	Body    v1.NotificationConfig
+}
+
+func (s routes) add(t *api.Table) {
+	route := api.Route{Path: "/notifications", Tag: "Notifications", Access: api.Admins}.With
+	api.Handle(t, route("listNotificationTargets", http.MethodGet, "", "List the notification targets", "It also works without a quorum."), s.list)
+	api.Handle(t, route("putNotificationTarget", http.MethodPut, "/{name}", "Create or replace a notification target",
+		"Nothing is written if the target already has these settings. With replace, [hidden] keeps a stored secret."), s.put)
+	api.Handle(t, route("deleteNotificationTarget", http.MethodDelete, "/{name}", "Delete a notification target", ""), s.remove)
+	test := route("testNotificationTarget", http.MethodPost, "/{name}/test", "Send a test message and a ping",
+		"The node that serves the request sends them.")
+	test.Timeout = 2 * (outbound.RequestTimeout + peerTimeout)
+	api.Handle(t, test, s.test)
+}
+
+func (s routes) list(ctx context.Context, in *struct{ api.PageRequest }) (api.Page[v1.NotificationTarget], error) {
+	var all []v1.NotificationTarget
+	workers, invalid := s.latest(ctx)
+	for _, w := range workers {
+		book, f := w.book(), w.failures()
+		all = append(all, v1.NotificationTarget{
+			Name: w.target.Name, Config: w.target.Masked(), Server: w.target.Server(),
+			Open: int32(len(book.Open())), Unsent: int32(len(book.Unsent())), Error: cmp.Or(f.Messages.Cause, f.Pings.Cause),
+		})
+	}
+	for name, err := range invalid {
+		all = append(all, v1.NotificationTarget{Name: name, Config: map[string]string{}, Error: err.Error()})
+	}
+	return api.Paginate(in.PageRequest, all, func(t v1.NotificationTarget) string { return t.Name })
+}
+
+func (s routes) put(ctx context.Context, in *putInput) (api.None, error) {
+	put := s.store.Create
+	if in.Replace {
+		put = s.store.Replace
+	}
+	return api.None{}, problemOf(in.Name, api.SettingsProblem(put(ctx, in.Name, in.Body.Config)))
+}
+
+func (s routes) remove(ctx context.Context, in *nameInput) (api.None, error) {
+	existed, err := s.store.Delete(ctx, in.Name)
+	if err == nil && !existed {
+		err = table.ErrNotFound
+	}
+	return api.None{}, problemOf(in.Name, err)
+}
+
+func (s routes) test(ctx context.Context, in *nameInput) (v1.NotificationTest, error) {
+	result := v1.NotificationTest{OK: true}
+	check := func(name string, err error) {
+		c := v1.ConnectorCheck{Name: name, OK: err == nil}
+		if err != nil {
+			result.OK, c.Error = false, err.Error()
+		}
+		result.Checks = append(result.Checks, c)
+	}
+	workers, invalid := s.latest(ctx)
+	if invalid[in.Name] != nil {
+		check("read the settings", invalid[in.Name])
+		return result, nil //nolint:nilerr // a failed check is a result of the test
+	}
+	i := slices.IndexFunc(workers, func(w *worker) bool { return w.target.Name == in.Name })
+	if i < 0 {
+		return result, problemOf(in.Name, table.ErrNotFound)
+	}
+	n, t := s.notifier.node, workers[i].target
+	if t.TakesMessages() {
+		check("send a message", n.client.Send(ctx, t, n.message()))
+	}
+	if t.PingInterval() > 0 {
+		check("send a ping", n.client.Ping(ctx, t))
+	}
+	return result, nil
+}
+
+// latest is notifier.current, after the changes that other nodes have acknowledged.
+func (s routes) latest(ctx context.Context) ([]*worker, map[string]error) {
+	if s.notifier.node.env.Ensemble.Serving() {
+		ctx, cancel := context.WithTimeout(ctx, peerTimeout)
+		defer cancel()
+		_ = metastore.New(s.store.Ensemble).Sync(ctx) // after an error, this node's copy is the best there is
+	}
+	return s.notifier.current()
+}
+
+func problemOf(name string, err error) error {
+	switch {
+	case errors.Is(err, table.ErrNotFound):
+		return api.Errorf(http.StatusNotFound, "notification_target_not_found", "there is no notification target %.100q", name)
+	case errors.Is(err, table.ErrExists):
+		return api.Errorf(http.StatusConflict, "notification_target_exists", "the notification target %s already exists with other settings", name)
+	case errors.Is(err, target.ErrTooMany):
+		return api.Errorf(http.StatusConflict, "too_many_notification_targets", "%v", err)
+	}
+	return api.ChangeProblem(err)
+}

@@ -1,0 +1,38 @@
+package target
+
+import (
+	_ "embed"
+	"fmt"
+	"slices"
+	"strings"
+
+	"cairn/engine/base/spelling"
+)
+
+// codes has the code of every finding on a line of its own, in order. `make generate` writes it.
+//
+//go:embed codes.txt
+var codes string
+
+// UnknownCodes describes the ignored codes that no finding of this release has, or returns "".
+func (t *Target) UnknownCodes() string {
+	const shownMax, editsLimit = 5, 4
+	if !t.config.Has(ignoreSetting) {
+		return ""
+	}
+	known := strings.Fields(codes)
+	var unknown []string
+	for code := range strings.SplitSeq(t.ignored(), ",") {
+		if _, found := slices.BinarySearch(known, code); found || code == "" || len(unknown) == shownMax {
+			continue
+		}
+		text := fmt.Sprintf("no finding has the code %.64s", code)
+		if best := spelling.Closest(code, known, editsLimit); best != "" {
+			text += " (did you mean " + best + "?)"
+		} else if i := slices.IndexFunc(known, func(k string) bool { return strings.Contains(k, code) }); i >= 0 {
+			text += " (did you mean " + known[i] + "?)"
+		}
+		unknown = append(unknown, text)
+	}
+	return strings.Join(unknown, "; ")
+}

@@ -1,0 +1,192 @@
+package sitefile
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"time"
+
+	v1 "cairn/engine/api"
+	"cairn/engine/servicekit/host"
+	"cairn/engine/servicekit/resource"
+	"cairn/engine/servicekit/route"
+)
+
+// changeTimeout limits the check of one change, and the change itself.
+const changeTimeout = 2 * time.Minute
+
+// attempt is one request to compare or apply.
+type attempt struct {
+	site    *site
+	request *v1.SiteRequest
+	run     resource.Run
+	adjust  func(*resource.Plan, resource.Record) // nil unless the request is an order
+
+	// prepare sets these.
+	owned  resource.Record
+	plan   *resource.Plan
+	result v1.SitePlan
+}
+
+func (s *site) apply(ctx context.Context, q *v1.SiteRequest, files map[string][][]byte) (v1.SitePlan, error) {
+	return (&attempt{site: s, request: q}).apply(ctx, files)
+}
+
+func (a *attempt) apply(ctx context.Context, files map[string][][]byte) (v1.SitePlan, error) {
+	s, q := a.site, a.request
+	// The caller has full access. A lease in its name would end when the file changes its password.
+	access := host.Request{Protocol: host.Kafka, Unlimited: true}
+	access.Principal.Owner = true
+	lease, err := s.env.Host.Begin(ctx, access)
+	if err != nil {
+		return v1.SitePlan{}, err
+	}
+	defer lease.End()
+	ctx = lease.Context()
+	a.run = resource.Run{Files: files, Security: s.access.Security(ctx)}
+	if a.run.Kafka, err = lease.Kafka(); err != nil {
+		return v1.SitePlan{}, err
+	}
+	proceed, err := a.prepare(ctx)
+	if q.Initial != "" && len(a.result.Faults) > 0 {
+		s.drift.refusal.Store(&a.result.Faults[0].Message)
+	} else if a.result.Skipped != "" {
+		s.drift.refusal.Store(nil)
+	}
+	if !proceed {
+		return a.result, err
+	}
+	if err := s.env.Cluster.MayStoreSecrets(); err != nil {
+		return a.result, unavailable(err)
+	}
+	defer s.lock.release()
+	if err := s.lock.acquire(ctx); err != nil {
+		return a.result, unavailable(err)
+	}
+	if proceed, err = a.prepare(ctx); proceed {
+		a.result.Applied, err = true, a.execute(ctx)
+	}
+	return a.result, err
+}
+
+// prepare plans and checks, and reports whether to write.
+func (a *attempt) prepare(ctx context.Context) (proceed bool, err error) {
+	s, q := a.site, a.request
+	a.result = v1.SitePlan{Changes: []v1.SiteChange{}}
+	have, err := s.read(ctx)
+	if err != nil {
+		return false, err
+	}
+	if a.owned, err = readRecord(s.store); err != nil {
+		return false, unavailable(err)
+	}
+	if q.Initial != "" {
+		if a.result.Skipped, err = s.whyNotInitial(q.Initial, have, a.owned); a.result.Skipped != "" || err != nil {
+			return false, unavailable(err)
+		}
+	}
+	a.plan = resource.NewPlan(s.kinds(), q.Tables, have, a.owned)
+	if a.adjust != nil {
+		a.adjust(a.plan, a.owned)
+	}
+	if len(q.Tables) == 0 && len(a.plan.Changes) > 0 {
+		a.plan.Refuse(resource.NoTable, "site file", errors.New("it has no tables, and would remove everything that the last file owns"))
+	}
+	if err := a.check(ctx, have); err != nil {
+		return false, fmt.Errorf("%w; nothing was changed", err)
+	}
+	if a.result.Faults = a.plan.Faults; a.result.Faults != nil {
+		return false, nil
+	}
+	blocked := a.plan.Block(q.AllowLoss)
+	for _, c := range a.plan.Changes {
+		a.result.Changes = append(a.result.Changes, c.SiteChange)
+	}
+	unrecorded := !maps.Equal(a.owned, a.owned.Finish(s.kinds(), a.plan, have))
+	writes := len(a.plan.Changes) > 0 || q.Initial != "" || unrecorded && (q.Adopt || len(a.owned.Pending()) > 0)
+	a.result.Unmanaged, a.result.Unrecorded = a.plan.Unmanaged, unrecorded && !writes
+	return writes && !q.DryRun && a.result.NeededFiles == nil && (!blocked || q.Initial != ""), nil
+}
+
+// check adds the faults that only the kinds' checks can find. It needs an otherwise complete plan.
+func (a *attempt) check(ctx context.Context, have resource.State) error {
+	if a.plan.Faults != nil {
+		return nil
+	}
+	for _, c := range a.plan.Changes {
+		if sum := c.Want[resource.FileKey]; c.Kind.Download != nil && c.Changed(resource.FileKey) && a.run.Files[sum] == nil {
+			a.result.NeededFiles = append(a.result.NeededFiles, sum)
+		}
+	}
+	a.run.After, a.run.Before = a.plan.After, have.Clone(a.site.kinds())
+	for _, c := range a.plan.Changes {
+		var err error
+		if c.Kind.Check != nil && c.Writes() && a.result.NeededFiles == nil {
+			err = a.call(ctx, c.Kind.Check, c)
+		}
+		a.run.Before.Apply(c)
+		if _, wrong := errors.AsType[*resource.Fault](err); wrong {
+			a.plan.Refuse(c.Table, c.Resource, err)
+		} else if err != nil {
+			return unavailable(fmt.Errorf("check %s: %w", c.Resource, err))
+		}
+	}
+	return nil
+}
+
+func (a *attempt) call(ctx context.Context, f func(context.Context, *resource.Run, *resource.Change) error, c *resource.Change) error {
+	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
+	defer cancel()
+	return f(ctx, &a.run, c)
+}
+
+func (a *attempt) execute(ctx context.Context) error {
+	s := a.site
+	if err := s.markInitial(ctx, a.request.Initial != ""); err != nil {
+		return unavailable(err)
+	}
+	if err := s.writeRecord(ctx, a.owned.Begin(a.plan)); err != nil {
+		return unavailable(err)
+	}
+	for i, c := range a.plan.Changes {
+		if err := a.change(ctx, c); err != nil {
+			status := http.StatusServiceUnavailable
+			if _, wrong := errors.AsType[*resource.Fault](err); wrong || api.ProblemOf(err).Status == http.StatusBadRequest {
+				status = http.StatusConflict
+			}
+			return api.Errorf(status, "apply_incomplete", "change %d of %d, %s %s: %v; the earlier changes remain, and applying the file again continues here",
+				i+1, len(a.plan.Changes), c.Action, c.Resource, err)
+		}
+	}
+	have, err := s.read(ctx)
+	if err == nil {
+		err = s.writeRecord(ctx, a.owned.Finish(s.kinds(), a.plan, have))
+	}
+	if err == nil {
+		err = s.markInitial(ctx, false)
+	}
+	if err != nil {
+		return unavailable(fmt.Errorf("all changes are made, but not recorded, so apply the file again: %w", err))
+	}
+	return nil
+}
+
+func (a *attempt) change(ctx context.Context, c *resource.Change) error {
+	if c.Blocked || !c.Writes() {
+		return nil
+	}
+	if err := a.site.sync(ctx); err != nil {
+		return err
+	}
+	if _, err := a.site.lock.check(); err != nil {
+		return err
+	}
+	write := c.Kind.Put
+	if c.Want == nil {
+		write = c.Kind.Delete
+	}
+	a.site.env.Observer.Log.Info("applying the site file", "action", c.Action, "resource", c.Resource)
+	return a.call(ctx, write, c)
+}

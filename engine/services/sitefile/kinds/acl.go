@@ -1,0 +1,147 @@
+package kinds
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"cairn/engine/auth/acl"
+	"cairn/engine/broker/controller"
+	"cairn/engine/kafka/catalog"
+	"cairn/engine/kafka/kafkaadmin"
+	"cairn/engine/servicekit/resource"
+)
+
+// aclResources are the keys that name an ACL's resource, in the order of acl.ResourceType from acl.Topic.
+var aclResources = []string{"topic", "group", "cluster", "transactional_id", "delegation_token", "user"}
+
+type acls struct{ metadata func() *catalog.Snapshot }
+
+func (a acls) kind() *resource.Kind {
+	return &resource.Kind{
+		Name: "acl", Stage: resource.Rights, Expand: expandACLs, Read: a.read, Loss: resource.DenyLoss,
+		Resolve: func(string, resource.Values, resource.Values) error { return nil }, // the name has every value
+		First:   func(v resource.Values) bool { return v["permission"] == "deny" },
+		Grantee: func(v resource.Values) string { return strings.TrimPrefix(v["principal"], acl.UserPrefix) },
+		Check:   checkACL, Put: changeACL, Delete: changeACL,
+	}
+}
+
+func (a acls) read(context.Context) (map[string]resource.Values, error) {
+	all := map[string]resource.Values{}
+	for b := range a.metadata().ACLs.Matching(acl.Filter{Type: acl.AnyType, Pattern: acl.AnyPattern, Operation: acl.AnyOperation, Permission: acl.AnyPermission}) {
+		all[b.Key()] = describeACL(b)
+	}
+	return all, nil
+}
+
+func describeACL(b acl.Binding) resource.Values {
+	word := func(v fmt.Stringer) string { return strings.ToLower(v.String()) }
+	values := resource.Values{"principal": b.Principal, "operations": word(b.Operation), word(b.Type): b.Name}
+	if b.Type == acl.Cluster {
+		values["cluster"] = "true"
+	}
+	if b.Pattern != acl.Literal {
+		values["pattern"] = word(b.Pattern)
+	}
+	if b.Permission != acl.Allow {
+		values["permission"] = word(b.Permission)
+	}
+	if b.Host != acl.Wildcard {
+		values["host"] = cmp.Or(b.Host, emptyList) // an empty host matches no client, and must not become *
+	}
+	return values
+}
+
+// expandACLs returns one ACL for each operation of a table.
+func expandACLs(given resource.Values) (map[string]resource.Values, error) {
+	b, err := bindingOf(maps.Clone(given))
+	if err != nil {
+		return nil, err
+	}
+	all := map[string]resource.Values{}
+	for word := range strings.SplitSeq(given["operations"], ",") {
+		operation, err := kmsg.ParseACLOperation(strings.TrimSpace(word))
+		if err != nil {
+			return nil, resource.Invalid("operations", "%.100q is not an operation such as read, write, create, describe or all", word)
+		}
+		if b.Operation = acl.Operation(operation); b.Fault() != "" {
+			return nil, resource.Invalid("", "%s", b.Fault())
+		}
+		all[b.Key()] = describeACL(b)
+	}
+	return all, nil
+}
+
+// bindingOf returns a table's ACL without an operation. It modifies the values.
+func bindingOf(v resource.Values) (acl.Binding, error) {
+	b := acl.Binding{Principal: v["principal"], Host: strings.TrimPrefix(cmp.Or(v["host"], acl.Wildcard), emptyList), Pattern: acl.Literal, Permission: acl.Allow}
+	err := cmp.Or(resource.OnlyKeys(v, append([]string{"principal", "operations", "pattern", "permission", "host"}, aclResources...)...),
+		resource.Choose(v, "pattern", "literal", "prefixed"), resource.Choose(v, "permission", "allow", "deny"), resource.Choose(v, "cluster", "false", "true"))
+	if err != nil {
+		return b, err
+	}
+	named := 0
+	for i, key := range aclResources {
+		if v[key] != "" {
+			b.Type, b.Name, named = acl.Topic+acl.ResourceType(i), v[key], named+1
+		}
+	}
+	if named != 1 || b.Principal == "" || v["operations"] == "" {
+		return b, resource.Invalid("", "an ACL needs principal, operations, and exactly one of %s", strings.Join(aclResources, ", "))
+	}
+	if b.Type == acl.Cluster {
+		b.Name = acl.ClusterName
+	}
+	if !strings.Contains(b.Principal, ":") {
+		b.Principal = acl.UserPrefix + b.Principal
+	}
+	if v["pattern"] != "" {
+		b.Pattern = acl.Prefixed
+	}
+	if v["permission"] != "" {
+		b.Permission = acl.Deny
+	}
+	return b, nil
+}
+
+// checkACL asks whether the broker accepts ACLs at all, since their requests have no dry run.
+func checkACL(ctx context.Context, run *resource.Run, c *resource.Change) error {
+	if err := run.CheckCount(c, controller.ACLsMax, "ACLs"); err != nil {
+		return err
+	}
+	resp, err := (&kmsg.DescribeACLsRequest{
+		ResourceType: kmsg.ACLResourceTypeCluster, ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral, ResourceName: new(acl.ClusterName),
+		Operation: kmsg.ACLOperationAll, PermissionType: kmsg.ACLPermissionTypeDeny,
+	}).RequestWith(ctx, run.Kafka)
+	if err == nil && resp.ErrorCode == kerr.SecurityDisabled.Code {
+		return resource.Invalid("", "the cluster does not enforce ACLs: run `cairn security enable` first, or set authorizer.class.name")
+	}
+	return err
+}
+
+// changeACL creates or deletes an ACL.
+func changeACL(ctx context.Context, run *resource.Run, c *resource.Change) error {
+	b, err := acl.ParseKey(c.Name)
+	if err != nil {
+		return err
+	}
+	a := kmsg.CreateACLsRequestCreation{
+		ResourceType: kmsg.ACLResourceType(b.Type), ResourceName: b.Name, ResourcePatternType: kmsg.ACLResourcePatternType(b.Pattern),
+		Principal: b.Principal, Host: b.Host, Operation: kmsg.ACLOperation(b.Operation), PermissionType: kmsg.ACLPermissionType(b.Permission),
+	}
+	if c.Want == nil {
+		_, err := kafkaadmin.DeleteACL(ctx, run.Kafka, a)
+		return err
+	}
+	resp, err := (&kmsg.CreateACLsRequest{Creations: []kmsg.CreateACLsRequestCreation{a}}).RequestWith(ctx, run.Kafka)
+	for i := 0; err == nil && i < len(resp.Results); i++ {
+		err = kafkaadmin.ResponseError(resp.Results[i].ErrorCode, resp.Results[i].ErrorMessage)
+	}
+	return err
+}

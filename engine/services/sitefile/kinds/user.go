@@ -1,0 +1,120 @@
+package kinds
+
+import (
+	"cmp"
+	"context"
+	"crypto/hmac"
+	"crypto/pbkdf2"
+	"crypto/sha256"
+	"crypto/sha512"
+	"maps"
+	"slices"
+
+	"cairn/engine/auth"
+	"cairn/engine/servicekit/resource"
+)
+
+const (
+	passwordKey  = "password"
+	roleKey      = "role"
+	zookeeperKey = "zookeeper"
+)
+
+type users struct{ accounts *access.Users }
+
+func (u users) kind() *resource.Kind {
+	return &resource.Kind{
+		Name: "user", Stage: resource.Users, Read: u.read, Resolve: u.resolve, First: isAdmin, Check: u.check, Put: u.put,
+		Secret: func(_ resource.Values, key string) bool { return key == passwordKey },
+		Loss:   resource.OnDeletion("deletes the password, and revokes the user's certificates"),
+		Delete: func(ctx context.Context, _ *resource.Run, c *resource.Change) error {
+			return u.accounts.Delete(ctx, c.Name)
+		},
+	}
+}
+
+func isAdmin(v resource.Values) bool { return v[roleKey] == string(access.Admin) }
+
+func (u users) read(context.Context) (map[string]resource.Values, error) {
+	all := map[string]resource.Values{}
+	for _, user := range u.accounts.All() {
+		all[user.Name] = resource.Compact(resource.Values{passwordKey: resource.Hidden, roleKey: string(user.Role())})
+		if user.ZooKeeper() {
+			all[user.Name][zookeeperKey] = "true"
+		}
+	}
+	return all, nil
+}
+
+func (u users) resolve(name string, have, want resource.Values) error {
+	err := cmp.Or(access.CheckName(name), resource.OnlyKeys(want, passwordKey, roleKey, zookeeperKey),
+		resource.Choose(want, roleKey, "none", string(access.Viewer), string(access.Admin)), resource.Choose(want, zookeeperKey, "false", "true"))
+	switch password := cmp.Or(want[passwordKey], have[passwordKey]); {
+	case err != nil:
+		return err
+	case password == "":
+		return resource.Invalid("", `a new user needs a password, such as password = { file = "secrets/NAME" }`)
+	case password == resource.Hidden && want[zookeeperKey] != "" && have[zookeeperKey] == "":
+		return resource.Invalid(zookeeperKey, "allowing logins to ZooKeeper needs the password")
+	case password == resource.Hidden && want[roleKey] != "" && u.isMQTTOnly(name):
+		return resource.Invalid(roleKey, "%v", access.ErrMQTTOnly)
+	case password == resource.Hidden || u.hasPassword(name, password):
+		want[passwordKey] = resource.Hidden // a new salt would end the user's sessions
+	default:
+		if err := access.CheckPassword(password); err != nil {
+			return resource.Invalid(passwordKey, "%v", err)
+		}
+	}
+	return nil
+}
+
+func (u users) isMQTTOnly(name string) bool {
+	user, _ := u.accounts.Find(name)
+	return user.MQTTOnly()
+}
+
+// hasPassword compares with every credential, because Kafka's tools can change a single one. It is not
+// a login, so a mismatch does not count as a guess.
+func (u users) hasPassword(name, password string) bool {
+	user, same := u.accounts.Find(name)
+	same = same && !user.MQTTOnly() // a password in the file replaces an imported one
+	for _, mechanism := range user.Mechanisms() {
+		stored, _ := user.Credential(mechanism)
+		hash := sha256.New
+		if mechanism == access.ScramSHA512 {
+			hash = sha512.New
+		}
+		u.accounts.Budget(func() {
+			salted, _ := pbkdf2.Key(hash, password, stored.Salt, stored.Iterations, hash().Size()) // FromSalted refuses nil
+			derived, err := access.FromSalted(mechanism, salted, stored.Salt, stored.Iterations)
+			same = same && err == nil && hmac.Equal(derived.StoredKey, stored.StoredKey)
+		})
+	}
+	return same
+}
+
+func (u users) check(_ context.Context, run *resource.Run, c *resource.Change) error {
+	switch after := run.After[c.Kind.Name]; {
+	case isAdmin(c.Have) && !slices.ContainsFunc(slices.Collect(maps.Values(after)), isAdmin):
+		return resource.Invalid(roleKey, "the cluster would lose its last admin: keep this user an admin, or add another one")
+	case c.Have == nil && u.accounts.Max > 0 && len(after) > u.accounts.Max:
+		return resource.Invalid("", "the cluster would have %d users, and the limit is %d: give the nodes more memory with --memory", len(after), u.accounts.Max)
+	case u.accounts.Max > 0:
+		return run.CheckCount(c, u.accounts.Max, "users")
+	}
+	return nil
+}
+
+func (u users) put(ctx context.Context, _ *resource.Run, c *resource.Change) error {
+	return u.accounts.Alter(ctx, c.Name, func(user access.User) (_ access.User, err error) {
+		if c.Changed(passwordKey) {
+			user, err = user.WithPassword(c.Want[passwordKey])
+		}
+		if c.Want[zookeeperKey] == "" {
+			user = user.Without(access.DigestMD5)
+		} else if c.Changed(zookeeperKey) {
+			user = user.WithZooKeeper(c.Want[passwordKey])
+		}
+		return user.WithRole(access.Role(c.Want[roleKey])), err
+	})
+}

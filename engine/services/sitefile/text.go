@@ -1,0 +1,102 @@
+package sitefile
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net/http"
+	"path"
+	"strings"
+
+	v1 "cairn/engine/api"
+	"cairn/engine/format/sitefile"
+	"cairn/engine/servicekit/route"
+)
+
+// uploadBytesMax limits a siteUpload, which is decoded in memory.
+const uploadBytesMax = 4 << 20
+
+// siteUpload is a site file as its owner has saved it, with what it refers to.
+type siteUpload struct {
+	Name      string            `json:"name" maxLength:"255" doc:"The file's name, for messages."`
+	Content   []byte            `json:"content"`
+	Variables string            `json:"variables,omitempty" doc:"As in a file for --var-file."`
+	Files     map[string][]byte `json:"files,omitempty" doc:"The referenced files, by their path or by its last element."`
+	DryRun    bool              `json:"dry_run,omitempty"`
+	AllowLoss []string          `json:"allow_loss,omitempty"`
+	Adopt     bool              `json:"adopt,omitempty"`
+}
+
+// addTextRoutes adds the routes for clients without a parser, such as the console.
+func (s *site) addTextRoutes(t *api.Table, tag string) {
+	api.HandleDownload(t, api.Route{
+		ID: "downloadSiteFile", Method: http.MethodGet, Path: "/site-file/text", Tag: tag,
+		Summary: "Download the export as TOML",
+	}, []string{binaryType}, s.exportText)
+	api.Handle(t, api.Route{
+		ID: "applySiteFile", Method: http.MethodPost, Path: "/site-file/text", Tag: tag,
+		Summary:      "Compare the cluster with a site file in TOML, or apply it",
+		Description:  "A mistake has status 400, and a message with its line. No environment variable is set.",
+		BodyBytesMax: uploadBytesMax, Timeout: applyTimeout,
+	}, s.postText)
+}
+
+func (s *site) exportText(ctx context.Context, _ *struct{}, out *api.Download) error {
+	exported, err := s.export(ctx, nil)
+	if err != nil {
+		return err
+	}
+	out.Start(binaryType, "site.toml")
+	_, err = io.WriteString(out, sitefile.Format(exported.Tables))
+	return err
+}
+
+func (s *site) postText(ctx context.Context, in *struct{ Body siteUpload }) (plan v1.SitePlan, _ error) {
+	if err := s.access.Authorize(ctx); err != nil {
+		return plan, err
+	}
+	u := &in.Body
+	f, err := u.parse()
+	if err == nil {
+		plan, err = f.Send(ctx, s.call, v1.SiteRequest{DryRun: u.DryRun, AllowLoss: u.AllowLoss, Adopt: u.Adopt})
+	}
+	if _, mistake := errors.AsType[sitefile.Error](err); mistake {
+		return plan, api.Invalid("%.4000s", err.Error())
+	}
+	return plan, err
+}
+
+// call implements sitefile.Call without a connection.
+func (s *site) call(ctx context.Context, _, _ string, body, result any) (err error) {
+	*result.(*v1.SitePlan), err = s.post(ctx, &struct{ RawBody io.Reader }{bytes.NewReader(body.([]byte))})
+	return err
+}
+
+// parse resolves references only among the uploaded files, never in the node's files or environment.
+func (u *siteUpload) parse() (_ *sitefile.File, err error) {
+	paths := map[string]string{} // by last element
+	sources := sitefile.Sources{LookupEnv: func(string) (string, bool) { return "", false }}
+	sources.ReadFile = func(name string, _ int64) ([]byte, error) {
+		if content, ok := u.Files[name]; ok {
+			return content, nil
+		}
+		// A browser tells only the last element of a path.
+		last := path.Base(strings.ReplaceAll(name, `\`, "/"))
+		content, ok := u.Files[last]
+		if !ok {
+			return nil, fmt.Errorf("%.200s is not among the uploaded files: %w", name, fs.ErrNotExist)
+		}
+		if other, used := paths[last]; used && other != name {
+			return nil, fmt.Errorf("the uploaded file %.200s could be %.200s or %.200s; rename one of them", last, other, name)
+		}
+		paths[last] = name
+		return content, nil
+	}
+	if sources.Variables, err = sitefile.ParseVariables("the variables", []byte(u.Variables)); err != nil {
+		return nil, err
+	}
+	return sitefile.Parse(u.Name, u.Content, sources)
+}
