@@ -24,8 +24,8 @@ const (
 )
 
 type flushedRequest struct {
-	Incarnation catalog.UUID // the run of the receiver
-	Offsets     []topics.Flushed
+	Incarnation catalog.UUID     `json:"Incarnation"` // the run of the receiver
+	Offsets     []topics.Flushed `json:"Offsets"`
 }
 
 func (b *Broker) handleFlushed(_ int32, q flushedRequest, done func(nothing, error)) {

@@ -22,16 +22,16 @@ const intactBytesMax = 44 << 10
 
 type (
 	intactRequest struct {
-		Topic     catalog.UUID
-		Partition int32
-		Offset    int64
-		Skip      int // number of batch bytes already received
+		Topic     catalog.UUID `json:"Topic"`
+		Partition int32        `json:"Partition"`
+		Offset    int64        `json:"Offset"`
+		Skip      int          `json:"Skip"` // number of batch bytes already received
 	}
 	intactResponse struct {
 		seglog.Intact
-		Size     int  // total size of the batches, which may span several responses
-		NoCopy   bool `json:",omitempty"`
-		Outdated bool `json:",omitempty"`
+		Size     int  `json:"Size"` // total size of the batches, which may span several responses
+		NoCopy   bool `json:"NoCopy,omitempty"`
+		Outdated bool `json:"Outdated,omitempty"`
 	}
 )
 

@@ -27,16 +27,18 @@ const (
 type (
 	epochsRequest struct {
 		// pagination: return only the partitions after this one
-		After *controller.PartitionEpoch `json:",omitempty"`
+		After *controller.PartitionEpoch `json:"After,omitempty"`
 		// Incarnation is the registered run of the receiver. Older releases do not send it.
-		Incarnation catalog.UUID `json:",omitzero"`
+		Incarnation catalog.UUID `json:"Incarnation,omitzero"`
 	}
 	epochs struct {
-		Epochs []controller.PartitionEpoch `json:",omitempty"`
-		More   bool                        `json:",omitempty"`
+		Epochs []controller.PartitionEpoch `json:"Epochs,omitempty"`
+		More   bool                        `json:"More,omitempty"`
 	}
-	dropRequest struct{ Topic catalog.UUID }
-	nothing     struct{}
+	dropRequest struct {
+		Topic catalog.UUID `json:"Topic"`
+	}
+	nothing struct{}
 )
 
 // handlers returns the handlers for requests from other brokers.

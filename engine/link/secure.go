@@ -17,10 +17,10 @@ import (
 
 // Keys lists the public key with which each node authenticates.
 type Keys struct {
-	Of map[uint64]identity.Public
+	Of map[uint64]identity.Public `json:"Of"`
 	// Only, if true, requires mutual TLS between nodes, and causes plaintext connections to be
 	// closed. While it is false, nodes without a key and nodes of older releases can still connect.
-	Only bool
+	Only bool `json:"Only"`
 }
 
 // holds reports whether key is the listed key of a node. If no keys are known yet, any key is

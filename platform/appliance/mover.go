@@ -45,8 +45,8 @@ type moveState struct {
 
 // copied is the content of copiedFile.
 type copied struct {
-	Order gpt.GUID
-	Files map[string]treecopy.File
+	Order gpt.GUID                 `json:"Order"`
+	Files map[string]treecopy.File `json:"Files"`
 }
 
 // mover holds the state of moves to other disks, and is their move.Host.

@@ -110,7 +110,10 @@ func (l *local) call(ctx context.Context, method, path string, request, response
 	defer func() { _ = got.Body.Close() }() // a close error does not matter after reading
 	said, err := io.ReadAll(io.LimitReader(got.Body, 1<<20))
 	if err == nil && got.StatusCode >= http.StatusMultipleChoices {
-		var failure struct{ Error, Message string }
+		var failure struct {
+			Error   string `json:"error"`
+			Message string `json:"message"`
+		}
 		_ = json.Unmarshal(said, &failure) // some routes respond with text
 		err = errors.New(cmp.Or(failure.Error, failure.Message, got.Status+": "+string(bytes.TrimSpace(said))))
 	}

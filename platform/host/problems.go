@@ -21,8 +21,9 @@ const (
 
 // Problem is a fault of the machine that the init process of a cairn disk image has found.
 type Problem struct {
-	Kind, Text string
-	Severe     bool
+	Kind   string `json:"Kind"`
+	Text   string `json:"Text"`
+	Severe bool   `json:"Severe"`
 }
 
 // SetProblems replaces the problems of one source. Only one goroutine may use each source.

@@ -77,4 +77,8 @@ func read(files vfs.FS, dir string) (kept, error) {
 
 // ValidateKept returns an error unless b parses as a disks.json file (see Kept) of any format
 // version.
-func ValidateKept(b []byte) error { return json.Unmarshal(b, new(struct{ Version int })) }
+func ValidateKept(b []byte) error {
+	return json.Unmarshal(b, new(struct {
+		Version int `json:"version"`
+	}))
+}

@@ -77,7 +77,9 @@ func zooKeeperClusterID(c *cobra.Command) string {
 		return ""
 	}
 	defer conn.Close()
-	var cluster struct{ ID string }
+	var cluster struct {
+		ID string `json:"id"`
+	}
 	if data, _, err := conn.Get(catalog.ClusterIDPath); err != nil || json.Unmarshal(data, &cluster) != nil {
 		return ""
 	}

@@ -61,7 +61,9 @@ func Stream[T any](ctx context.Context, c *Client, path string, each func(*T) er
 		if len(line) == 0 {
 			continue
 		}
-		var last struct{ Error *api.Problem }
+		var last struct {
+			Error *api.Problem `json:"error"`
+		}
 		if bytes.HasPrefix(line, []byte(`{"error":{`)) && json.Unmarshal(line, &last) == nil && last.Error != nil {
 			return last.Error
 		}

@@ -109,13 +109,13 @@ const (
 
 // Binding is one ACL: it allows or denies an operation to a principal on a host.
 type Binding struct {
-	Type       ResourceType
-	Pattern    PatternType
-	Name       string
-	Principal  string
-	Host       string
-	Operation  Operation
-	Permission Permission
+	Type       ResourceType `json:"Type"`
+	Pattern    PatternType  `json:"Pattern"`
+	Name       string       `json:"Name"`
+	Principal  string       `json:"Principal"`
+	Host       string       `json:"Host"`
+	Operation  Operation    `json:"Operation"`
+	Permission Permission   `json:"Permission"`
 }
 
 // Fault returns the reason why the ACL is invalid, or "" if it is valid. The checks and messages
@@ -181,13 +181,13 @@ func ParseKey(key string) (Binding, error) {
 
 // Filter selects ACLs. A nil Name, Principal or Host matches any value.
 type Filter struct {
-	Type       ResourceType
-	Pattern    PatternType
-	Name       *string
-	Principal  *string
-	Host       *string
-	Operation  Operation
-	Permission Permission
+	Type       ResourceType `json:"Type"`
+	Pattern    PatternType  `json:"Pattern"`
+	Name       *string      `json:"Name"`
+	Principal  *string      `json:"Principal"`
+	Host       *string      `json:"Host"`
+	Operation  Operation    `json:"Operation"`
+	Permission Permission   `json:"Permission"`
 }
 
 // Fault returns Kafka's error message if the filter has an unknown enum value

@@ -34,9 +34,9 @@ func KindOf(name string) (Kind, bool) {
 // Part is one component of an Entity: its user, client id or IP address. The field Is reports
 // whether the entity has that component.
 type Part struct {
-	Is      bool
-	Default bool // Kafka's <default>: applies to names without a quota of their own
-	Name    string
+	Is      bool   `json:"Is"`
+	Default bool   `json:"Default"` // Kafka's <default>: applies to names without a quota of their own
+	Name    string `json:"Name"`
 }
 
 // Named returns the Part for a specific name.
@@ -46,7 +46,11 @@ func Named(name string) Part { return Part{Is: true, Name: name} }
 var Default = Part{Is: true, Default: true}
 
 // Entity is what a quota is attached to: a user, a client id, both, or an IP address.
-type Entity struct{ User, Client, IP Part }
+type Entity struct {
+	User   Part `json:"User"`
+	Client Part `json:"Client"`
+	IP     Part `json:"IP"`
+}
 
 // Part returns the component for one of Kafka's entity type names, or nil if the type is unknown.
 func (e *Entity) Part(kind string) *Part {

@@ -148,14 +148,18 @@ func (a *Account) attributes(total int64) []any {
 
 // Usage is a snapshot of an account's statistics. Nodes send it to each other as JSON.
 type Usage struct {
-	Node        int32 // set by the caller of Account.Usage
-	Kind        string
-	Used, Limit int64 // bytes
+	Node  int32  `json:"Node"` // set by the caller of Account.Usage
+	Kind  string `json:"Kind"`
+	Used  int64  `json:"Used"`  // bytes
+	Limit int64  `json:"Limit"` // bytes
 	// Evicted, EvictedEarly and Refused are totals since the node started.
-	Evicted, EvictedEarly, Refused int64
+	Evicted      int64 `json:"Evicted"`
+	EvictedEarly int64 `json:"EvictedEarly"`
+	Refused      int64 `json:"Refused"`
 	// Refusing is true if a request was refused in the last ten minutes. EvictingEarly is true if,
 	// in the same period, state was evicted that clients might still have needed for retries.
-	Refusing, EvictingEarly bool
+	Refusing      bool `json:"Refusing"`
+	EvictingEarly bool `json:"EvictingEarly"`
 }
 
 // Usage returns the account's current statistics.

@@ -9,18 +9,18 @@ import (
 // PartitionEpoch is a broker's report on one replica's log. Epoch is the log's highest leader
 // epoch, or -1 if it is empty.
 type PartitionEpoch struct {
-	Topic     catalog.UUID
-	Partition int32
-	Epoch     int32
+	Topic     catalog.UUID `json:"Topic"`
+	Partition int32        `json:"Partition"`
+	Epoch     int32        `json:"Epoch"`
 	// Directory is the id of the replica's log directory. It is set only if the cluster metadata
 	// does not record a directory for the replica.
-	Directory catalog.UUID `json:",omitzero"`
-	Bytes     int64        `json:",omitempty"` // size of the log; older releases do not report it
+	Directory catalog.UUID `json:"Directory,omitzero"`
+	Bytes     int64        `json:"Bytes,omitempty"` // size of the log; older releases do not report it
 	// End is the log end offset, and LastEpoch the leader epoch of the last record, or -1. Leading is
 	// true if the replica accepts appends. Only brokers that compare logs report these.
-	End       int64 `json:",omitempty"`
-	LastEpoch int32 `json:",omitempty"`
-	Leading   bool  `json:",omitempty"`
+	End       int64 `json:"End,omitempty"`
+	LastEpoch int32 `json:"LastEpoch,omitempty"`
+	Leading   bool  `json:"Leading,omitempty"`
 }
 
 // epochs holds, by broker id, each broker's response to Brokers.HighestEpochs, which the controller

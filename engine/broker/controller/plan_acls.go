@@ -13,12 +13,14 @@ import (
 const aclsMax = 10_000
 
 // ACLResult is the result of creating one ACL.
-type ACLResult struct{ Err *Error }
+type ACLResult struct {
+	Err *Error `json:"Err"`
+}
 
 // DeletedACLs is the result for one filter: the ACLs that it matched.
 type DeletedACLs struct {
-	Err  *Error
-	ACLs []acl.Binding
+	Err  *Error        `json:"Err"`
+	ACLs []acl.Binding `json:"ACLs"`
 }
 
 // CreateACLs adds ACLs. The results are in request order. An ACL that already exists is not an

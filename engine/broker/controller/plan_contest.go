@@ -12,12 +12,12 @@ import (
 // that its leader lacks. The partition loses its leader, and the follower's log is compared with
 // those of the ISR and ELR (compare.go). A leader that has appended records in its epoch wins again.
 type Contest struct {
-	Broker      int32
-	BrokerEpoch int64
-	Topic       catalog.UUID
-	Partition   int32
+	Broker      int32        `json:"Broker"`
+	BrokerEpoch int64        `json:"BrokerEpoch"`
+	Topic       catalog.UUID `json:"Topic"`
+	Partition   int32        `json:"Partition"`
 	// LeaderEpoch is the epoch of the leader that lacks the records.
-	LeaderEpoch int32
+	LeaderEpoch int32 `json:"LeaderEpoch"`
 }
 
 // Contest starts an election. It fails with FENCED_LEADER_EPOCH if there has been another one since,

@@ -11,28 +11,29 @@ import (
 // AlterInSync is a leader's request to change the ISR of its partitions, like Kafka's
 // AlterPartition (KIP-497).
 type AlterInSync struct {
-	Broker int32
+	Broker int32 `json:"Broker"`
 	// BrokerEpoch is the leader's broker epoch.
-	BrokerEpoch int64
-	Partitions  []InSyncChange
+	BrokerEpoch int64          `json:"BrokerEpoch"`
+	Partitions  []InSyncChange `json:"Partitions"`
 }
 
 // InSyncChange is the requested ISR of one partition.
 type InSyncChange struct {
-	Topic     catalog.UUID
-	Partition int32
+	Topic     catalog.UUID `json:"Topic"`
+	Partition int32        `json:"Partition"`
 	// LeaderEpoch and PartitionEpoch identify the partition state on which the leader bases the
 	// request.
-	LeaderEpoch, PartitionEpoch int32
+	LeaderEpoch    int32 `json:"LeaderEpoch"`
+	PartitionEpoch int32 `json:"PartitionEpoch"`
 	// InSync is the new ISR, including the leader. Each replica is listed with the broker epoch
 	// that it had when it last reported its progress to the leader (KIP-903).
-	InSync []InSyncReplica
+	InSync []InSyncReplica `json:"InSync"`
 }
 
 // InSyncReplica is a broker id with a broker epoch.
 type InSyncReplica struct {
-	Broker int32
-	Epoch  int64
+	Broker int32 `json:"Broker"`
+	Epoch  int64 `json:"Epoch"`
 }
 
 // InSyncResult is the result for one partition. Err is nil once the cluster metadata shows the

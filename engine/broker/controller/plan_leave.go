@@ -13,9 +13,9 @@ import (
 // has other members, so that no write waits for it, and cannot rejoin an ISR until it has
 // registered again.
 type Leave struct {
-	Broker int32
+	Broker int32 `json:"Broker"`
 	// BrokerEpoch is the epoch of the broker that is shutting down.
-	BrokerEpoch int64
+	BrokerEpoch int64 `json:"BrokerEpoch"`
 }
 
 // Leave moves leaderships off a broker. The done callback receives the number of partitions that

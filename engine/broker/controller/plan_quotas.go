@@ -15,15 +15,15 @@ const quotasMax = 10_000
 
 // AlterQuotas is a request to change the quotas of users, client ids and IP addresses.
 type AlterQuotas struct {
-	Entities     []QuotasOf
-	ValidateOnly bool
+	Entities     []QuotasOf `json:"Entities"`
+	ValidateOnly bool       `json:"ValidateOnly"`
 }
 
 // QuotasOf describes the quota changes for one entity.
 type QuotasOf struct {
-	Entity quota.Entity
-	Put    quota.Rates
-	Remove []quota.Kind
+	Entity quota.Entity `json:"Entity"`
+	Put    quota.Rates  `json:"Put"`
+	Remove []quota.Kind `json:"Remove"`
 }
 
 // AlterQuotas changes client quotas. The results are in the order of the entities.
@@ -32,7 +32,9 @@ func (c *Controller) AlterQuotas(q AlterQuotas, done func([]QuotaResult)) {
 }
 
 // QuotaResult is the result for one entity.
-type QuotaResult struct{ Err *Error }
+type QuotaResult struct {
+	Err *Error `json:"Err"`
+}
 
 // limiting is the state of an AlterQuotas request.
 type limiting struct {

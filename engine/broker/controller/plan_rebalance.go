@@ -12,7 +12,7 @@ import (
 // leaders. Moves in progress run to completion, so that the data they have copied is not wasted.
 // Kafka's tools can cancel them.
 type RebalanceControl struct {
-	Pause bool
+	Pause bool `json:"Pause"`
 }
 
 // ControlRebalance pauses or resumes automatic rebalancing.

@@ -31,8 +31,8 @@ func (e *Error) Unwrap() error { return e.Kind }
 
 // errorText is the JSON form in which an Error is sent between nodes.
 type errorText struct {
-	Code    int16
-	Message string `json:",omitempty"`
+	Code    int16  `json:"Code"`
+	Message string `json:"Message,omitempty"`
 }
 
 // MarshalJSON encodes the error code and the message.
@@ -69,86 +69,86 @@ func AsError(err error) *Error {
 
 // NewTopic describes a topic to create.
 type NewTopic struct {
-	Name string
+	Name string `json:"Name"`
 	// Partitions and ReplicationFactor may be -1, which selects the broker's default.
-	Partitions        int32
-	ReplicationFactor int16
+	Partitions        int32 `json:"Partitions"`
+	ReplicationFactor int16 `json:"ReplicationFactor"`
 	// Assignments is a manual replica assignment. If it is empty, the controller chooses the
 	// replicas.
-	Assignments []Assignment
-	Configs     []ConfigValue
+	Assignments []Assignment  `json:"Assignments"`
+	Configs     []ConfigValue `json:"Configs"`
 }
 
 // Assignment is one partition's replicas.
 type Assignment struct {
-	Partition int32
-	Brokers   []int32
+	Partition int32   `json:"Partition"`
+	Brokers   []int32 `json:"Brokers"`
 }
 
 // ConfigValue is one setting. A nil Value is null, which is rejected, as in Kafka.
 type ConfigValue struct {
-	Name  string
-	Value *string
+	Name  string  `json:"Name"`
+	Value *string `json:"Value"`
 }
 
 // CreateTopics is a request to create topics. The results are in request order, with one result for
 // a duplicate name.
 type CreateTopics struct {
-	Topics       []NewTopic
-	ValidateOnly bool
-	Timeout      time.Duration
+	Topics       []NewTopic    `json:"Topics"`
+	ValidateOnly bool          `json:"ValidateOnly"`
+	Timeout      time.Duration `json:"Timeout"`
 }
 
 // CreatedTopic is the result for one topic.
 type CreatedTopic struct {
-	Name              string
-	Err               *Error
-	ID                catalog.UUID
-	Partitions        int32
-	ReplicationFactor int16
+	Name              string       `json:"Name"`
+	Err               *Error       `json:"Err"`
+	ID                catalog.UUID `json:"ID"`
+	Partitions        int32        `json:"Partitions"`
+	ReplicationFactor int16        `json:"ReplicationFactor"`
 	// Overrides are the settings that the topic was created with.
-	Overrides map[string]string
+	Overrides map[string]string `json:"Overrides"`
 }
 
 // TopicRef names a topic by name or by id.
 type TopicRef struct {
-	Name *string
-	ID   catalog.UUID
+	Name *string      `json:"Name"`
+	ID   catalog.UUID `json:"ID"`
 }
 
 // DeleteTopics is a request to delete topics.
 type DeleteTopics struct {
-	Topics  []TopicRef
-	Timeout time.Duration
+	Topics  []TopicRef    `json:"Topics"`
+	Timeout time.Duration `json:"Timeout"`
 }
 
 // DeletedTopic is the result for one topic.
 type DeletedTopic struct {
-	Name *string
-	ID   catalog.UUID
-	Err  *Error
+	Name *string      `json:"Name"`
+	ID   catalog.UUID `json:"ID"`
+	Err  *Error       `json:"Err"`
 }
 
 // MorePartitions requests that a topic grow to Count partitions.
 type MorePartitions struct {
-	Topic string
-	Count int32
+	Topic string `json:"Topic"`
+	Count int32  `json:"Count"`
 	// Assignments lists the replicas of each new partition, in order. If it is nil, the controller
 	// chooses them.
-	Assignments [][]int32
+	Assignments [][]int32 `json:"Assignments"`
 }
 
 // CreatePartitions is a request to add partitions to topics.
 type CreatePartitions struct {
-	Topics       []MorePartitions
-	ValidateOnly bool
-	Timeout      time.Duration
+	Topics       []MorePartitions `json:"Topics"`
+	ValidateOnly bool             `json:"ValidateOnly"`
+	Timeout      time.Duration    `json:"Timeout"`
 }
 
 // TopicResult is the result for one topic.
 type TopicResult struct {
-	Topic string
-	Err   *Error
+	Topic string `json:"Topic"`
+	Err   *Error `json:"Err"`
 }
 
 // ResourceType is a type of resource that has settings, numbered as in Kafka's ConfigResource.Type.
@@ -176,33 +176,33 @@ const (
 
 // ConfigChange is one operation on one setting. A non-incremental request uses only SetConfig.
 type ConfigChange struct {
-	Name  string
-	Op    ConfigOp
-	Value *string
+	Name  string   `json:"Name"`
+	Op    ConfigOp `json:"Op"`
+	Value *string  `json:"Value"`
 }
 
 // ResourceChange changes the settings of one resource atomically.
 type ResourceChange struct {
-	Type ResourceType
+	Type ResourceType `json:"Type"`
 	// Name is a topic name, a group id or a broker id. For brokers, an empty name means all
 	// brokers.
-	Name    string
-	Changes []ConfigChange
+	Name    string         `json:"Name"`
+	Changes []ConfigChange `json:"Changes"`
 }
 
 // AlterConfigs is a request to change settings. If Incremental is set, only the listed settings
 // change. Otherwise all other settings revert to their defaults.
 type AlterConfigs struct {
-	Resources    []ResourceChange
-	Incremental  bool
-	ValidateOnly bool
+	Resources    []ResourceChange `json:"Resources"`
+	Incremental  bool             `json:"Incremental"`
+	ValidateOnly bool             `json:"ValidateOnly"`
 }
 
 // ResourceResult is the result for one resource. Results are in request order.
 type ResourceResult struct {
-	Type ResourceType
-	Name string
-	Err  *Error
+	Type ResourceType `json:"Type"`
+	Name string       `json:"Name"`
+	Err  *Error       `json:"Err"`
 }
 
 // ElectionType is the type of a leader election, numbered as in Kafka.
@@ -216,37 +216,37 @@ const (
 
 // TopicPartition names a partition.
 type TopicPartition struct {
-	Topic     string
-	Partition int32
+	Topic     string `json:"Topic"`
+	Partition int32  `json:"Partition"`
 }
 
 // ElectLeaders is a request for leader elections. All selects every partition, and the results then
 // omit those that need no election.
 type ElectLeaders struct {
-	Type       ElectionType
-	All        bool
-	Partitions []TopicPartition
-	Timeout    time.Duration
+	Type       ElectionType     `json:"Type"`
+	All        bool             `json:"All"`
+	Partitions []TopicPartition `json:"Partitions"`
+	Timeout    time.Duration    `json:"Timeout"`
 }
 
 // PartitionResult is the result for one partition.
 type PartitionResult struct {
 	TopicPartition
-	Err *Error
+	Err *Error `json:"Err"`
 }
 
 // Reassignment requests new replicas for a partition. Nil Replicas cancels the reassignment in
 // progress.
 type Reassignment struct {
 	TopicPartition
-	Replicas []int32
+	Replicas []int32 `json:"Replicas"`
 }
 
 // AlterReassignments is a request to start or cancel reassignments.
 type AlterReassignments struct {
 	// KeepFactor rejects reassignments that would change a partition's replication factor
 	// (KIP-860).
-	KeepFactor bool
-	Partitions []Reassignment
-	Timeout    time.Duration
+	KeepFactor bool           `json:"KeepFactor"`
+	Partitions []Reassignment `json:"Partitions"`
+	Timeout    time.Duration  `json:"Timeout"`
 }

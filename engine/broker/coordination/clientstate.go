@@ -39,7 +39,9 @@ func (c *Coordinators) openBudget() {
 
 // clientStateResponse wraps the list in a struct because package peer adds an error code to the
 // same JSON object.
-type clientStateResponse struct{ Accounts []budget.Usage }
+type clientStateResponse struct {
+	Accounts []budget.Usage `json:"Accounts"`
+}
 
 func (c *Coordinators) handleClientState(_ int32, _ nothing, done func(clientStateResponse, error)) {
 	done(clientStateResponse{c.usage()}, nil)

@@ -20,11 +20,13 @@ const rpcHeldBack = "readers held back"
 
 // HeldBack lists the transactions that block read_committed consumers, on one node or on all.
 type HeldBack struct {
-	Late txn.Some // partitions with a hanging transaction
-	Long txn.Some // long-running open transactions
+	Late txn.Some `json:"Late"` // partitions with a hanging transaction
+	Long txn.Some `json:"Long"` // long-running open transactions
 }
 
-type heldBackRequest struct{ Long time.Duration }
+type heldBackRequest struct {
+	Long time.Duration `json:"Long"`
+}
 
 // HeldBack collects the transactions that block read_committed consumers from all brokers that
 // respond in time. Its argument is the age at which an open transaction counts as long-running.

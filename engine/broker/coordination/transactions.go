@@ -55,26 +55,26 @@ const (
 
 type (
 	joinRequest struct {
-		ID         []byte // the transactional id, which need not be valid UTF-8
-		Producer   int64
-		Epoch      int16
-		Partitions []txn.Partition
-		Version    txn.Version
-		Verify     bool `json:",omitempty"`
+		ID         []byte          `json:"ID"` // the transactional id, which need not be valid UTF-8
+		Producer   int64           `json:"Producer"`
+		Epoch      int16           `json:"Epoch"`
+		Partitions []txn.Partition `json:"Partitions"`
+		Version    txn.Version     `json:"Version"`
+		Verify     bool            `json:"Verify,omitempty"`
 	}
 	joined struct {
-		Missing []txn.Partition `json:",omitempty"`
+		Missing []txn.Partition `json:"Missing,omitempty"`
 	}
 	markRequest struct {
-		Producer         int64
-		Epoch            int16
-		CoordinatorEpoch int32
-		Commit           bool
-		Version          txn.Version
-		Partitions       []txn.Partition
+		Producer         int64           `json:"Producer"`
+		Epoch            int16           `json:"Epoch"`
+		CoordinatorEpoch int32           `json:"CoordinatorEpoch"`
+		Commit           bool            `json:"Commit"`
+		Version          txn.Version     `json:"Version"`
+		Partitions       []txn.Partition `json:"Partitions"`
 	}
 	marked struct {
-		Marked []txn.Partition `json:",omitempty"`
+		Marked []txn.Partition `json:"Marked,omitempty"`
 	}
 )
 

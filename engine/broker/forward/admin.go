@@ -37,17 +37,17 @@ type (
 	// forwarded is the envelope of a forwarded request. Body is encoded as JSON.
 	forwarded[Body any] struct {
 		Forward struct {
-			API  string
-			Body Body
-		}
+			API  string `json:"API"`
+			Body Body   `json:"Body"`
+		} `json:"Forward"`
 	}
 	forwardResponse struct {
-		Forward json.RawMessage `json:",omitempty"`
+		Forward json.RawMessage `json:"Forward,omitempty"`
 	}
 	// elected is the response to ElectLeaders.
 	elected struct {
-		Results []controller.PartitionResult
-		Err     *controller.Error
+		Results []controller.PartitionResult `json:"Results"`
+		Err     *controller.Error            `json:"Err"`
 	}
 )
 

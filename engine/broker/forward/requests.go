@@ -14,28 +14,36 @@ import (
 // stay as in the first release, for rolling upgrades.
 type (
 	nothing       struct{}
-	ensureRequest struct{ Name string }
-	producerIDs   struct {
-		First int64 `json:",omitempty"`
-		Count int32 `json:",omitempty"`
+	ensureRequest struct {
+		Name string `json:"Name"`
 	}
-	inSyncRequest struct{ InSync controller.AlterInSync }
-	inSyncs       struct{ InSync []inSync }
-	inSync        struct {
-		Topic     catalog.UUID
-		Partition int32
-		Code      int16  `json:",omitempty"`
-		Message   string `json:",omitempty"`
+	producerIDs struct {
+		First int64 `json:"First,omitempty"`
+		Count int32 `json:"Count,omitempty"`
 	}
-	leaveRequest struct{ Leave controller.Leave }
-	stillLed     struct {
-		Count int32 `json:",omitempty"`
+	inSyncRequest struct {
+		InSync controller.AlterInSync `json:"InSync"`
+	}
+	inSyncs struct {
+		InSync []inSync `json:"InSync"`
+	}
+	inSync struct {
+		Topic     catalog.UUID `json:"Topic"`
+		Partition int32        `json:"Partition"`
+		Code      int16        `json:"Code,omitempty"`
+		Message   string       `json:"Message,omitempty"`
+	}
+	leaveRequest struct {
+		Leave controller.Leave `json:"Leave"`
+	}
+	stillLed struct {
+		Count int32 `json:"Count,omitempty"`
 	}
 	rebalanceRequest struct {
-		Rebalance *controller.RebalanceControl `json:",omitempty"` // nil requests the status
+		Rebalance *controller.RebalanceControl `json:"Rebalance,omitempty"` // nil requests the status
 	}
 	rebalance struct {
-		Rebalance *controller.RebalanceStatus `json:",omitempty"`
+		Rebalance *controller.RebalanceStatus `json:"Rebalance,omitempty"`
 	}
 )
 

@@ -25,7 +25,7 @@ type Answer interface {
 // Outcome is embedded in every Answer.
 type Outcome struct {
 	// Err is the top-level error, or nil.
-	Err *kerr.Error
+	Err *kerr.Error `json:"Err"`
 }
 
 // Failure returns the top-level error, or nil.

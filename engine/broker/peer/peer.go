@@ -81,10 +81,12 @@ func (p *Peers) Pipe(from uint64, c net.Conn) {
 // "What". A response is a JSON object too; the fields "Code" and "Message" hold the Kafka error, if
 // any.
 type (
-	requestHeader struct{ What string }
+	requestHeader struct {
+		What string `json:"What"`
+	}
 	responseError struct {
-		Code    int16  `json:",omitempty"`
-		Message string `json:",omitempty"`
+		Code    int16  `json:"Code,omitempty"`
+		Message string `json:"Message,omitempty"`
 	}
 )
 

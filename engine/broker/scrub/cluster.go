@@ -19,7 +19,7 @@ const Question = "scrub"
 
 // peerRequest asks a node for its Status. If Start is set, the node also starts a scrub pass.
 type peerRequest struct {
-	Start *Request `json:",omitempty"`
+	Start *Request `json:"Start,omitempty"`
 }
 
 // Answer returns the handler for scrub requests from other brokers.

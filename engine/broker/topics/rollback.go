@@ -34,12 +34,13 @@ import (
 
 // Flushed is what a broker had of one partition before it restarted.
 type Flushed struct {
-	Topic     catalog.UUID
-	Partition int32
+	Topic     catalog.UUID `json:"Topic"`
+	Partition int32        `json:"Partition"`
 	// The broker had flushed the records below Offset. Another follower had those below End.
-	Offset, End int64
+	Offset int64 `json:"Offset"`
+	End    int64 `json:"End"`
 	// Directory is the log directory of the broker's replica.
-	Directory catalog.UUID
+	Directory catalog.UUID `json:"Directory"`
 }
 
 const (
@@ -184,8 +185,8 @@ func (w peerOffsets) departures(o *owner, before, after *catalog.Snapshot, was *
 
 // storedOffsets is a flushedBy in seglog.PeerOffsets.
 type storedOffsets struct {
-	Incarnation catalog.UUID
-	Partitions  []Flushed
+	Incarnation catalog.UUID `json:"Incarnation"`
+	Partitions  []Flushed    `json:"Partitions"`
 }
 
 // store writes the offsets of the brokers that have left to the first log directory.

@@ -65,24 +65,24 @@ type Trim struct{ Deps }
 // given offset.
 type Question struct {
 	Starts struct {
-		Parts []Part
+		Parts []Part `json:"Parts"`
 		// WaitMs is how long the receiving broker may wait for the offsets to be reached, in
 		// milliseconds.
-		WaitMs int64
-	}
+		WaitMs int64 `json:"WaitMs"`
+	} `json:"Starts"`
 }
 
 // Answer lists the partitions whose log start offset has not reached the required offset, by their
 // index in the request.
 type Answer struct {
-	Late []int `json:",omitempty"`
+	Late []int `json:"Late,omitempty"`
 }
 
 // Part is one partition in a request, with the required log start offset.
 type Part struct {
-	Topic     catalog.UUID
-	Partition int32
-	Offset    int64
+	Topic     catalog.UUID `json:"Topic"`
+	Partition int32        `json:"Partition"`
+	Offset    int64        `json:"Offset"`
 }
 
 // await is a DeleteRecords request that this broker has applied and that waits for the followers.

@@ -99,10 +99,10 @@ type Described struct {
 // Hanging asks a node to confirm that it coordinates no open transaction of a producer that includes
 // a partition.
 type Hanging struct {
-	Producer  int64
-	Partition Partition
+	Producer  int64     `json:"Producer"`
+	Partition Partition `json:"Partition"`
 	// Epochs has the leader epoch of each partition of __transaction_state that the node must lead.
-	Epochs map[int32]int32
+	Epochs map[int32]int32 `json:"Epochs"`
 }
 
 // Matches reports whether d is the transaction in question.

@@ -7,8 +7,8 @@ import (
 
 // Some summarizes a list for the operator: its length, and its first few names.
 type Some struct {
-	Count int      `json:",omitempty"`
-	Names []string `json:",omitempty"`
+	Count int      `json:"Count,omitempty"`
+	Names []string `json:"Names,omitempty"`
 }
 
 const someMax = 3

@@ -54,8 +54,8 @@ const BumpsEpoch Version = 2
 
 // Partition identifies a partition in a transaction.
 type Partition struct {
-	Topic     string
-	Partition int32
+	Topic     string `json:"Topic"`
+	Partition int32  `json:"Partition"`
 }
 
 func comparePartitions(a, b Partition) int {

@@ -22,13 +22,13 @@ const gapMin = 1 << 16
 
 // Recovery describes the result of recovering an ensemble from a single server's data.
 type Recovery struct {
-	Box          uint64
-	RaftID       uint64
-	Zxid         int64  // the tree's zxid after the recovery
-	Entries      uint64 // log entries that were kept although they may not be committed
-	Nodes        int
-	ServersAway  []uint64 // servers that must rejoin with empty directories
-	IndexOfStart uint64
+	Box          uint64   `json:"Box"`
+	RaftID       uint64   `json:"RaftID"`
+	Zxid         int64    `json:"Zxid"`    // the tree's zxid after the recovery
+	Entries      uint64   `json:"Entries"` // log entries that were kept although they may not be committed
+	Nodes        int      `json:"Nodes"`
+	ServersAway  []uint64 `json:"ServersAway"` // servers that must rejoin with empty directories
+	IndexOfStart uint64   `json:"IndexOfStart"`
 }
 
 // Survivor is a stopped node from whose disk the ensemble is recovered after the other servers are

@@ -27,8 +27,8 @@ var ErrOmitted = errors.New("the broker's response omits the partition")
 
 // Partition names a partition.
 type Partition struct {
-	Topic string
-	Index int32
+	Topic string `json:"Topic"`
+	Index int32  `json:"Index"`
 }
 
 // Batch is a record batch for a partition. Data is borrowed until the request returns.

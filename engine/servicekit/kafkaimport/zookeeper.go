@@ -82,7 +82,9 @@ func (z *zooKeeper) checkCluster(id string) error {
 	if err != nil && !errors.Is(err, zk.ErrNoNode) {
 		return err
 	}
-	var found struct{ ID string }
+	var found struct {
+		ID string `json:"id"`
+	}
 	if json.Unmarshal(data, &found) != nil || found.ID != id {
 		return fmt.Errorf("%s does not hold this Kafka cluster: pass the brokers' zookeeper.connect, with its path", z.chroot)
 	}

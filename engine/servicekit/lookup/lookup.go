@@ -46,9 +46,10 @@ type Schema struct {
 
 // Version is one version of a subject.
 type Version struct {
-	Subject     string
-	Version, ID int32
-	Deleted     bool
+	Subject string `json:"Subject"`
+	Version int32  `json:"Version"`
+	ID      int32  `json:"ID"`
+	Deleted bool   `json:"Deleted"`
 }
 
 // Mirror describes a link that copies another cluster's schemas into this cluster.

@@ -25,7 +25,9 @@ func (a *API) Post(ctx context.Context, path string) error {
 	if w.status < http.StatusMultipleChoices {
 		return nil
 	}
-	var problem struct{ Message string }
+	var problem struct {
+		Message string `json:"message"`
+	}
 	_ = json.Unmarshal(w.Bytes(), &problem) // the status is enough
 	return fmt.Errorf("POST %s has status %d: %s", path, w.status, problem.Message)
 }

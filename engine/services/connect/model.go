@@ -39,28 +39,29 @@ const (
 
 // Info is the definition of a connector.
 type Info struct {
-	Name, Type string
-	Instance   string // see task.Env
-	Direction  task.Direction
-	Placement  task.Placement
+	Name      string         `json:"Name"`
+	Type      string         `json:"Type"`
+	Instance  string         `json:"Instance"` // see task.Env
+	Direction task.Direction `json:"Direction"`
+	Placement task.Placement `json:"Placement"`
 	// Config has the settings as they were given, including name and connector.class. Secrets are
 	// replaced by settings.Mask.
-	Config map[string]string
+	Config map[string]string `json:"Config"`
 	// Target is Running, Paused or Stopped.
-	Target State
+	Target State `json:"Target"`
 	// Files lists the nodes whose cairn.toml defines the connector. It is empty for other connectors.
-	Files []int32
+	Files []int32 `json:"Files"`
 	// Tasks is the number of tasks. A stopped connector has none.
-	Tasks int
+	Tasks int `json:"Tasks"`
 }
 
 // Status is the current state of a connector.
 type Status struct {
 	Info
 	// Tasks are ordered by ID. The connector's own state is Info.Target.
-	Tasks []TaskStatus
+	Tasks []TaskStatus `json:"Tasks"`
 	// Findings are the problems of the connector as a whole.
-	Findings []task.Finding
+	Findings []task.Finding `json:"Findings"`
 
 	pausedTooLong bool // valid unless Target is Running
 }

@@ -11,14 +11,15 @@ import (
 type Mark struct {
 	Partition
 	// Hold is the hold's ID.
-	Hold            int64
-	Offset, Records int64
+	Hold    int64 `json:"Hold"`
+	Offset  int64 `json:"Offset"`
+	Records int64 `json:"Records"`
 	// Inexact means that Records is an upper bound.
-	Inexact bool
+	Inexact bool `json:"Inexact"`
 	// Unseen means that the count began at the log start offset, for lack of a position.
-	Unseen bool
+	Unseen bool `json:"Unseen"`
 	// Deleted is the topic's name if the topic was deleted. Offset is then the end of the log.
-	Deleted string
+	Deleted string `json:"Deleted"`
 }
 
 // Loss is the number of unsent records that were deleted.

@@ -8,8 +8,8 @@ import (
 
 // Partition identifies a partition. A recreated topic has another ID.
 type Partition struct {
-	TopicID [16]byte
-	Index   int32
+	TopicID [16]byte `json:"TopicID"`
+	Index   int32    `json:"Index"`
 }
 
 func (p Partition) compare(q Partition) int {
@@ -24,13 +24,13 @@ const Unseen = -1
 type Position struct {
 	Partition
 	// Offset is the first offset that is not yet delivered, or Unseen.
-	Offset int64
+	Offset int64 `json:"Offset"`
 	// Records is a running count of the committed data records before Offset. It starts at zero
 	// wherever the connector starts, and includes the records that the connector skips or loses.
-	Records int64
+	Records int64 `json:"Records"`
 	// Planned is the end (exclusive) of the batch that the connector must be able to read again
 	// unchanged, or 0 if there is no such batch.
-	Planned int64
+	Planned int64 `json:"Planned"`
 }
 
 // Positions is a list of positions, sorted by partition.

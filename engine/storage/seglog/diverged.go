@@ -31,16 +31,17 @@ const (
 type Diverged struct {
 	TopicPartition
 	// From and To are the offsets of the records. To is exclusive.
-	From, To int64
+	From int64 `json:"From"`
+	To   int64 `json:"To"`
 	// Leader is the broker that lacked them.
-	Leader int32
+	Leader int32 `json:"Leader"`
 	// Path is the directory. Kept is false if it has only the description.
 	Path string `json:"-"`
-	Kept bool
+	Kept bool   `json:"Kept"`
 	// Unlikely is true if the records were probably never acknowledged.
-	Unlikely bool `json:",omitempty"`
+	Unlikely bool `json:"Unlikely,omitempty"`
 	// LeaderOnly is true if the records were acknowledged at most with acks=1.
-	LeaderOnly bool `json:",omitempty"`
+	LeaderOnly bool `json:"LeaderOnly,omitempty"`
 }
 
 // SetAsideTail durably copies the log from d.From to its end into a new directory, and returns d

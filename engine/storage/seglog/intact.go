@@ -15,17 +15,18 @@ import (
 type Intact struct {
 	// Batches holds consecutive verified batches, starting with the first batch whose last offset
 	// is at or beyond the requested offset.
-	Batches []byte
+	Batches []byte `json:"Batches"`
 	// Resume is the next offset worth requesting. It is set if no batches are returned because this
 	// log is also corrupt at the requested offset, or starts after that offset.
-	Resume int64
+	Resume int64 `json:"Resume"`
 	// Epoch is the leader epoch of the requested offset, or -1, and EpochEnd is that epoch's end
 	// offset. The requesting replica uses them if compaction has removed the requested records
 	// here: with no batch to compare, they show whether the two logs had diverged at that offset.
-	Epoch    int32
-	EpochEnd int64
+	Epoch    int32 `json:"Epoch"`
+	EpochEnd int64 `json:"EpochEnd"`
 	// Start is the log start offset. Cleaned is the offset below which the log is compacted.
-	Start, Cleaned int64
+	Start   int64 `json:"Start"`
+	Cleaned int64 `json:"Cleaned"`
 }
 
 // ReadIntact reads verified batches of a partition, for the repair of another replica. It starts at

@@ -58,8 +58,8 @@ const topicNameMax = 249
 
 // TopicPartition names a log within its directory.
 type TopicPartition struct {
-	Topic     string
-	Partition int32
+	Topic     string `json:"Topic"`
+	Partition int32  `json:"Partition"`
 }
 
 // String is the name of the partition's directory.

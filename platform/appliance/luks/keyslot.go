@@ -80,7 +80,9 @@ func (h *Header) Open(r io.ReaderAt, passphrase string) ([]byte, error) {
 }
 
 func (h *Header) openSlot(r io.ReaderAt, slot int, passphrase string) ([]byte, error) {
-	var s struct{ KDF kdf }
+	var s struct {
+		KDF kdf `json:"kdf"`
+	}
 	if json.Unmarshal(h.meta.Keyslots[ownSlots[slot]], &s) != nil {
 		return nil, ErrPassphrase
 	}

@@ -35,51 +35,51 @@ const (
 //	id = 20
 type Network struct {
 	// HostName defaults to a name derived from the first interface's MAC address.
-	HostName string `toml:"host-name"`
+	HostName string `json:"HostName" toml:"host-name"`
 	// TimeServers replace the NTP servers from DHCP and the default public server.
-	TimeServers []string `toml:"time-servers"`
+	TimeServers []string `json:"TimeServers" toml:"time-servers"`
 	// Cards configures network interfaces. Interfaces that are not listed use DHCP and SLAAC.
-	Cards []Card `toml:"card"`
+	Cards []Card `json:"Cards" toml:"card"`
 	// StallRecovery resets an interface on which nothing responds, and later reboots. It defaults to on.
-	StallRecovery *bool `toml:"stall-recovery"`
+	StallRecovery *bool `json:"StallRecovery" toml:"stall-recovery"`
 }
 
 // Card holds the settings of a network interface, selected by its name or its MAC address.
 type Card struct {
-	Name string `toml:"name"`
-	MAC  string `toml:"mac"`
-	MTU  int    `toml:"mtu"` // 0 keeps the interface's default
+	Name string `json:"Name" toml:"name"`
+	MAC  string `json:"MAC" toml:"mac"`
+	MTU  int    `json:"MTU" toml:"mtu"` // 0 keeps the interface's default
 	// EEE and Offloads, if false, disable Energy-Efficient Ethernet and segmentation offloads.
-	EEE      *bool `toml:"eee"`
-	Offloads *bool `toml:"offloads"`
+	EEE      *bool `json:"EEE" toml:"eee"`
+	Offloads *bool `json:"Offloads" toml:"offloads"`
 	Addressing
-	VLANs []VLAN `toml:"vlan"`
+	VLANs []VLAN `json:"VLANs" toml:"vlan"`
 }
 
 // VLAN is a virtual LAN (IEEE 802.1Q) on an interface.
 type VLAN struct {
-	ID int `toml:"id"`
+	ID int `json:"ID" toml:"id"`
 	Addressing
 }
 
 // Addressing says how an interface or a VLAN gets its addresses.
 type Addressing struct {
 	// DHCP defaults to on, unless there is a static IPv4 address.
-	DHCP *bool `toml:"dhcp"`
+	DHCP *bool `json:"DHCP" toml:"dhcp"`
 	// SLAAC is IPv6 autoconfiguration. It defaults to on.
-	SLAAC     *bool    `toml:"slaac"`
-	Addresses []string `toml:"addresses"` // static addresses, in CIDR notation
-	Gateways  []string `toml:"gateways"`  // at most one each for IPv4 and IPv6
+	SLAAC     *bool    `json:"SLAAC" toml:"slaac"`
+	Addresses []string `json:"Addresses" toml:"addresses"` // static addresses, in CIDR notation
+	Gateways  []string `json:"Gateways" toml:"gateways"`   // at most one each for IPv4 and IPv6
 	// NameServers and Search override the values from DHCP.
-	NameServers []string `toml:"name-servers"`
-	Search      []string `toml:"search"`
+	NameServers []string `json:"NameServers" toml:"name-servers"`
+	Search      []string `json:"Search" toml:"search"`
 	// Metric orders the routes of different interfaces: the lowest is preferred.
-	Metric *int `toml:"metric"`
+	Metric *int `json:"Metric" toml:"metric"`
 	// DefaultRoute, if false, limits the interface to its subnets and Routes.
-	DefaultRoute *bool   `toml:"default-route"`
-	Routes       []Route `toml:"routes"`
+	DefaultRoute *bool   `json:"DefaultRoute" toml:"default-route"`
+	Routes       []Route `json:"Routes" toml:"routes"`
 	// UplinkOnly closes all ports on the interface, and hides its addresses from the cluster.
-	UplinkOnly bool `toml:"uplink-only"`
+	UplinkOnly bool `json:"UplinkOnly" toml:"uplink-only"`
 }
 
 var label = regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9-]{0,61}[A-Za-z0-9])?$`)

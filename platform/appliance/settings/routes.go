@@ -13,9 +13,9 @@ const (
 
 // Route is a static route.
 type Route struct {
-	To string `toml:"to"` // a network in CIDR notation, or one address
+	To string `json:"To" toml:"to"` // a network in CIDR notation, or one address
 	// Via defaults to the interface's gateway, which may come from DHCP.
-	Via string `toml:"via"`
+	Via string `json:"Via" toml:"via"`
 }
 
 // Parse returns the destination, and the gateway if the route names one.

@@ -61,7 +61,10 @@ func download(modules []string) (map[string]string, error) {
 	out, err := c.Output()
 	dirs := map[string]string{}
 	for list := json.NewDecoder(bytes.NewReader(out)); ; {
-		var m struct{ Path, Dir string }
+		var m struct {
+			Path string `json:"Path"`
+			Dir  string `json:"Dir"`
+		}
 		if list.Decode(&m) != nil {
 			break
 		}

@@ -84,7 +84,9 @@ func fromKafka(c *cobra.Command, list func(*kadm.Client) ([]string, error)) ([]s
 
 func fromAPI(c *cobra.Command, route string) ([]string, error) {
 	return cli.FetchAPI(c, area, func(node *client.Client, ctx context.Context) (names []string, _ error) {
-		err := client.List(ctx, node, route+"?limit=1000", func(item *struct{ Name string }) error {
+		err := client.List(ctx, node, route+"?limit=1000", func(item *struct {
+			Name string `json:"name"`
+		}) error {
 			names = append(names, item.Name)
 			return nil
 		})

@@ -37,13 +37,17 @@ func ReadAuditFile(c *cobra.Command, name, field string) ([]byte, error) {
 
 // auditFields returns a field of each JSON object in a text, one after the other.
 func auditFields(text []byte, field string) (values []byte, err error) {
-	type object struct{ Key, Checkpoint, Proof string }
+	type object struct {
+		Key        string `json:"key"`
+		Checkpoint string `json:"checkpoint"`
+		Proof      string `json:"proof"`
+	}
 	objects := json.NewDecoder(bytes.NewReader(bytes.ReplaceAll(text, []byte("\ufeff"), nil))) // joined files have several marks
 	for n := 1; ; n++ {
 		var o struct {
 			object
-			Partitions []object // from the HTTP API
-			Value      string   // from `cairn consume cairn-audit`
+			Partitions []object `json:"partitions"` // from the HTTP API
+			Value      string   `json:"value"`      // from `cairn consume cairn-audit`
 		}
 		if err := objects.Decode(&o); err == io.EOF {
 			return values, nil

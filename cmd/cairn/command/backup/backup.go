@@ -107,7 +107,9 @@ func commandRequest(c *cobra.Command, method, command string, query url.Values, 
 	if err := cli.AuthError(resp, respBody); err != nil {
 		return nil, err
 	}
-	var reply struct{ Error *string }
+	var reply struct {
+		Error *string `json:"error"`
+	}
 	switch err := json.Unmarshal(respBody, &reply); {
 	case err == nil && reply.Error != nil:
 		return nil, refused(resp.StatusCode, *reply.Error)

@@ -128,7 +128,10 @@ func postStream(ctx context.Context, at *cli.ConsoleClient, path, kind string, b
 	}
 	defer resp.Body.Close()                                  //nolint:errcheck // read-only
 	text, _ := io.ReadAll(io.LimitReader(resp.Body, 64<<10)) // a partial reason is still useful
-	var reply struct{ Error, Message string }
+	var reply struct {
+		Error   string `json:"error"`
+		Message string `json:"message"`
+	}
 	switch {
 	case resp.StatusCode == http.StatusNotFound && strings.HasPrefix(path, "/api/"):
 		return nil, fmt.Errorf("%s does not support restoring a single topic: upgrade that node", at.At)

@@ -76,7 +76,9 @@ func clientRow(c *api.MQTTClient) []any {
 // sessionLoss counts the messages that are queued for a client.
 func sessionLoss(c *cobra.Command, id string) loss.Loss {
 	l := loss.Loss{Kind: "MQTT client", Name: id, Reasons: []string{"deletes its queued messages"}}
-	var page struct{ Items []api.MQTTClient }
+	var page struct {
+		Items []api.MQTTClient `json:"items"`
+	}
 	if area.Send(c, http.MethodGet, "/mqtt/clients?id="+url.QueryEscape(id), nil, &page) != nil {
 		l.Records = loss.Unknown
 	} else if len(page.Items) > 0 {

@@ -14,8 +14,8 @@ type Topic = [16]byte
 
 // Partition is one partition of a topic.
 type Partition struct {
-	Topic  Topic
-	Number int32
+	Topic  Topic `json:"Topic"`
+	Number int32 `json:"Number"`
 }
 
 // Compare orders partitions by topic and number.

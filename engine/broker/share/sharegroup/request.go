@@ -52,72 +52,74 @@ type Store struct {
 	// Owner is a random number other than 0, which the leader chooses for each load. A write fails
 	// with FENCED_STATE_EPOCH after a load by another owner, a reset or a deletion. With 0, the
 	// request only asks whether the group exists.
-	Owner uint64
+	Owner uint64 `json:"Owner"`
 	// Sequence numbers the owner's writes from 1, so that a delayed write cannot undo a later one.
 	// With 0, the request is a load: the answer has the stored state, or the request's if there was
 	// none.
-	Sequence uint64
+	Sequence uint64 `json:"Sequence"`
 	// Background is set for a load that no member has caused. It fails with FENCED_STATE_EPOCH if
 	// there is no state, or the state is from a later leader epoch.
-	Background bool `json:",omitempty"`
+	Background bool `json:"Background,omitempty"`
 	// Losses has the owner's total losses up to State. Those of a load count only if it stores the
 	// first state.
-	Losses share.Losses `json:",omitzero"`
+	Losses share.Losses `json:"Losses,omitzero"`
 }
 
 // Offset is the state of a share-partition.
 type Offset struct {
 	group.Partition
 	// State is nil if the group has not started on the partition.
-	State share.State
+	State share.State `json:"State"`
 	// LeaderEpoch is the partition's leader epoch when the state was written or reset.
-	LeaderEpoch int32
+	LeaderEpoch int32 `json:"LeaderEpoch"`
 }
 
 // Member describes a member.
 type Member struct {
-	ID                   string
-	Epoch                int32
-	Rack                 *string
-	ClientID, ClientHost string
-	Topics               []string
+	ID         string   `json:"ID"`
+	Epoch      int32    `json:"Epoch"`
+	Rack       *string  `json:"Rack"`
+	ClientID   string   `json:"ClientID"`
+	ClientHost string   `json:"ClientHost"`
+	Topics     []string `json:"Topics"`
 }
 
 // Assigned is a member with its partitions.
 type Assigned struct {
 	Member
-	Assignment []Assignment
+	Assignment []Assignment `json:"Assignment"`
 }
 
 // Assignment holds a member's partitions of one topic.
 type Assignment struct {
-	ID         [16]byte
-	Name       string
-	Partitions []int32
+	ID         [16]byte `json:"ID"`
+	Name       string   `json:"Name"`
+	Partitions []int32  `json:"Partitions"`
 }
 
 // Answer is the response to any Request. Its states and its members' topics must not be modified.
 type Answer struct {
 	group.Outcome
-	Message string
+	Message string `json:"Message"`
 	// Full is set if the request was refused for lack of memory.
-	Full bool
+	Full bool `json:"Full"`
 	// Created is set if a load has stored the first state of a share-partition.
-	Created bool
+	Created bool `json:"Created"`
 	// Counted is set if the coordinator counts Store.Losses, which earlier releases do not. Lost is
 	// set if some of them were new.
-	Counted, Lost bool
+	Counted bool `json:"Counted"`
+	Lost    bool `json:"Lost"`
 	// Watching is set if a Review has found waiting records, which can become a Trouble.
-	Watching bool
-	Troubles []Trouble
+	Watching bool      `json:"Watching"`
+	Troubles []Trouble `json:"Troubles"`
 
-	State    string
-	Epoch    int32
-	Interval time.Duration
+	State    string        `json:"State"`
+	Epoch    int32         `json:"Epoch"`
+	Interval time.Duration `json:"Interval"`
 	// Members holds all members for Describe, and the sender of a Heartbeat if it needs its
 	// assignment.
-	Members []Assigned
-	Offsets []Offset
+	Members []Assigned `json:"Members"`
+	Offsets []Offset   `json:"Offsets"`
 	// Recreated holds, for ReadOffsets, the recreated topics on which the group has not started again.
 	Recreated [][16]byte `json:"-"`
 }

@@ -31,13 +31,13 @@ type Backlog struct {
 
 // Trouble describes a group's work on one topic.
 type Trouble struct {
-	Topic  string
-	Losses share.Losses
+	Topic  string       `json:"Topic"`
+	Losses share.Losses `json:"Losses"`
 	// Stalled is the number of records in the partitions without progress for Timeout.
-	Stalled int64
-	Timeout time.Duration
+	Stalled int64         `json:"Stalled"`
+	Timeout time.Duration `json:"Timeout"`
 	// Workers is the number of members that subscribe to the topic.
-	Workers int
+	Workers int `json:"Workers"`
 }
 
 // watch is what this coordinator has seen of a share-partition's progress.

@@ -45,15 +45,15 @@ type board struct {
 
 // posting holds all reports of one coordinator.
 type posting struct {
-	Node     int32
-	Notices  []notice
+	Node     int32    `json:"Node"`
+	Notices  []notice `json:"Notices"`
 	received time.Duration
 }
 
 type notice struct {
 	Report
 	// Shard is the group's partition of __consumer_offsets.
-	Shard int32
+	Shard int32 `json:"Shard"`
 }
 
 // reports returns what the groups' current coordinators have reported.

@@ -21,32 +21,38 @@ const (
 // topic, with the partition -1. A leader reports its own problems with one partition, for at most a
 // day after the last of them. Both end with their group or topic.
 type Report struct {
-	Group, Topic string
-	Partition    int32
+	Group     string `json:"Group"`
+	Topic     string `json:"Topic"`
+	Partition int32  `json:"Partition"`
 	// Exhausted records were archived at the delivery limit, and Rejected ones by a member, both
 	// without a dead letter. Expired records were removed from the log before their delivery.
 	// Skipped records were in the log when a new group began at its end. The numbers include offsets
 	// without a record.
-	Exhausted, Rejected, Expired, Skipped int64
+	Exhausted int64 `json:"Exhausted"`
+	Rejected  int64 `json:"Rejected"`
+	Expired   int64 `json:"Expired"`
+	Skipped   int64 `json:"Skipped"`
 	// Compacted records were removed by compaction before the group had finished them.
-	Compacted int64
+	Compacted int64 `json:"Compacted"`
 	// Missed records were skipped by a group that was already running. DeadLettered records were
 	// archived with a dead letter.
-	Missed, DeadLettered int64
+	Missed       int64 `json:"Missed"`
+	DeadLettered int64 `json:"DeadLettered"`
 	// Stalled records have waited for at least StalledFor, in which their workers finished nothing.
 	// Workers is then the number of members that subscribe to the topic.
-	Stalled    int64
-	StalledFor time.Duration
-	Workers    int
+	Stalled    int64         `json:"Stalled"`
+	StalledFor time.Duration `json:"StalledFor"`
+	Workers    int           `json:"Workers"`
 	// DeadLetterError says why DeadLettersWaiting records cannot be archived, and StateError why
 	// the coordinator does not load or store the state. Each is empty while there is no such
 	// problem.
-	DeadLettersWaiting          int64
-	DeadLetterError, StateError string
+	DeadLettersWaiting int64  `json:"DeadLettersWaiting"`
+	DeadLetterError    string `json:"DeadLetterError"`
+	StateError         string `json:"StateError"`
 	// BlockedBy is the member that has stopped all deliveries for the group's progress timeout, by
 	// holding the record at the offset BlockedAt. It is empty if there is none.
-	BlockedBy string
-	BlockedAt int64
+	BlockedBy string `json:"BlockedBy"`
+	BlockedAt int64  `json:"BlockedAt"`
 
 	changed time.Duration // the time of the last incident
 }

@@ -40,23 +40,23 @@ type lane struct {
 }
 
 type relayed struct {
-	GroupID []byte // need not be valid UTF-8
-	Store   sharegroup.Store
+	GroupID []byte           `json:"GroupID"` // need not be valid UTF-8
+	Store   sharegroup.Store `json:"Store"`
 	// Check is set if a coordinator sends Store.Offset to its leader, for Server.checkState.
-	Check bool `json:",omitempty"`
+	Check bool `json:"Check,omitempty"`
 	// Posting replaces the state of a check.
-	Posting *posting `json:",omitempty"`
+	Posting *posting `json:"Posting,omitempty"`
 	done    chan *sharegroup.Answer
 }
 
 type relayedAnswer struct {
-	Code    int16               `json:",omitempty"`
-	Message string              `json:",omitempty"`
-	Offsets []sharegroup.Offset `json:",omitempty"`
-	Created bool                `json:",omitempty"`
-	Counted bool                `json:",omitempty"`
+	Code    int16               `json:"Code,omitempty"`
+	Message string              `json:"Message,omitempty"`
+	Offsets []sharegroup.Offset `json:"Offsets,omitempty"`
+	Created bool                `json:"Created,omitempty"`
+	Counted bool                `json:"Counted,omitempty"`
 	// Waiting is the result of a check, if the node leads the partition.
-	Waiting *int64 `json:",omitempty"`
+	Waiting *int64 `json:"Waiting,omitempty"`
 }
 
 // coordinator returns the node that coordinates a group, or catalog.NoLeader.

@@ -7,27 +7,28 @@ import (
 
 // Producer identifies an idempotent producer. Its ID is negative if the target has no idempotence.
 type Producer struct {
-	ID    int64
-	Epoch int16
+	ID    int64 `json:"ID"`
+	Epoch int16 `json:"Epoch"`
 }
 
 // Destination is a partition of the target.
 type Destination struct {
 	kafkaclient.Partition
-	TopicID [16]byte
+	TopicID [16]byte `json:"TopicID"`
 }
 
 // Plan is what must be stored before a batch is sent.
 type Plan struct {
 	Destination
-	Producer        Producer
-	Sequence, Count int32
+	Producer Producer `json:"Producer"`
+	Sequence int32    `json:"Sequence"`
+	Count    int32    `json:"Count"`
 	// End is the partition's last known end offset. The batch cannot be stored below it.
-	End int64
+	End int64 `json:"End"`
 	// MaxTimestamp is the batch's greatest timestamp.
-	MaxTimestamp int64
+	MaxTimestamp int64 `json:"MaxTimestamp"`
 	// Exclusive means that no other producer is supposed to write to the topic, and none was seen.
-	Exclusive bool
+	Exclusive bool `json:"Exclusive"`
 }
 
 // Question is something that the target can be asked about a planned batch.

@@ -100,7 +100,9 @@ func (b *broker) connectedTwin(ctx context.Context) (twin *task.Running, err err
 			return nil, fmt.Errorf("list the running connectors: %w", err)
 		}
 		for _, r := range running {
-			var details struct{ Connected bool }
+			var details struct {
+				Connected bool `json:"connected"`
+			}
 			data, _ := json.Marshal(r.Report.Details)
 			_ = json.Unmarshal(data, &details) // a task that is starting has no details
 			u, err := parseURL(r.Config.String(urlSetting))

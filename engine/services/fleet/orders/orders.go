@@ -90,7 +90,9 @@ func (r *Runner) Close() {
 // followClusterID reads the tree, because a broker that starts without a quorum has no metadata.
 func (r *Runner) followClusterID(b ensemble.Batch) {
 	data, _, _ := b.Tree.Peek(catalog.ClusterIDPath)
-	stored, _ := table.DecodeJSON[struct{ ID string }]("", data) // a new cluster has none yet
+	stored, _ := table.DecodeJSON[struct {
+		ID string `json:"id"`
+	}]("", data) // a new cluster has none yet
 	r.clusterID.Store(&stored.ID)
 }
 

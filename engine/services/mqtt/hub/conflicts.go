@@ -22,12 +22,12 @@ const (
 
 // Conflict is a series of connections with one client ID, each of which has closed the previous one.
 type Conflict struct {
-	ClientID  string
-	Takeovers int64
+	ClientID  string `json:"ClientID"`
+	Takeovers int64  `json:"Takeovers"`
 	// Hosts has the latest addresses, without ports.
-	Hosts []string
+	Hosts []string `json:"Hosts"`
 	// Certain is false if it may be one device that reconnects without closing its connection.
-	Certain bool
+	Certain bool `json:"Certain"`
 
 	first, last state.Time
 	// returns counts the takeovers by a host that another host had displaced.

@@ -13,16 +13,17 @@ const neverExpires = math.MaxUint32
 
 // Hello opens a connection that a node has authenticated.
 type Hello struct {
-	Who  Identity
-	Node int32
+	Who  Identity `json:"Who"`
+	Node int32    `json:"Node"`
 	// Connect has no credentials. Its ClientID is not empty.
-	Connect packet.Connect
+	Connect packet.Connect `json:"Connect"`
 	// AssignedID and AssignedKeepAlive mean that the node has chosen these values of Connect.
-	AssignedID, AssignedKeepAlive bool
+	AssignedID        bool `json:"AssignedID"`
+	AssignedKeepAlive bool `json:"AssignedKeepAlive"`
 	// OwnKeepAlive is the interval that the client has asked for, if the node has assigned another.
-	OwnKeepAlive uint16
+	OwnKeepAlive uint16 `json:"OwnKeepAlive"`
 	// Tap, if not empty, makes the connection a tap with these subscriptions.
-	Tap []packet.Filter
+	Tap []packet.Filter `json:"Tap"`
 }
 
 // Open opens a connection. The hub passes the tag to its Effects, possibly before Open returns.

@@ -23,15 +23,17 @@ type FeedRead struct {
 
 // FeedView is what a reader learns of its feed.
 type FeedView struct {
-	Feed state.Feed
+	Feed state.Feed `json:"Feed"`
 	// The committed messages are below End. Start is the log start offset.
-	Start, End int64
-	Now        state.Time
+	Start int64      `json:"Start"`
+	End   int64      `json:"End"`
+	Now   state.Time `json:"Now"`
 	// Staging means that the feed's latest message has bypassed the log, and Offered that the
 	// reader should call TakeFeed now.
-	Staging, Offered bool
+	Staging bool `json:"Staging"`
+	Offered bool `json:"Offered"`
 	// Urgent means that the backlog takes an eighth of the log's budget.
-	Urgent bool
+	Urgent bool `json:"Urgent"`
 }
 
 // feedWait is a reader that waits for a feed's next message.

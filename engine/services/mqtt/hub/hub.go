@@ -43,16 +43,19 @@ type Effects interface {
 // Identity says on whose behalf a connection, a will or a call acts.
 type Identity struct {
 	// User is empty for an anonymous client. Transport is set only for connections.
-	User, ClientID, Address, Transport string
+	User      string `json:"User"`
+	ClientID  string `json:"ClientID"`
+	Address   string `json:"Address"`
+	Transport string `json:"Transport"`
 	// UserID is state.Settings.UserID. It is set only for connections.
-	UserID int64
+	UserID int64 `json:"UserID"`
 	// Owner has all rights.
-	Owner bool
+	Owner bool `json:"Owner"`
 	// AnyClient asks what the user may receive under at least one client ID.
-	AnyClient bool
+	AnyClient bool `json:"AnyClient"`
 	// Bridge has a message delivered even if there is no space to retain it. A refusal would block
 	// all later messages, until the other broker drops them.
-	Bridge bool
+	Bridge bool `json:"Bridge"`
 }
 
 // Rights authorizes one Identity. Its methods are called for each message, and must not block.

@@ -19,26 +19,36 @@ var DropReasons = map[state.Cause]string{
 // Status describes the hub.
 type Status struct {
 	// Node is set by the caller.
-	Node                                                              int32
-	Connections, Sessions, Subscriptions, Retained, Queued            int
-	MemoryBytes, MemoryBytesMax, RetainedBytes, LogBytes, LogBytesMax int64
+	Node           int32 `json:"Node"`
+	Connections    int   `json:"Connections"`
+	Sessions       int   `json:"Sessions"`
+	Subscriptions  int   `json:"Subscriptions"`
+	Retained       int   `json:"Retained"`
+	Queued         int   `json:"Queued"`
+	MemoryBytes    int64 `json:"MemoryBytes"`
+	MemoryBytesMax int64 `json:"MemoryBytesMax"`
+	RetainedBytes  int64 `json:"RetainedBytes"`
+	LogBytes       int64 `json:"LogBytes"`
+	LogBytesMax    int64 `json:"LogBytesMax"`
 	// Received and Sent count messages since this hub started.
-	Received, Sent int64
+	Received int64 `json:"Received"`
+	Sent     int64 `json:"Sent"`
 	// Dropped counts messages and Refused counts requests, by reason. Evicted counts sessions. These
 	// three continue from earlier hubs.
-	Dropped, Refused map[string]int64
-	Evicted          int64
-	DiskFull         bool
-	Feeds            []state.Feed
+	Dropped  map[string]int64 `json:"Dropped"`
+	Refused  map[string]int64 `json:"Refused"`
+	Evicted  int64            `json:"Evicted"`
+	DiskFull bool             `json:"DiskFull"`
+	Feeds    []state.Feed     `json:"Feeds"`
 	// Tallies has the details of those counts. Their times compare with Now.
-	Tallies [state.Causes]state.Tally
-	Now     state.Time
+	Tallies [state.Causes]state.Tally `json:"Tallies"`
+	Now     state.Time                `json:"Now"`
 	// Losses names the clients that have lost the part of a tally that is not acknowledged.
-	Losses [state.Causes][]state.Loss
+	Losses [state.Causes][]state.Loss `json:"Losses"`
 	// Disconnects counts the connections that have ended since this hub started, by reason.
-	Disconnects map[string]int64
-	Conflicts   []Conflict
-	NearLimits  []NearLimit
+	Disconnects map[string]int64 `json:"Disconnects"`
+	Conflicts   []Conflict       `json:"Conflicts"`
+	NearLimits  []NearLimit      `json:"NearLimits"`
 }
 
 // Status returns the current status.
@@ -90,42 +100,52 @@ func (h *Hub) totals() Status {
 // ClientQuery selects sessions.
 type ClientQuery struct {
 	// ID selects one client. Contains is a part of the client ID. After continues a list.
-	ID, Contains, After string
-	ConnectedOnly       bool
+	ID            string `json:"ID"`
+	Contains      string `json:"Contains"`
+	After         string `json:"After"`
+	ConnectedOnly bool   `json:"ConnectedOnly"`
 	// WithGone adds the recent clients whose sessions have ended.
-	WithGone bool
+	WithGone bool `json:"WithGone"`
 	// Limit is at most 1,000, which is also the default.
-	Limit int
+	Limit int `json:"Limit"`
 }
 
 // Client describes a session. Without a connection, Address and ConnectedAt are those of the latest
 // one, and the other fields about a connection are zero.
 type Client struct {
-	ID, User, Address, Transport   string
-	Node                           int32
-	Version                        byte
-	Connected, Persistent, HasWill bool
+	ID         string `json:"ID"`
+	User       string `json:"User"`
+	Address    string `json:"Address"`
+	Transport  string `json:"Transport"`
+	Node       int32  `json:"Node"`
+	Version    byte   `json:"Version"`
+	Connected  bool   `json:"Connected"`
+	Persistent bool   `json:"Persistent"`
+	HasWill    bool   `json:"HasWill"`
 	// Gone means that the session has ended.
-	Gone bool
+	Gone bool `json:"Gone"`
 	// ConnectedAt is in Unix milliseconds, or 0 if it is unknown.
-	ConnectedAt int64
+	ConnectedAt int64 `json:"ConnectedAt"`
 	// Left is the end of the latest connection that has ended.
-	Left state.Departure
+	Left state.Departure `json:"Left"`
 	// Since is how long the client has been connected or absent.
-	Since         time.Duration
-	KeepAlive     uint16 // seconds
-	SessionExpiry uint32 // seconds
+	Since         time.Duration `json:"Since"`
+	KeepAlive     uint16        `json:"KeepAlive"`     // seconds
+	SessionExpiry uint32        `json:"SessionExpiry"` // seconds
 	// Subscriptions has the first 20, or the first 1,000 if the query has an ID.
-	SubscriptionCount       int
-	Subscriptions           []Subscription
-	Queued, InFlight        int
-	Received, Sent, Dropped int64
+	SubscriptionCount int            `json:"SubscriptionCount"`
+	Subscriptions     []Subscription `json:"Subscriptions"`
+	Queued            int            `json:"Queued"`
+	InFlight          int            `json:"InFlight"`
+	Received          int64          `json:"Received"`
+	Sent              int64          `json:"Sent"`
+	Dropped           int64          `json:"Dropped"`
 }
 
 // Subscription describes a subscription.
 type Subscription struct {
-	Filter string
-	QoS    byte
+	Filter string `json:"Filter"`
+	QoS    byte   `json:"QoS"`
 }
 
 // Clients returns a page of sessions, ordered by client ID.

@@ -29,10 +29,10 @@ const (
 
 // NearLimit is a limit that is nearly or fully reached.
 type NearLimit struct {
-	Resource Resource
-	Percent  int64
+	Resource Resource `json:"Resource"`
+	Percent  int64    `json:"Percent"`
 	// Largest says who uses the most, such as `user "ann" (93 %)`.
-	Largest []string
+	Largest []string `json:"Largest"`
 }
 
 // usageReport finds the limits that are nearly reached. It scans nothing below nearPercent.

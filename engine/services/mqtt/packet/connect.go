@@ -17,16 +17,22 @@ const (
 
 // Connect is a CONNECT packet. A number is zero if its property is absent.
 type Connect struct {
-	Version Version
+	Version Version `json:"Version"`
 	// Bridge asks for the options No Local and Retain As Published in MQTT 3.
-	Bridge, Clean            bool
-	HasUser, HasPassword     bool
-	ClientID, User, Password string
-	KeepAlive                uint16 // seconds
-	ReceiveMax, AliasMax     uint16
-	PacketBytesMax           uint32
-	SessionExpiry, WillDelay uint32 // seconds
-	Will                     *Publish
+	Bridge         bool     `json:"Bridge"`
+	Clean          bool     `json:"Clean"`
+	HasUser        bool     `json:"HasUser"`
+	HasPassword    bool     `json:"HasPassword"`
+	ClientID       string   `json:"ClientID"`
+	User           string   `json:"User"`
+	Password       string   `json:"Password"`
+	KeepAlive      uint16   `json:"KeepAlive"` // seconds
+	ReceiveMax     uint16   `json:"ReceiveMax"`
+	AliasMax       uint16   `json:"AliasMax"`
+	PacketBytesMax uint32   `json:"PacketBytesMax"`
+	SessionExpiry  uint32   `json:"SessionExpiry"` // seconds
+	WillDelay      uint32   `json:"WillDelay"`     // seconds
+	Will           *Publish `json:"Will"`
 }
 
 // ParseConnect parses a CONNECT. After an error, Version is the version in which to respond.

@@ -13,15 +13,17 @@ const (
 
 // Publish is a PUBLISH packet, or a will.
 type Publish struct {
-	Topic             string // empty if Alias replaces it
-	Payload           []byte
-	QoS               byte
-	Retain, Duplicate bool
-	ID, Alias         uint16
+	Topic     string `json:"Topic"` // empty if Alias replaces it
+	Payload   []byte `json:"Payload"`
+	QoS       byte   `json:"QoS"`
+	Retain    bool   `json:"Retain"`
+	Duplicate bool   `json:"Duplicate"`
+	ID        uint16 `json:"ID"`
+	Alias     uint16 `json:"Alias"`
 	// Expiry is the message expiry interval in seconds. Like Mosquitto, cairn treats 0 as absent.
-	Expiry          uint32
-	Properties      Properties
-	SubscriptionIDs []uint32 // only from a server
+	Expiry          uint32     `json:"Expiry"`
+	Properties      Properties `json:"Properties"`
+	SubscriptionIDs []uint32   `json:"SubscriptionIDs"` // only from a server
 }
 
 // ParsePublish parses a PUBLISH.

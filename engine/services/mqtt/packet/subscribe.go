@@ -31,8 +31,8 @@ type Subscribe struct {
 
 // Filter is a topic filter with its options.
 type Filter struct {
-	Filter  string
-	Options Options
+	Filter  string  `json:"Filter"`
+	Options Options `json:"Options"`
 }
 
 // ParseSubscribe parses a SUBSCRIBE or an UNSUBSCRIBE.

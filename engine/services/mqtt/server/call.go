@@ -39,28 +39,30 @@ const (
 // request and response are the arguments and the results of all operations. Between nodes, each is a
 // line of JSON followed by its messages.
 type request struct {
-	Op          operation
-	Who         Identity
-	Name, After string
-	Filters     []string
-	Offset      int64
-	Limit       int
-	Wait        time.Duration
-	Delete      bool
-	Recorder    bool
-	Token       uint64
-	Query       ClientQuery
+	Op       operation     `json:"Op"`
+	Who      Identity      `json:"Who"`
+	Name     string        `json:"Name"`
+	After    string        `json:"After"`
+	Filters  []string      `json:"Filters"`
+	Offset   int64         `json:"Offset"`
+	Limit    int           `json:"Limit"`
+	Wait     time.Duration `json:"Wait"`
+	Delete   bool          `json:"Delete"`
+	Recorder bool          `json:"Recorder"`
+	Token    uint64        `json:"Token"`
+	Query    ClientQuery   `json:"Query"`
 
 	messages []Message
 }
 
 type response struct {
 	FeedView
-	Next          int64
-	More, Damaged bool
-	Clients       []Client
-	Status        *Status
-	Failure       *failure
+	Next    int64    `json:"Next"`
+	More    bool     `json:"More"`
+	Damaged bool     `json:"Damaged"`
+	Clients []Client `json:"Clients"`
+	Status  *Status  `json:"Status"`
+	Failure *failure `json:"Failure"`
 
 	messages []Message
 	err      error
@@ -68,8 +70,8 @@ type response struct {
 
 // failure is an error from another node.
 type failure struct {
-	Text string
-	Kind int // an index into failureKinds
+	Text string `json:"Text"`
+	Kind int    `json:"Kind"` // an index into failureKinds
 }
 
 func failureKinds() []error {

@@ -42,7 +42,7 @@ func (r Reason) String() string {
 
 // Departure describes the end of a connection.
 type Departure struct {
-	Reason Reason
+	Reason Reason `json:"Reason"`
 	// At is the hub's wall clock, in Unix milliseconds.
-	At int64
+	At int64 `json:"At"`
 }

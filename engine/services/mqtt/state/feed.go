@@ -10,15 +10,16 @@ import (
 // queue, because feeds are few and usually match most messages. As a record, it replaces the feed
 // with the same name, or deletes that feed if it has no filters.
 type Feed struct {
-	Name string
+	Name string `json:"Name"`
 	// Filters must not be modified.
-	Filters []string
+	Filters []string `json:"Filters"`
 	// ID differs from that of an earlier feed with the same name, also in another log.
-	ID int64
+	ID int64 `json:"ID"`
 	// The unread messages are among the Behind records from Offset on.
-	Offset, Behind int64
+	Offset int64 `json:"Offset"`
+	Behind int64 `json:"Behind"`
 	// Lost counts the messages that were trimmed before the reader had committed them.
-	Lost int64
+	Lost int64 `json:"Lost"`
 }
 
 // Feed returns a feed, or nil.

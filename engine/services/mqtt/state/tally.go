@@ -50,21 +50,21 @@ func (c Cause) NamesLosses() bool {
 
 // Tally counts the occurrences of one cause since the log was created. It is also a record.
 type Tally struct {
-	Cause Cause
-	Count int64
+	Cause Cause `json:"Cause"`
+	Count int64 `json:"Count"`
 	// At and Name are the time and the client ID, group or feed of the latest occurrence.
-	At   Time
-	Name string
+	At   Time   `json:"At"`
+	Name string `json:"Name"`
 	// Acknowledged is the part of Count that is no longer reported.
-	Acknowledged int64
+	Acknowledged int64 `json:"Acknowledged"`
 	// Lost is set only in a record. It adds to the Loss of Name.
-	Lost int64
+	Lost int64 `json:"Lost"`
 }
 
 // Loss counts the messages that one client, group or retained topic has lost.
 type Loss struct {
-	Name  string
-	Count int64
+	Name  string `json:"Name"`
+	Count int64  `json:"Count"`
 }
 
 // Open returns the part of Count that is not acknowledged, or 0 after a quiet time.

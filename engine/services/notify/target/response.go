@@ -37,7 +37,10 @@ func OutcomeOf(err error) outbox.Outcome {
 // quotes only known phrases, because a body may contain the URL.
 func checkBody(body []byte, ping bool) error {
 	body = bytes.ToLower(bytes.TrimSpace(body))
-	var flags struct{ OK, Success *bool }
+	var flags struct {
+		OK      *bool `json:"ok"`
+		Success *bool `json:"success"`
+	}
 	err := json.Unmarshal(body, &flags)
 	if succeeded := cmp.Or(flags.OK, flags.Success); err == nil && succeeded != nil {
 		if !*succeeded {

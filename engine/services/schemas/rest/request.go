@@ -93,10 +93,11 @@ func (q *request) decode(into any) error {
 // schema reads a body with a schema.
 func (q *request) schema() (*v1.NewSchema, *subjects.Contract, error) {
 	var body struct {
-		Schema      *string
-		SchemaType  string
-		References  []v1.SchemaReference
-		ID, Version int32
+		Schema     *string              `json:"schema"`
+		SchemaType string               `json:"schemaType"`
+		References []v1.SchemaReference `json:"references"`
+		ID         int32                `json:"id"`
+		Version    int32                `json:"version"`
 		subjects.Contract
 	}
 	if err := q.decode(&body); err != nil {

@@ -66,7 +66,9 @@ func getMode(ctx context.Context, q *request) (any, error) {
 }
 
 func putMode(ctx context.Context, q *request) (any, error) {
-	var body struct{ Mode string }
+	var body struct {
+		Mode string `json:"mode"`
+	}
 	if err := q.decode(&body); err != nil {
 		return nil, err
 	}

@@ -11,21 +11,21 @@ import (
 
 // Lease is the network configuration granted to this machine.
 type Lease struct {
-	Address     netip.Prefix // invalid if the server sent only information
-	Routes      []Route
-	NameServers []netip.Addr
-	Search      []string // DNS search domains
-	TimeServers []netip.Addr
-	Server      netip.Addr // the server that granted the lease
-	Ends        time.Time  // wall-clock expiry, for use after a restart
+	Address     netip.Prefix `json:"Address"` // invalid if the server sent only information
+	Routes      []Route      `json:"Routes"`
+	NameServers []netip.Addr `json:"NameServers"`
+	Search      []string     `json:"Search"` // DNS search domains
+	TimeServers []netip.Addr `json:"TimeServers"`
+	Server      netip.Addr   `json:"Server"` // the server that granted the lease
+	Ends        time.Time    `json:"Ends"`   // wall-clock expiry, for use after a restart
 
 	renew, rebind, expire time.Duration // monotonic times
 }
 
 // Route is an IP route.
 type Route struct {
-	To  netip.Prefix // 0.0.0.0/0 or ::/0 for the default route
-	Via netip.Addr   // invalid for an on-link route
+	To  netip.Prefix `json:"To"`  // 0.0.0.0/0 or ::/0 for the default route
+	Via netip.Addr   `json:"Via"` // invalid for an on-link route
 }
 
 // At returns a copy of the lease for storage. It recomputes Ends, because the wall clock may have

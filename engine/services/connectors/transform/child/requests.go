@@ -34,11 +34,11 @@ type Outcome struct {
 
 // Summary describes the state of all partitions. steps.Group and steps.Survey explain its fields.
 type Summary struct {
-	Checksum uint32
-	Obsolete int64
-	Survey   []byte
-	Missing  []steps.Missing
-	Rounding []string
+	Checksum uint32          `json:"Checksum"`
+	Obsolete int64           `json:"Obsolete"`
+	Survey   []byte          `json:"Survey"`
+	Missing  []steps.Missing `json:"Missing"`
+	Rounding []string        `json:"Rounding"`
 }
 
 // ModelInfo describes a model.

@@ -196,7 +196,9 @@ func (c *Client) send(ctx context.Context, call steps.Call, method string, body 
 
 // explain quotes the protocol's error object, or else the start of the body.
 func (c *Client) explain(status int, body []byte) error {
-	var failure struct{ Error string }
+	var failure struct {
+		Error string `json:"error"`
+	}
 	if json.Unmarshal(body, &failure) != nil || failure.Error == "" {
 		failure.Error = string(body)
 	}

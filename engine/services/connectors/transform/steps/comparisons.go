@@ -28,13 +28,15 @@ const (
 // Mismatch is the first case in which a comparison had a string and a number as its operands.
 type Mismatch struct {
 	// Step is a title such as "step 1 (jq)".
-	Step string
+	Step string `json:"Step"`
 	// Expression is the comparison, and Corrected the same with a number in place of the string.
-	Expression, Corrected string
+	Expression string `json:"Expression"`
+	Corrected  string `json:"Corrected"`
 	// Text and Number are the operands, as JSON. Long ones are shortened.
-	Text, Number string
+	Text   string `json:"Text"`
+	Number string `json:"Number"`
 	// Ordered is false for == and !=.
-	Ordered bool
+	Ordered bool `json:"Ordered"`
 }
 
 func (m Mismatch) String() string {

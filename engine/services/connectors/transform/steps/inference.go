@@ -194,10 +194,10 @@ func (c *inferenceConfig) body(batch []*request) []byte {
 func splitResponse(body []byte, rows int) ([][]byte, error) {
 	var response struct {
 		Outputs []struct {
-			Name  string
-			Shape []int64
-			Data  any
-		}
+			Name  string  `json:"name"`
+			Shape []int64 `json:"shape"`
+			Data  any     `json:"data"`
+		} `json:"outputs"`
 	}
 	decoder := json.NewDecoder(strings.NewReader(strictJSON(string(body))))
 	decoder.UseNumber()

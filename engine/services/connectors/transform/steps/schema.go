@@ -32,11 +32,11 @@ const latestVersion = -1
 
 // SchemaQuery asks for a version of a subject, or without a subject for the schema that Ref names.
 type SchemaQuery struct {
-	Ref     schemafmt.Ref
-	Subject string
-	Version int32
+	Ref     schemafmt.Ref `json:"Ref"`
+	Subject string        `json:"Subject"`
+	Version int32         `json:"Version"`
 	// Unknown is UnknownAuto, UnknownWait or UnknownFail.
-	Unknown string
+	Unknown string `json:"Unknown"`
 }
 
 func (q SchemaQuery) String() string {
@@ -51,9 +51,9 @@ func (q SchemaQuery) String() string {
 
 // Schema is the result of a SchemaQuery.
 type Schema struct {
-	ID      int32
-	Source  schemafmt.Source
-	Version int32 // 0 without a subject
+	ID      int32            `json:"ID"`
+	Source  schemafmt.Source `json:"Source"`
+	Version int32            `json:"Version"` // 0 without a subject
 }
 
 // SchemaFinder returns a schema or ErrUnknownSchema. Any other error fails the call to the pipeline.

@@ -38,9 +38,10 @@ func expectAll(fields ...*field) (list []expected) {
 // Missing is a field that no record has had.
 type Missing struct {
 	// Step is a title such as "step 1 (window)", and Field a path such as ".a.b".
-	Step, Field string
+	Step  string `json:"Step"`
+	Field string `json:"Field"`
 	// Required is false for a jq expression, which may do without the field.
-	Required bool
+	Required bool `json:"Required"`
 }
 
 // Survey finds the fields that are never found, which are probably misspelled. The pipelines of all

@@ -1,4 +1,4 @@
-package main
+package source
 
 import (
 	"fmt"
@@ -24,7 +24,8 @@ func TestFaultsOfOnePlatform(t *testing.T) {
 		"linux/arm":     "overflows",
 		"windows/amd64": "undefined: b.Size",
 	} {
-		if got := fmt.Sprint(check(dir, platform)); !strings.Contains(got, want) {
+		_, err := Load(Config{Dir: dir, Platform: platform})
+		if got := fmt.Sprint(err); !strings.Contains(got, want) {
 			t.Errorf("%s: got %s, want %s", platform, got, want)
 		}
 	}
