@@ -89,7 +89,7 @@ func (c *Config) cleanAddresses() error {
 			return nil, fmt.Errorf("%s: %w", name, err)
 		}
 		if path != "" {
-			c.Unkept = append(c.Unkept, Unkept{name, "the path " + path + " is ignored, because only clients use a chroot"})
+			c.Ignored = append(c.Ignored, IgnoredSetting{name, "the path " + path + " is ignored, because only clients use a chroot"})
 		}
 		return list, nil
 	}

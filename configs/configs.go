@@ -71,11 +71,11 @@ type Config struct {
 	// join secret. Empty means the address from which this node connects to them. A new node replaces
 	// the offline member that has the same LinkAdvertise.
 	LinkAdvertise string `toml:"link-advertise"`
-	// Box is this node's number: its position in the Join list, starting at 1. If Box is 0, the
+	// NodeID is this node's number: its position in the Join list, starting at 1. If NodeID is 0, the
 	// node finds its position itself, as the Join entry that has an address of this machine and the
 	// port of LinkListen.
-	Box int `toml:"box"`
-	// Node is an alias of Box.
+	NodeID int `toml:"box"`
+	// Node is an alias of NodeID.
 	Node int `toml:"node"`
 	// SecretFile is the path of a file with the cluster's join secret, as printed by `cairn cluster
 	// secret`. A machine without a cluster then looks for a cluster with that secret, on the LAN
@@ -95,11 +95,11 @@ type Config struct {
 	// SkipBusyPorts lets the node start even if another program is using one of its client ports.
 	// The node leaves that listener closed, and opens it once the port is free.
 	SkipBusyPorts bool `toml:"skip-busy-ports"`
-	// HeedSettings matters only for a data directory that was created by cairn's first release.
+	// EnforceSettings matters only for a data directory that was created by cairn's first release.
 	// That release accepted some settings but ignored them, and by default later releases keep
-	// ignoring them on such a directory. If HeedSettings is true, the node instead applies every
+	// ignoring them on such a directory. If EnforceSettings is true, the node instead applies every
 	// setting, or refuses to start if it cannot.
-	HeedSettings bool `toml:"heed-settings"`
+	EnforceSettings bool `toml:"heed-settings"`
 	// PublicMetrics serves /metrics without authentication. Otherwise /metrics requires a login
 	// once the cluster has users.
 	PublicMetrics bool `toml:"public-metrics"`
@@ -129,8 +129,8 @@ type Config struct {
 	// Connector holds a table of settings for each connector, such as [connector.cloud].
 	Connector any `toml:"connector"`
 
-	// Unkept lists the ignored settings: those that are set but have no effect. Finish fills it in.
-	Unkept []Unkept `toml:"-"`
+	// Ignored lists the ignored settings: those that are set but have no effect. Finish fills it in.
+	Ignored []IgnoredSetting `toml:"-"`
 
 	origins
 }
@@ -180,7 +180,7 @@ func (c *Config) strings() map[string]*string {
 func (c *Config) switches() map[string]*bool {
 	return map[string]*bool{
 		"lan": &c.Lan, "linearizable-reads": &c.LinearizableReads, "require-data": &c.RequireData, "skip-busy-ports": &c.SkipBusyPorts,
-		"public-metrics": &c.PublicMetrics, "heed-settings": &c.HeedSettings, "witness": &c.Witness, "kafka-variables": &c.KafkaVariables,
+		"public-metrics": &c.PublicMetrics, "heed-settings": &c.EnforceSettings, "witness": &c.Witness, "kafka-variables": &c.KafkaVariables,
 	}
 }
 
@@ -215,7 +215,7 @@ func (c *Config) Set(name, value string) error {
 		if err != nil {
 			return fmt.Errorf("%s is %q, want this node's position in join, starting at 1", name, value)
 		}
-		c.Box, c.given["box"] = n, true
+		c.NodeID, c.given["box"] = n, true
 		return nil
 	}
 	if name == "expect" {
@@ -320,14 +320,16 @@ func (c *Config) Finish() error {
 	return err
 }
 
-// AsksLogin reports whether a listener requires authentication by default. The argument is the name
+// RequiresLogin reports whether a listener requires authentication by default. The argument is the name
 // of the listener's setting, such as "kafka-listen". The result is true if all of these hold:
 //
 //   - Lan is set, so the listener is open to the network.
 //   - SecretFile is set, so the machine forms its cluster automatically. Such machines are usually
 //     unattended, and their network may be untrusted.
 //   - The operator has not set the listener's address explicitly.
-func (c *Config) AsksLogin(name string) bool { return c.Lan && c.SecretFile != "" && !c.given[name] }
+func (c *Config) RequiresLogin(name string) bool {
+	return c.Lan && c.SecretFile != "" && !c.given[name]
+}
 
 // JoinMax is the maximum number of nodes of a cluster.
 const JoinMax = 254
@@ -349,8 +351,8 @@ func (c *Config) checkJoin() error {
 		return errors.New("join and zoo-cfg both define the cluster's members: set only one of them")
 	case len(c.Join) > JoinMax:
 		return fmt.Errorf("join lists %d nodes, but a cluster can have at most %d", len(c.Join), JoinMax)
-	case c.Box < 0 || c.Box > len(c.Join) || c.given["box"] && c.Box == 0:
-		return fmt.Errorf("node is %d, want a position in join from 1 to %d", c.Box, len(c.Join))
+	case c.NodeID < 0 || c.NodeID > len(c.Join) || c.given["box"] && c.NodeID == 0:
+		return fmt.Errorf("node is %d, want a position in join from 1 to %d", c.NodeID, len(c.Join))
 	case c.LinkListen == "":
 		return errors.New("link-listen is empty, but the other nodes of the cluster must be able to reach this node")
 	}
@@ -370,7 +372,7 @@ func (c *Config) checkSecret() error {
 		return fmt.Errorf("link-advertise is %q, want host:port with a host and a nonzero port that other nodes can connect to", c.LinkAdvertise)
 	case c.ZooCfg != "":
 		return errors.New("secret-file and zoo-cfg both define the cluster's members: set only one of them")
-	case c.given["box"] && (c.Box < 1 || c.Box > len(c.Join)):
+	case c.given["box"] && (c.NodeID < 1 || c.NodeID > len(c.Join)):
 		return ErrNodeWithSecret
 	case c.Expect < 0 || c.Expect > JoinMax:
 		return fmt.Errorf("expect is %d, want the initial number of machines in the cluster, at most %d", c.Expect, JoinMax)

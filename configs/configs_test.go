@@ -91,7 +91,7 @@ func TestBadInputSaysWhatToDo(t *testing.T) {
 	}
 }
 
-// A Service named cairn is no setting of the box that serves it.
+// A Service named cairn is no setting of the node that serves it.
 func TestVariablesOfKubernetesAreSkipped(t *testing.T) {
 	for _, name := range []string{
 		"CAIRN_SERVICE_HOST", "CAIRN_SERVICE_PORT", "CAIRN_SERVICE_PORT_KAFKA", "CAIRN_PORT", "CAIRN_PORT_9092_TCP",
@@ -142,7 +142,7 @@ func TestAddressesAsPeopleHaveThem(t *testing.T) {
 	if err := errors.Join(one.ReadFile(file(t, "join = \"a:9601, b:9601,\"")), one.Finish()); err != nil || strings.Join(one.Join, " ") != "a:9601 b:9601" {
 		t.Errorf("one text: %v %v", one.Join, err)
 	}
-	if strings.Join(c.Join, " ") != "a:9601 b:9601" || c.HTTPListen != "127.0.0.1:9600" || c.KafkaListen != "127.0.0.1:9092" || len(c.Unkept) != 1 {
+	if strings.Join(c.Join, " ") != "a:9601 b:9601" || c.HTTPListen != "127.0.0.1:9600" || c.KafkaListen != "127.0.0.1:9092" || len(c.Ignored) != 1 {
 		t.Errorf("%+v", c)
 	}
 }
@@ -179,7 +179,7 @@ func TestSettingsThatOthersLeaveWithoutEffect(t *testing.T) {
 			t.Fatal(err)
 		}
 		var names []string
-		for _, u := range c.Unkept {
+		for _, u := range c.Ignored {
 			names = append(names, u.Name)
 		}
 		if got := strings.Join(names, " "); got != want {
@@ -197,18 +197,18 @@ func TestMemoryBytes(t *testing.T) {
 	}
 }
 
-// A node's number is said as node or as box, in every place.
+// A node's number is said as node or as node, in every place.
 func TestNodeIsAnotherNameOfBox(t *testing.T) {
 	const join = "join = [\"a:1\", \"b:1\", \"c:1\"]\n"
 	for _, text := range []string{"node = 2\n", "box = 2\n"} {
 		c := Defaults()
-		if err := errors.Join(c.ReadFile(file(t, join+text)), c.Finish()); err != nil || c.Box != 2 || !c.Given("box") {
-			t.Errorf("%s: %d %v", text, c.Box, err)
+		if err := errors.Join(c.ReadFile(file(t, join+text)), c.Finish()); err != nil || c.NodeID != 2 || !c.Given("box") {
+			t.Errorf("%s: %d %v", text, c.NodeID, err)
 		}
 	}
 	c := Defaults()
-	if err := errors.Join(c.ReadEnvironment([]string{"CAIRN_NODE=3", "CAIRN_JOIN=a:1,b:1,c:1"}), c.Finish()); err != nil || c.Box != 3 {
-		t.Errorf("CAIRN_NODE: %d %v", c.Box, err)
+	if err := errors.Join(c.ReadEnvironment([]string{"CAIRN_NODE=3", "CAIRN_JOIN=a:1,b:1,c:1"}), c.Finish()); err != nil || c.NodeID != 3 {
+		t.Errorf("CAIRN_NODE: %d %v", c.NodeID, err)
 	}
 	if err := c.Set("node", "two"); err == nil || !strings.Contains(err.Error(), "node is \"two\"") {
 		t.Error(err)

@@ -1,19 +1,19 @@
 package configs
 
-// Unkept describes a setting that the user has configured but that is ignored, in whole or in part.
-type Unkept struct{ Name, Why string }
+// IgnoredSetting describes a setting that the user has configured but that is ignored, in whole or in part.
+type IgnoredSetting struct{ Name, Why string }
 
-// findIgnored adds to c.Unkept each setting that has no effect because of another setting.
+// findIgnored adds to c.Ignored each setting that has no effect because of another setting.
 func (c *Config) findIgnored() {
 	const (
-		fileSays  = "the zoo.cfg file determines the protocols and listen addresses"
+		setByFile = "the zoo.cfg file determines the protocols and listen addresses"
 		noKafka   = "Kafka is not served"
 		noClients = "ZooKeeper is not served"
 	)
 	without := func(why string, names ...string) {
 		for _, name := range names {
 			if c.given[name] {
-				c.Unkept = append(c.Unkept, Unkept{name, why})
+				c.Ignored = append(c.Ignored, IgnoredSetting{name, why})
 			}
 		}
 	}
@@ -22,7 +22,7 @@ func (c *Config) findIgnored() {
 	}
 	switch {
 	case c.ZooCfg != "":
-		without(fileSays, "lan", "roles")
+		without(setByFile, "lan", "roles")
 		if !c.ServesKafkaBesideZooCfg() {
 			without("with zoo-cfg, Kafka is served only if kafka-listen is set", "kafka-advertise", "kafka")
 		}

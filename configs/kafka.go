@@ -15,7 +15,7 @@ import (
 // whether unsupported settings are rejected (Strict).
 func (c *Config) KafkaStartup() (settings.Startup, error) {
 	values, err := c.KafkaSettings()
-	s := settings.Startup{Listen: c.KafkaListen, ListenChosen: c.Given("kafka-listen"), Secure: c.AsksLogin("kafka-listen"), Settings: values}
+	s := settings.Startup{Listen: c.KafkaListen, ListenChosen: c.Given("kafka-listen"), Secure: c.RequiresLogin("kafka-listen"), Settings: values}
 	if err != nil || c.KafkaAdvertise == "" {
 		return s, err
 	}

@@ -84,10 +84,10 @@ func (c *Config) readKafkaSources() error {
 		if strings.Contains(c.variables[name], "java.security.auth.login.config") {
 			why = "cairn reads no JAAS file, so create its users with `cairn user create`"
 		}
-		c.Unkept = append(c.Unkept, Unkept{name, why})
+		c.Ignored = append(c.Ignored, IgnoredSetting{name, why})
 	}
 	for _, name := range disabled {
-		c.Unkept = append(c.Unkept, Unkept{name, "set CAIRN_KAFKA_VARIABLES=true to apply Kafka's variables"})
+		c.Ignored = append(c.Ignored, IgnoredSetting{name, "set CAIRN_KAFKA_VARIABLES=true to apply Kafka's variables"})
 	}
 	return nil
 }
@@ -114,7 +114,7 @@ func (c *Config) withKafkaSources(table map[string]string) map[string]string {
 		maps.Copy(all, from)
 	}
 	switch advertised := c.fromVariables["advertised.listeners"]; {
-	case all["listeners"]+all["host.name"]+all["port"] != "" || c.given["kafka-listen"] || c.AsksLogin("kafka-listen"):
+	case all["listeners"]+all["host.name"]+all["port"] != "" || c.given["kafka-listen"] || c.RequiresLogin("kafka-listen"):
 	case advertised != "": // as in the images of Apache and Confluent
 		all["listeners"] = advertisedHost.ReplaceAllString(advertised, "://:")
 	case c.ServerProperties != "": // Kafka's default

@@ -27,7 +27,7 @@ func TestKafkaSources(t *testing.T) {
 		err := errors.Join(os.WriteFile(name, []byte(c.file), 0o600), cfg.read("[kafka]\n"+c.table), cfg.ReadEnvironment(strings.Fields(c.variables)), cfg.Finish())
 		got, _ := cfg.KafkaSettings()
 		ignored := ""
-		for _, u := range cfg.Unkept {
+		for _, u := range cfg.Ignored {
 			ignored += u.Name
 		}
 		if err != nil || fmt.Sprint(got) != "map["+c.want+"]" || ignored != c.ignored {

@@ -33,9 +33,9 @@ func (c *Config) ServesKafka() bool {
 	return c.HasRole(RoleKafka) && c.KafkaListen != "" && !c.Witness
 }
 
-// MQTTAsksLogin reports whether MQTT clients must authenticate even without a security policy.
-// Unlike in AsksLogin, an explicit address makes no difference, because MQTT has no default one.
-func (c *Config) MQTTAsksLogin() bool {
+// MQTTRequiresLogin reports whether MQTT clients must authenticate even without a security policy.
+// Unlike in RequiresLogin, an explicit address makes no difference, because MQTT has no default one.
+func (c *Config) MQTTRequiresLogin() bool {
 	return c.MQTTLogin == "required" || c.MQTTLogin == "" && c.Lan && c.SecretFile != ""
 }
 

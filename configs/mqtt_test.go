@@ -32,7 +32,7 @@ func TestMQTTSettings(t *testing.T) {
 		c := Defaults()
 		err := cmp.Or(c.read(file), c.Finish())
 		keepAlive, _ := c.MQTTKeepAlive()
-		got := fmt.Sprint(c.MQTTListen, c.MQTTAsksLogin(), keepAlive, c.MQTTOrigins, c.Unkept)
+		got := fmt.Sprint(c.MQTTListen, c.MQTTRequiresLogin(), keepAlive, c.MQTTOrigins, c.Ignored)
 		if err != nil {
 			got = err.Error()
 		}

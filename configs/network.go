@@ -31,7 +31,7 @@ func WithNetwork(file []byte, n status.Network) (string, error) {
 			setList(card, "gateways", i.Gateways)
 			setList(card, "name-servers", i.NameServers)
 			takeKey(card, "dhcp")
-			if i.DHCP != (settings.Addressing{Addresses: i.Addresses}).AsksDHCP() {
+			if i.DHCP != (settings.Addressing{Addresses: i.Addresses}).UsesDHCP() {
 				card["dhcp"] = i.DHCP
 			}
 		}

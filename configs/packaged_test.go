@@ -40,15 +40,15 @@ func TestThePackagedSettingsAreWhole(t *testing.T) {
 		}
 	}
 
-	said := filepath.Join(t.TempDir(), "cairn.toml")
-	if err := os.WriteFile(said, []byte(defaults.String()), 0o600); err != nil {
+	reported := filepath.Join(t.TempDir(), "cairn.toml")
+	if err := os.WriteFile(reported, []byte(defaults.String()), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	asIs, uncommented, plain := Defaults(), Defaults(), Defaults()
 	if err := errors.Join(asIs.ReadFile(file), asIs.Finish()); err != nil {
 		t.Error(err)
 	}
-	if err := errors.Join(uncommented.ReadFile(said), uncommented.Finish(), plain.Finish()); err != nil {
+	if err := errors.Join(uncommented.ReadFile(reported), uncommented.Finish(), plain.Finish()); err != nil {
 		t.Fatalf("%v:\n%s", err, &defaults)
 	}
 	is, want := reflect.ValueOf(uncommented), reflect.ValueOf(plain)

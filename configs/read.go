@@ -74,7 +74,7 @@ func (c *Config) read(text string) error {
 	for key := range all {
 		c.given[strings.ToLower(key)] = true
 		if strings.EqualFold(key, "node") {
-			c.Box, c.given["box"] = c.Node, true
+			c.NodeID, c.given["box"] = c.Node, true
 		}
 	}
 	_, err = c.ConnectorSettings()

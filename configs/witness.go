@@ -21,7 +21,7 @@ func (c *Config) finishWitness() error {
 		{"mqtt-listen", len(c.MQTTListen) > 0}, {"schema-registry-listen", c.SchemaRegistryListen != ""},
 	} {
 		if s.set {
-			c.Unkept = append(c.Unkept, Unkept{s.name, "this node is a witness"})
+			c.Ignored = append(c.Ignored, IgnoredSetting{s.name, "this node is a witness"})
 		}
 	}
 	c.Connector, c.FloatingIP, c.MQTTListen, c.SchemaRegistryListen = nil, "", nil, ""

@@ -19,7 +19,7 @@ func TestWitnessSettings(t *testing.T) {
 		}
 		err := c.Finish()
 		var ignored []string
-		for _, u := range c.Unkept {
+		for _, u := range c.Ignored {
 			ignored = append(ignored, u.Name)
 		}
 		connectors, _ := c.ConnectorSettings()

@@ -37,7 +37,7 @@ func TestDeprecatedServe(t *testing.T) {
 		t.Fatal(err)
 	}
 	hello := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "hello") })
-	c := console.Serve(listener, []console.Section{{Path: "/hello", Handler: hello}}) //nolint:staticcheck // under test
+	c := httpserver.Serve(listener, []httpserver.Section{{Path: "/hello", Handler: hello}}) //nolint:staticcheck // under test
 	defer c.Close()
 	resp, err := http.Get("http://" + listener.Addr().String() + "/hello")
 	if err != nil {

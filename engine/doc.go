@@ -319,7 +319,7 @@
 //	disk stalls, withdrawn roles     diskguard.Guard           Stalls
 //	faulty links, stalled writes     linkguard.Guard           Facts
 //	connections between nodes        link.Link                 -
-//	promises made during bootstrap   lobby.Lobby               -
+//	promises made during bootstrap   bootstrap.Phase               -
 //
 // The sections below refer to code as file:function, with paths relative to engine, engine/broker
 // or engine/ensemble.
@@ -423,7 +423,7 @@
 //
 //  1. On a SASL listener, only ApiVersions, SaslHandshake and SaslAuthenticate are accepted until
 //     the client has authenticated (kafkaserver/login.go:checkAuthenticated).
-//  2. Package access looks up the user under /cairn/secret in the tree, and verifies the password
+//  2. Package auth looks up the user under /cairn/secret in the tree, and verifies the password
 //     or its proof (access/login.go). After too many failed logins, it rejects the attempt whatever
 //     the result (access/loginlimiter.go:settle).
 //  3. The connection remembers its principal. When a user is deleted, the server closes that user's
@@ -574,7 +574,7 @@
 // # Bootstrapping a cluster
 //
 //  1. A node that has a join secret but no cluster waits (control/cluster/bootstrap.go:Bootstrap,
-//     package lobby). It searches for other nodes on the LAN and at the configured addresses, and
+//     package bootstrap). It searches for other nodes on the LAN and at the configured addresses, and
 //     exchanges its status with them.
 //  2. The nodes agree on a set of initial members, or on an existing cluster to join
 //     (formation/bootstrap.go). When a node promises to support a set, it saves that promise in
@@ -684,7 +684,7 @@
 //	Founding, Forming       bootstrap
 //	Grave                   fatal, of an ignored setting
 //	Heed                    enforce
-//	Place                   a node's membership record; in door.Places, a connection slot
+//	Place                   a node's membership record; in listen.Slots, a connection slot
 //	Room                    a component, a subtree, or free space
 //	Seldom                  rate-limited logging
 //	Stranger                an unauthenticated connection

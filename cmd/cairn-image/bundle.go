@@ -75,7 +75,7 @@ func signUpdate(out io.Writer, path, update string, names []string) error {
 // renamed so that they can be installed into either A/B slot.
 func ofVersion(l disk.Layout) (files []bundle.Source) {
 	for _, f := range l.Boot {
-		name, raspberry := strings.CutPrefix(f.Name, slot.Tryboot{}.Place(slot.A))
+		name, raspberry := strings.CutPrefix(f.Name, slot.Tryboot{}.StagingPath(slot.A))
 		if f.Name == unifiedName {
 			name = "cairn.efi"
 		} else if !raspberry {

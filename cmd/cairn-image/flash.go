@@ -213,12 +213,12 @@ func (f *flasher) confirm(d flash.Disk) error {
 	} else {
 		f.printf("Is this the right disk? %s: %s.\n%s To continue, type its path, size and model exactly as shown: ", d, doubt, loss)
 	}
-	answer, err := bufio.NewReader(f.in).ReadString('\n')
+	reply, err := bufio.NewReader(f.in).ReadString('\n')
 	if err != nil && err != io.EOF {
 		return err
 	}
-	answer = strings.TrimSpace(answer)
-	if doubt == "" && (strings.EqualFold(answer, "y") || strings.EqualFold(answer, "yes")) || doubt != "" && answer == d.String() {
+	reply = strings.TrimSpace(reply)
+	if doubt == "" && (strings.EqualFold(reply, "y") || strings.EqualFold(reply, "yes")) || doubt != "" && reply == d.String() {
 		return nil
 	}
 	return errNothingWritten

@@ -18,16 +18,16 @@ import (
 
 // desk is a computer with two disks, which are files.
 type desk struct {
-	disks []flash.Disk
-	dir   string
-	asked int // how often the disks were listed
-	swap  bool
+	disks     []flash.Disk
+	dir       string
+	requested int // how often the disks were listed
+	swap      bool
 }
 
 func (d *desk) Disks() ([]flash.Disk, error) {
-	d.asked++
+	d.requested++
 	disks := append([]flash.Disk(nil), d.disks...)
-	if d.swap && d.asked > 1 {
+	if d.swap && d.requested > 1 {
 		disks[0].Model = "Another Card"
 	}
 	return disks, nil

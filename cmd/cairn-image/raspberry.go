@@ -75,11 +75,11 @@ func raspberryPi(b board, packages string, s *system, _, cmdline string) ([]fat.
 	if len(s.trees) == 0 {
 		return nil, errors.New("the kernel package has no device trees for a Raspberry Pi")
 	}
-	place := slot.Tryboot{}.Place(slot.A)
+	staged := slot.Tryboot{}.StagingPath(slot.A)
 	files := []fat.File{
-		{Name: place + "kernel8.img", Data: s.kernel},
-		{Name: place + "initramfs.img", Data: s.initrd},
-		{Name: place + "cmdline.txt", Data: []byte(cmdline + "\n")},
+		{Name: staged + "kernel8.img", Data: s.kernel},
+		{Name: staged + "initramfs.img", Data: s.initrd},
+		{Name: staged + "cmdline.txt", Data: []byte(cmdline + "\n")},
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.trees)) {
 		if name == pi5Tree && s.trees[pi5D0Tree] == nil {
@@ -92,9 +92,9 @@ func raspberryPi(b board, packages string, s *system, _, cmdline string) ([]fat.
 		if err != nil {
 			return nil, fmt.Errorf("device tree %s: %w", name, err)
 		}
-		files = append(files, fat.File{Name: place + name, Data: tree})
+		files = append(files, fat.File{Name: staged + name, Data: tree})
 		if other := raspberryTrees[name]; other != "" {
-			files = append(files, fat.File{Name: place + other, Data: tree})
+			files = append(files, fat.File{Name: staged + other, Data: tree})
 		}
 	}
 	overlays, err := raspberryOverlays(s.trees)
@@ -102,7 +102,7 @@ func raspberryPi(b board, packages string, s *system, _, cmdline string) ([]fat.
 		return nil, err
 	}
 	for _, name := range slices.Sorted(maps.Keys(overlays)) {
-		files = append(files, fat.File{Name: place + "overlays/" + name, Data: overlays[name]})
+		files = append(files, fat.File{Name: staged + "overlays/" + name, Data: overlays[name]})
 	}
 
 	const licence = "usr/share/doc/raspi-firmware/copyright"

@@ -118,7 +118,7 @@ func TestRaspberryPiImage(t *testing.T) {
 	if len(want) > 0 {
 		t.Errorf("missing: %v", slices.Sorted(maps.Keys(want)))
 	}
-	if s := (slot.Tryboot{}).Standings(files); s[slot.A] != slot.Proven || s[slot.B] != slot.Empty {
+	if s := (slot.Tryboot{}).States(files); s[slot.A] != slot.Proven || s[slot.B] != slot.Empty {
 		t.Errorf("slots stand as %v", s)
 	}
 	if steps := (slot.Tryboot{}).Set(files, slot.B, slot.Trying); len(steps) != 1 {

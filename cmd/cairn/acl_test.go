@@ -9,12 +9,12 @@ import (
 
 // ACLs are made, listed and removed on the machine of a node, and by admins.
 func TestACLs(t *testing.T) {
-	s := serveBox(t, map[string]string{"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer"})
+	s := serveNode(t, map[string]string{"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer"})
 	t.Setenv("CAIRN_DATA", s.data) // where the commands find its socket
 	for _, step := range []struct {
-		line string
-		code int
-		says string
+		line    string
+		code    int
+		reports string
 	}{
 		{"acl list", cli.ExitOK, "OPERATION"},
 		{"cluster ca", cli.ExitOK, "BEGIN CERTIFICATE"}, // before there is a user, or a listener that needs it
@@ -39,8 +39,8 @@ func TestACLs(t *testing.T) {
 		{"acl list --bootstrap " + s.at["kafka"].String(), cli.ExitFailed, "ask an admin to grant the permission"},
 	} {
 		got := cairn("", strings.Fields(step.line)...)
-		if got.code != step.code || !strings.Contains(got.out+got.errs, step.says) {
-			t.Errorf("%s: %d\n%s%s\nwant %d, %q", step.line, got.code, got.out, got.errs, step.code, step.says)
+		if got.code != step.code || !strings.Contains(got.out+got.errs, step.reports) {
+			t.Errorf("%s: %d\n%s%s\nwant %d, %q", step.line, got.code, got.out, got.errs, step.code, step.reports)
 		}
 	}
 }

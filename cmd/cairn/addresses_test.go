@@ -13,7 +13,7 @@ import (
 
 // Connect strings work as people have them from ZooKeeper's clients, browsers and other files.
 func TestAddressesAsPeopleHaveThem(t *testing.T) {
-	s := serveBox(t)
+	s := serveNode(t)
 	kafka, zoo, web := s.at["kafka"].String(), s.at["zookeeper"].String(), s.at["http"].String()
 	nobody, err := loopback.Address()
 	if err != nil {
@@ -61,14 +61,14 @@ func TestLocalNamesWorkEverywhere(t *testing.T) {
 		t.Fatal(err)
 	}
 	name, _, _ = strings.Cut(name, ".")
-	s := serveBox(t)
-	at := func(door string) string { // the listeners are on loopback, and the name stands for another address
+	s := serveNode(t)
+	at := func(listener string) string { // the listeners are on loopback, and the name stands for another address
 		l, err := net.Listen("tcp", "192.0.2.1:0")
 		if err != nil {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { _ = l.Close() })
-		go forward(l, s.at[door].String())
+		go forward(l, s.at[listener].String())
 		_, port, _ := net.SplitHostPort(l.Addr().String())
 		return name + ".local:" + port
 	}

@@ -13,7 +13,7 @@ import (
 
 func TestOneAddressForAllProtocols(t *testing.T) {
 	withoutContexts(t)
-	named, other := serveBox(t), serveBox(t)
+	named, other := serveNode(t), serveNode(t)
 	for _, flag := range []string{"bootstrap", "http", "servers"} {
 		t.Setenv(cli.VariableOf(flag), other.address(flag))
 	}

@@ -13,7 +13,7 @@ import (
 )
 
 func testSettings(_ *testing.T, s *testNode) {
-	s.tell([]step{
+	s.report([]step{
 		{line: "broker list", out: []string{"1 127.0.0.1"}},
 		{line: "broker alter --config log.segment.bytes=100MiB --config log.retention.ms=30d", out: []string{"Changed 2 settings of all brokers."}},
 		{line: "broker alter 1 --config log.retention.ms=20d --json", out: []string{`"broker":"1"`}},
@@ -38,10 +38,10 @@ func testSettings(_ *testing.T, s *testNode) {
 }
 
 func testTransactions(t *testing.T, s *testNode) {
-	s.tell([]step{{line: "topic create ledger"}})
+	s.report([]step{{line: "topic create ledger"}})
 	producer := s.client(kgo.TransactionalID("billing"))
 	s.begin(producer, "ledger", "uncommitted")
-	s.tell([]step{
+	s.report([]step{
 		{line: "produce ledger after"},
 		{line: "transaction list --open", out: []string{"billing Ongoing"}},
 		{line: "txn describe billing --json", out: []string{`"partitions":["ledger-0"]`, `"state":"Ongoing"`}},
@@ -51,7 +51,7 @@ func testTransactions(t *testing.T, s *testNode) {
 	})
 	s.exactly(t, "transaction hanging ledger --json", "")
 	s.exactly(t, "consume ledger -e --committed", "")
-	s.tell([]step{{line: "transaction abort billing"}, {line: "transaction abort billing", code: cli.ExitFailed, errs: "no transaction to abort"}})
+	s.report([]step{{line: "transaction abort billing"}, {line: "transaction abort billing", code: cli.ExitFailed, errs: "no transaction to abort"}})
 	s.exactly(t, "consume ledger --from start --max 1 --committed", "after\n")
 	if err := producer.EndTransaction(t.Context(), kgo.TryCommit); err == nil {
 		t.Error("the fenced producer has committed")
@@ -60,7 +60,7 @@ func testTransactions(t *testing.T, s *testNode) {
 
 func testZnodeACLs(_ *testing.T, s *testNode) {
 	anna := zk.DigestACL(zk.PermAll, "anna", "secret")[0].ID
-	s.tell([]step{
+	s.report([]step{
 		{line: "zk create /app/a/b x -p"},
 		{line: "zk set-acl /app digest:" + anna + ":cdrwa -r", out: []string{"3 znodes"}},
 		{line: "zk get /app/a/b", code: cli.ExitFailed, errs: "not authenticated"},
@@ -79,12 +79,12 @@ func TestAbortAHangingTransaction(t *testing.T) {
 		t.Skip("needs a node of its own")
 	}
 	t.Parallel()
-	s := serveBox(t, map[string]string{"transaction.state.log.num.partitions": "1"})
-	s.tell([]step{{line: "topic create t"}})
+	s := serveNode(t, map[string]string{"transaction.state.log.num.partitions": "1"})
+	s.report([]step{{line: "topic create t"}})
 	s.begin(s.client(kgo.TransactionalID("lost"), kgo.TransactionTimeout(10*time.Minute)), "t", "uncommitted")
-	s.tell([]step{{line: "produce t after"}, {line: "topic delete __transaction_state"}})
+	s.report([]step{{line: "produce t after"}, {line: "topic delete __transaction_state"}})
 	(&member{kafka: s.at["kafka"].String()}).until(t, "transaction hanging t --json", `"start_offset":0,"topic":"t"`)
-	s.tell([]step{{line: "transaction abort --topic t --partition 0 --start-offset 0", out: []string{"Aborted"}}})
+	s.report([]step{{line: "transaction abort --topic t --partition 0 --start-offset 0", out: []string{"Aborted"}}})
 	s.exactly(t, "consume t --from start --max 1 --committed", "after\n")
 	s.exactly(t, "transaction hanging --json", "")
 }
@@ -131,10 +131,10 @@ func TestChangeReplicas(t *testing.T) {
 
 func TestRiskyTopicChanges(t *testing.T) {
 	const models = "__cairn_transform_models"
-	s := serveBox(t)
+	s := serveNode(t)
 	s.onSocket(cli.ExitOK, "", "topic create "+models)
 	s.onSocket(cli.ExitFailed, "cairn model delete", "topic delete "+models)
-	s.tell([]step{
+	s.report([]step{
 		{line: "topic describe " + models, out: []string{"PARTITION"}},
 		{line: "consume -e " + models},
 		{line: "topic delete --discard-transform-state " + models},

@@ -40,13 +40,13 @@ func TestProduceWaitsForASlowTopicCreation(t *testing.T) {
 	fs := &stallingFS{FS: vfs.OS()}
 	s := serveOn(t, fs)
 	fs.until.Store(new(time.Now().Add(3 * time.Second)))
-	s.tell([]step{{line: "produce new a b", errs: "2 records acknowledged"}})
+	s.report([]step{{line: "produce new a b", errs: "2 records acknowledged"}})
 	s.exactly(t, "consume new --from start --max 2", "a\nb\n")
 }
 
 func TestProduceWithoutRecordsCreatesNoTopic(t *testing.T) {
 	t.Parallel()
-	serveBox(t).tell([]step{
+	serveNode(t).report([]step{
 		{line: "produce new", errs: "0 records acknowledged"},
 		{line: "topic create new", out: []string{"Created topic new"}},
 	})
@@ -54,7 +54,7 @@ func TestProduceWithoutRecordsCreatesNoTopic(t *testing.T) {
 
 func TestProduceSaysThatAutomaticCreationIsOff(t *testing.T) {
 	t.Parallel()
-	serveBox(t, map[string]string{"auto.create.topics.enable": "false"}).tell([]step{
+	serveNode(t, map[string]string{"auto.create.topics.enable": "false"}).report([]step{
 		{line: "produce new a", code: cli.ExitFailed, errs: "auto.create.topics.enable is false"},
 		{line: "topic create new"},
 		{line: "produce new a", errs: "1 record acknowledged"},

@@ -21,10 +21,10 @@ import (
 const zooKeeperData = "../../engine/ensemble/dump/testdata/3.9.5"
 
 func TestBackupAndRestore(t *testing.T) {
-	s := serveBox(t)
+	s := serveNode(t)
 	dir := t.TempDir()
 	file, export := filepath.Join(dir, "tree"), filepath.Join(dir, "zookeeper")
-	s.tell([]step{
+	s.report([]step{
 		{line: "zk create /app one"},
 		{line: "backup --to " + file, out: []string{"4 znodes", "Skipped 0 ephemeral znodes."}, errs: "no topics, records or group offsets; `cairn backup --all`"},
 		{line: "zk set /app two"},
@@ -50,7 +50,7 @@ func TestBackupAndRestore(t *testing.T) {
 	if err != nil || len(snapshots) != 1 {
 		t.Fatalf("%v, %v", snapshots, err)
 	}
-	s.tell([]step{{line: "restore " + snapshots[0], out: []string{"Restored 4 znodes"}}})
+	s.report([]step{{line: "restore " + snapshots[0], out: []string{"Restored 4 znodes"}}})
 	// A file that is cut or damaged is refused, and nothing is changed; one that is there stays
 	// until a new one is whole.
 	whole, err := os.ReadFile(file)
@@ -61,7 +61,7 @@ func TestBackupAndRestore(t *testing.T) {
 	if err := os.WriteFile(short, whole[:len(whole)-10], 0o600); err != nil {
 		t.Fatal(err)
 	}
-	s.tell([]step{
+	s.report([]step{
 		{line: "restore " + short, code: cli.ExitFailed, errs: "truncated frame"},
 		{line: "zk get /app", out: []string{"one"}},
 	})
@@ -83,7 +83,7 @@ func TestBackupAndRestore(t *testing.T) {
 		}
 	}
 	beyond := filepath.Join(dir, "beyond")
-	if err := vfs.ReplaceFile(vfs.OS(), beyond, func(w io.Writer) error { return carry.Write(w, large) }); err != nil {
+	if err := vfs.ReplaceFile(vfs.OS(), beyond, func(w io.Writer) error { return dump.Write(w, large) }); err != nil {
 		t.Fatal(err)
 	}
 	if r := cairn("", "restore", "--data", data, "--memory", "64MiB", beyond); r.code != cli.ExitFailed || !strings.Contains(r.errs, "up to 16 MiB of znodes: raise --memory") {
@@ -105,9 +105,9 @@ func TestBackupAndRestore(t *testing.T) {
 
 // Who may not is told what it takes.
 func TestBackupOfAClosedTree(t *testing.T) {
-	s := serveBox(t)
+	s := serveNode(t)
 	file := filepath.Join(t.TempDir(), "tree")
-	s.tell([]step{{line: "zk create /app one"}})
+	s.report([]step{{line: "zk create /app one"}})
 	conn, _, err := zk.Connect([]string{s.at["zookeeper"].String()}, 10*time.Second, zk.WithLogger(log.New(io.Discard, "", 0)))
 	if err != nil {
 		t.Fatal(err)
@@ -119,7 +119,7 @@ func TestBackupOfAClosedTree(t *testing.T) {
 	if _, err := conn.SetACL("/", zk.DigestACL(zk.PermAll, "owner", "secret"), -1); err != nil {
 		t.Fatal(err)
 	}
-	s.tell([]step{
+	s.report([]step{
 		{line: "backup --to " + file, code: cli.ExitFailed, errs: "--auth user:password"},
 		{line: "backup --auth owner:guess --to " + file, code: cli.ExitFailed, errs: "--auth user:password"},
 		{line: "backup --auth owner:secret --to " + file, out: []string{"4 znodes"}},

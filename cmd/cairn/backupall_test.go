@@ -33,8 +33,8 @@ func TestFullBackupAndRestore(t *testing.T) {
 	write("pass", "a long passphrase\n")
 	write("wrong", "another passphrase\n")
 	write("password", "a-test-password\n")
-	source, target := serveBox(t), serveBox(t)
-	source.tell([]step{
+	source, target := serveNode(t), serveNode(t)
+	source.report([]step{
 		{line: "topic create t --config retention.ms=123456789"},
 		{in: "a\nb\n", line: "produce t"},
 		{line: "consume t --group g --max 1 --from start", out: []string{"a"}},
@@ -49,7 +49,7 @@ func TestFullBackupAndRestore(t *testing.T) {
 	source.onSocket(0, "", "user create anna --role admin")
 	source.onSocket(0, "", "user create vera --role viewer")
 	source.onSocket(0, "1 topic, 1 partition, 2 records, 1 group", "backup --all --to plain --no-encryption")
-	source.tell([]step{
+	source.report([]step{
 		{line: "backup --all --to f --no-encryption --user vera --password-file password", code: 1, errs: "admin"},
 		{line: "restore plain --user vera --password-file password", code: 1, errs: "admin"},
 		{line: "backup --all --to f --passphrase-file pass --user anna --password-file password", errs: "Backing up: 100%"},
@@ -62,7 +62,7 @@ func TestFullBackupAndRestore(t *testing.T) {
 
 	write("cut", string(plain[:len(plain)-1]))
 	write("cut.age", string(encrypted[:len(encrypted)-1]))
-	target.tell([]step{{line: "restore plain", code: 1, errs: "set CAIRN_DATA"}})
+	target.report([]step{{line: "restore plain", code: 1, errs: "set CAIRN_DATA"}})
 	target.onSocket(1, "is damaged", "restore cut")
 	target.onSocket(1, "is damaged", "restore cut.age --passphrase-file pass")
 	target.onSocket(1, "is wrong", "restore f --passphrase-file wrong")
@@ -92,5 +92,5 @@ func TestFullBackupAndRestore(t *testing.T) {
 	target.onSocket(0, "123456789", "topic describe t")
 	target.onSocket(0, "b", "consume t --group g --max 1")
 	target.onSocket(0, "x", "zk get /app")
-	target.tell([]step{{line: "restore plain --user anna --password-file password", code: 1, errs: "has the topic t"}})
+	target.report([]step{{line: "restore plain --user anna --password-file password", code: 1, errs: "has the topic t"}})
 }

@@ -15,8 +15,8 @@ import (
 
 // A backup's consistency point relies on brokers delaying commits until the backup resumes them.
 func TestBackupDelaysCommits(t *testing.T) {
-	s := serveBox(t, map[string]string{"transaction.state.log.num.partitions": "1"})
-	s.tell([]step{{line: "topic create t"}})
+	s := serveNode(t, map[string]string{"transaction.state.log.num.partitions": "1"})
+	s.report([]step{{line: "topic create t"}})
 	backup, backupErr := kgo.NewClient(kgo.SeedBrokers(cli.LocalKafkaSeed), kgo.Dialer(cli.LocalSocket(unixsocket.Path(s.data)).Kafka), kgo.ClientID(kafkaserver.BackupClientID))
 	producer, err := kgo.NewClient(kgo.SeedBrokers(s.at["kafka"].String()), kgo.TransactionalID("p"), kgo.RetryBackoffFn(func(int) time.Duration { return 5 * time.Millisecond }))
 	if err := errors.Join(backupErr, err); err != nil {

@@ -23,7 +23,7 @@ import (
 	"cairn/platform/vfs"
 )
 
-// testNode is a box in this process, on ports of its own, and the flags that lead to it.
+// testNode is a node in this process, on ports of its own, and the flags that lead to it.
 type testNode struct {
 	t    *testing.T
 	data string
@@ -40,13 +40,13 @@ func (h halfEmpty) Usage(dir string) (vfs.Usage, error) {
 	return u, err
 }
 
-// serveBox starts a box; settings are more of Kafka's.
-func serveBox(t *testing.T, settings ...map[string]string) *testNode {
+// serveNode starts a node; settings are more of Kafka's.
+func serveNode(t *testing.T, settings ...map[string]string) *testNode {
 	t.Helper()
 	return serveOn(t, vfs.OS(), settings...)
 }
 
-// serveOn is like serveBox, on the given file system.
+// serveOn is like serveNode, on the given file system.
 func serveOn(t *testing.T, fs vfs.FS, settings ...map[string]string) *testNode {
 	t.Helper()
 	kafka := map[string]string{"group.initial.rebalance.delay.ms": "0", "offsets.topic.num.partitions": "1"}
@@ -59,7 +59,7 @@ func serveOn(t *testing.T, fs vfs.FS, settings ...map[string]string) *testNode {
 	n, err := node.Open(
 		node.Config{
 			Version: "test", Data: s.data, HTTP: anyPort, CPUs: 2, Limits: limits.Derive(256 << 20),
-			Kafka:     &broker.Asked{Listen: anyPort, Settings: kafka},
+			Kafka:     &broker.OperatorSettings{Listen: anyPort, Settings: kafka},
 			ZooKeeper: &node.ZooKeeper{Listen: anyPort},
 		},
 		node.Deps{
@@ -96,7 +96,7 @@ func cairn(in string, args ...string) result {
 	return result{strings.Join(args, " "), code, out.String(), errs.String()}
 }
 
-// do runs a command line against the box, with in as its standard input. Words are split at spaces.
+// do runs a command line against the node, with in as its standard input. Words are split at spaces.
 func (s *testNode) do(in, line string) result {
 	r := s.doArgs(in, strings.Fields(line))
 	r.line = line
@@ -140,7 +140,7 @@ type step struct {
 	errs     string
 }
 
-func (s *testNode) tell(story []step) {
+func (s *testNode) report(story []step) {
 	s.t.Helper()
 	for _, want := range story {
 		r := s.do(want.in, want.line)
@@ -160,8 +160,8 @@ func (s *testNode) tell(story []step) {
 
 func TestTopicsRecordsAndGroups(t *testing.T) {
 	t.Parallel()
-	s := serveBox(t)
-	s.tell([]step{
+	s := serveNode(t)
+	s.report([]step{
 		{line: "topic create t --partitions 2 --config retention.ms=1000000", out: []string{"Created topic t with 2 partitions and replication factor 1"}},
 		{line: "topic create t", code: cli.ExitFailed, errs: "already exists"},
 		{line: "topic create u --config retention.ms=soon", code: cli.ExitFailed, errs: "retention.ms"},
@@ -209,8 +209,8 @@ func TestTopicsRecordsAndGroups(t *testing.T) {
 
 func TestZnodes(t *testing.T) {
 	t.Parallel()
-	s := serveBox(t)
-	s.tell([]step{
+	s := serveNode(t)
+	s.report([]step{
 		{line: "zk create /a hello", out: []string{"/a"}},
 		{line: "zk create /a", code: cli.ExitFailed, errs: "create /a: zk: node already exists"},
 		{line: "zk create /b/c/d x -p --json", out: []string{`{"path":"/b/c/d"}`}},
@@ -232,8 +232,8 @@ func TestZnodes(t *testing.T) {
 
 func TestDump(t *testing.T) {
 	t.Parallel()
-	s := serveBox(t)
-	s.tell([]step{{line: "topic create d"}, {line: "produce d a b c"}})
+	s := serveNode(t)
+	s.report([]step{{line: "topic create d"}, {line: "produce d a b c"}})
 	base := filepath.Join(s.data, "topics", "d-0", "00000000000000000000")
 	r := cairn("", "dump", base+".log", "--json")
 	if rows := r.rows(t); r.code != cli.ExitOK || len(rows) == 0 || rows[0]["base"] != 0.0 || rows[0]["crc_ok"] != true {

@@ -44,7 +44,7 @@ func main() {
 
 // A Go program is built with what is printed for it, and writes a record at each listener.
 func TestClientConfigForGo(t *testing.T) {
-	s := serveBox(t, map[string]string{"ssl.client.auth": "required", "listeners": "SSL://127.0.0.1:0,SASL_SSL://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0,PLAINTEXT://127.0.0.1:0"})
+	s := serveNode(t, map[string]string{"ssl.client.auth": "required", "listeners": "SSL://127.0.0.1:0,SASL_SSL://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0,PLAINTEXT://127.0.0.1:0"})
 	t.Setenv("CAIRN_DATA", s.data)
 	const user = `a "b" \ é`
 	if got := cairn("correct horse\n", "user", "create", user); got.code != cli.ExitOK {
@@ -73,8 +73,8 @@ func TestClientConfigForGo(t *testing.T) {
 		t.Errorf("twice: %+v", got)
 	}
 	// cairn's own commands show the certificate too.
-	said := cairn("", "client-config", "--user", user, "--for", "librdkafka", "--listener", "SSL").out
-	_, at, _ := strings.Cut(said, "bootstrap.servers=")
+	reported := cairn("", "client-config", "--user", user, "--for", "librdkafka", "--listener", "SSL").out
+	_, at, _ := strings.Cut(reported, "bootstrap.servers=")
 	at, _, _ = strings.Cut(at, "\n")
 	if got := cairn("", "topic", "list", "--bootstrap", at, "--ca", "ca.pem", "--cert", strings.ReplaceAll(user, "/", "_")+".pem"); got.code != cli.ExitOK {
 		t.Errorf("%+v", got)

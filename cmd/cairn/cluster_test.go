@@ -16,15 +16,15 @@ import (
 
 // The exit code of status says whether the ensemble works, for people and for machines.
 func TestClusterStatusExitCode(t *testing.T) {
-	for trouble, code := range map[string]int{"": cli.ExitOK, "no quorum: 1 of the 3 voters are heard": cli.ExitFailed} {
-		box := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-			_ = json.NewEncoder(w).Encode(ensemble.Cluster{Server: 1, Trouble: trouble})
+	for problem, code := range map[string]int{"": cli.ExitOK, "no quorum: 1 of the 3 voters are heard": cli.ExitFailed} {
+		node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			_ = json.NewEncoder(w).Encode(ensemble.Cluster{Server: 1, Problem: problem})
 		}))
-		defer box.Close()
+		defer node.Close()
 		for _, form := range [][]string{nil, {"--json"}} {
-			args := append([]string{"cluster", "status", "--http", strings.TrimPrefix(box.URL, "http://")}, form...)
-			if got := cairn("", args...); got.code != code || !strings.Contains(got.out+got.errs, trouble) {
-				t.Errorf("%v with trouble %q: code %d, %q, %q", args, trouble, got.code, got.out, got.errs)
+			args := append([]string{"cluster", "status", "--http", strings.TrimPrefix(node.URL, "http://")}, form...)
+			if got := cairn("", args...); got.code != code || !strings.Contains(got.out+got.errs, problem) {
+				t.Errorf("%v with trouble %q: code %d, %q, %q", args, problem, got.code, got.out, got.errs)
 			}
 		}
 	}
@@ -39,17 +39,17 @@ func TestClusterRebalance(t *testing.T) {
 		Wanted: []controller.PartitionWanted{{Topic: "u", Replicas: []int32{1, 4}, Want: 2, Lost: []int32{4}, Why: "no broker is left"}},
 		Absent: []controller.Absence{{Broker: 4, AwaySeconds: 660}, {Broker: 5, AwaySeconds: 10, LeftSeconds: 590}},
 	}
-	var asked []string
-	box := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		asked = append(asked, r.Method+" "+r.URL.Path)
+	var requested []string
+	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		requested = append(requested, r.Method+" "+r.URL.Path)
 		if r.Method == http.MethodGet {
 			_ = json.NewEncoder(w).Encode(status)
 		}
 	}))
-	defer box.Close()
+	defer node.Close()
 	run := func(args ...string) string {
 		t.Helper()
-		got := cairn("", append([]string{"cluster", "rebalance", "--http", strings.TrimPrefix(box.URL, "http://")}, args...)...)
+		got := cairn("", append([]string{"cluster", "rebalance", "--http", strings.TrimPrefix(node.URL, "http://")}, args...)...)
 		if got.code != cli.ExitOK {
 			t.Errorf("%v: code %d, %q", args, got.code, got.errs)
 		}
@@ -67,10 +67,10 @@ func TestClusterRebalance(t *testing.T) {
 	if err := json.Unmarshal([]byte(run("status", "--json")), &back); err != nil || !reflect.DeepEqual(back, status) {
 		t.Errorf("%v: %+v", err, back)
 	}
-	asked = nil
+	requested = nil
 	run("pause")
 	run("resume", "--json")
-	if want := []string{"POST /rebalance/pause", "POST /rebalance/resume"}; !slices.Equal(asked, want) {
-		t.Errorf("asked %q", asked)
+	if want := []string{"POST /rebalance/pause", "POST /rebalance/resume"}; !slices.Equal(requested, want) {
+		t.Errorf("asked %q", requested)
 	}
 }

@@ -20,7 +20,7 @@ func offered(t *testing.T, line string) string {
 
 func TestCompletion(t *testing.T) {
 	withoutContexts(t)
-	s := serveBox(t)
+	s := serveNode(t)
 	t.Setenv("CAIRN_DATA", s.data)
 	for _, line := range []string{
 		"topic create ovens presses", "group reset readers --topic ovens --to start", "group reset $(date) --topic ovens --to start",

@@ -21,7 +21,7 @@ func TestConnectCommands(t *testing.T) {
 		}
 	}))
 	defer remote.Close()
-	s, hook := serveBox(t), " --type http-sink topics=events url="+remote.URL
+	s, hook := serveNode(t), " --type http-sink topics=events url="+remote.URL
 	for _, want := range []step{
 		{line: "types", out: []string{"http-sink sink", "mqtt-source source"}},
 		{line: "types http-sink", out: []string{"url (string, required)", "header.NAME (string, secret)"}},

@@ -11,7 +11,7 @@ import (
 
 func TestConsumeCommitted(t *testing.T) {
 	t.Parallel()
-	s := serveBox(t)
+	s := serveNode(t)
 	if r := s.do("", "topic create t"); r.code != cli.ExitOK {
 		t.Fatalf("%+v", r)
 	}

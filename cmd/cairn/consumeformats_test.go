@@ -14,7 +14,7 @@ func timedLine(partition int, hours float64, value string) string {
 }
 
 func testConsumeAPeriod(t *testing.T, s *testNode) {
-	s.tell([]step{
+	s.report([]step{
 		{line: "topic create period --partitions 2 --config retention.ms=-1"},
 		{in: timedLine(0, -2, "before") + timedLine(0, -1, "first") + timedLine(1, 5, "other") + timedLine(0, 23, "next"), line: "produce period --input-format records"},
 		{in: strings.Repeat(timedLine(0, 50, "later"), 3000), line: "produce period --input-format records"},
@@ -30,7 +30,7 @@ func testConsumeAPeriod(t *testing.T, s *testNode) {
 }
 
 func testConsumeJQ(t *testing.T, s *testNode) {
-	s.tell([]step{
+	s.report([]step{
 		{in: `a={"id":9007199254740993,"t":90}` + "\n" + `b={"id":2,"t":20}` + "\nc=offline\n" + `d={"id":4,"t":"21"}`, line: "produce jq --key-separator ="},
 		{line: "consume jq -e --jq .t+1", code: cli.ExitFailed, out: []string{"91 21"}, errs: "--jq failed on 2 records"},
 		{line: "consume jq -e --jq .t", code: cli.ExitFailed, errs: "at offset 2 of jq-0: the value is not JSON"},
@@ -44,7 +44,7 @@ func testConsumeJQ(t *testing.T, s *testNode) {
 }
 
 func testConsumeCSV(t *testing.T, s *testNode) {
-	s.tell([]step{
+	s.report([]step{
 		{line: "topic create table --partitions 2 --config retention.ms=-1"},
 		{line: "topic create table-copy --partitions 2 --config retention.ms=-1"},
 		{in: timedLine(0, 1, `{"time":1.5}`) + timedLine(0, 2, `{"a,b":{"c":"=1"}}`) + `{"partition":1,"timestamp":0,"key":"","value":null}`, line: "produce table --input-format records"},
@@ -61,6 +61,6 @@ func testConsumeCSV(t *testing.T, s *testNode) {
 	const flags = " -e --csv --csv-decimal comma --time-zone +01:00"
 	s.exactly(t, "consume table"+flags, want)
 	s.exactly(t, "consume table-copy --idle 100ms --format csv", "\ufeffpartition,offset,time,key,value,headers\n")
-	s.tell([]step{{in: want, line: "produce table-copy --file -", errs: "3 records acknowledged"}})
+	s.report([]step{{in: want, line: "produce table-copy --file -", errs: "3 records acknowledged"}})
 	s.exactly(t, "consume table-copy"+flags, want)
 }

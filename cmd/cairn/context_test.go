@@ -34,11 +34,11 @@ func withoutContexts(t *testing.T) string {
 	return filepath.Join(dir, "cairn")
 }
 
-func expect(t *testing.T, in, line string, code int, says string) result {
+func expect(t *testing.T, in, line string, code int, reports string) result {
 	t.Helper()
 	r := cairn(in, strings.Fields(line)...)
-	if r.code != code || !strings.Contains(r.out+r.errs, says) {
-		t.Fatalf("%s: exit %d\n%s%s\nwant exit %d and %q", line, r.code, r.out, r.errs, code, says)
+	if r.code != code || !strings.Contains(r.out+r.errs, reports) {
+		t.Fatalf("%s: exit %d\n%s%s\nwant exit %d and %q", line, r.code, r.out, r.errs, code, reports)
 	}
 	return r
 }

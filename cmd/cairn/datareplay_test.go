@@ -41,7 +41,7 @@ func copyOfLiveJournal(t *testing.T, s *testNode) string {
 
 func TestDataReplay(t *testing.T) {
 	t.Parallel()
-	s := serveBox(t)
+	s := serveNode(t)
 	logs, data := copyOfLiveJournal(t, s), t.TempDir()
 	config := filepath.Join(data, "cairn.toml")
 	for name, text := range map[string]string{

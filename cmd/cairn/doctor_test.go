@@ -28,15 +28,15 @@ func TestDoctor(t *testing.T) {
 		"older, not ready": {map[string]string{"/readyz": `{"ok":false,"error":"the node is starting"}`}, cli.ExitFailed, "cannot accept writes: the node is starting"},
 		"something else":   {nil, cli.ExitFailed, "is not a cairn node"},
 	} {
-		box := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if text, ok := c.paths[r.URL.Path]; ok {
 				_, _ = io.WriteString(w, text)
 				return
 			}
 			http.NotFound(w, r)
 		}))
-		got := cairn("", "doctor", "--http", strings.TrimPrefix(box.URL, "http://"))
-		if box.Close(); got.code != c.code || !strings.Contains(got.out, c.out) {
+		got := cairn("", "doctor", "--http", strings.TrimPrefix(node.URL, "http://"))
+		if node.Close(); got.code != c.code || !strings.Contains(got.out, c.out) {
 			t.Errorf("%s: exit %d, %q, %q", name, got.code, got.out, got.errs)
 		}
 	}

@@ -11,8 +11,8 @@ import (
 )
 
 func TestGet(t *testing.T) {
-	s := serveBox(t)
-	s.tell([]step{
+	s := serveNode(t)
+	s.report([]step{
 		{line: "topic create accounts --config cairn.append=conditional"},
 		{line: "produce accounts --key alice --header cairn-id=1 --header cairn-after=", in: "opened\n"},
 		{line: "produce accounts --key alice --header cairn-id=2 --header cairn-after=1", in: "paid\n"},
@@ -47,8 +47,8 @@ func TestConditionalTopicsAreRestoredAndScrubbed(t *testing.T) {
 		t.Skip("writes enough records for an index file")
 	}
 	t.Chdir(t.TempDir())
-	source, target := serveBox(t), serveBox(t)
-	source.tell([]step{
+	source, target := serveNode(t), serveNode(t)
+	source.report([]step{
 		{line: "topic create t"},
 		{line: "produce t --key old", in: strings.Repeat("x\n", 40_000)},
 		{line: "topic alter t --config cairn.append=conditional"},
@@ -57,7 +57,7 @@ func TestConditionalTopicsAreRestoredAndScrubbed(t *testing.T) {
 	source.onSocket(0, "40001 records", "backup --all --to f --no-encryption")
 	target.onSocket(0, "", "restore f")
 	target.onSocket(0, "last", "get t old")
-	target.tell([]step{{line: "produce t --key old --header cairn-id=2 --header cairn-after=", in: "stale\n", code: 1, errs: "cairn-after"}})
+	target.report([]step{{line: "produce t --key old --header cairn-id=2 --header cairn-after=", in: "stale\n", code: 1, errs: "cairn-after"}})
 
 	var file string
 	for deadline := time.Now().Add(2 * time.Minute); file == ""; time.Sleep(10 * time.Millisecond) {
@@ -84,6 +84,6 @@ func TestConditionalTopicsAreRestoredAndScrubbed(t *testing.T) {
 			t.Fatal("the scrub has kept the corrupt file")
 		}
 	}
-	target.tell([]step{{line: "produce t --key old --header cairn-id=2 --header cairn-after=1", in: "next\n"}})
+	target.report([]step{{line: "produce t --key old --header cairn-id=2 --header cairn-after=1", in: "next\n"}})
 	target.onSocket(0, "x x last next", "get t old --history")
 }

@@ -11,7 +11,7 @@ import (
 // auto.offset.reset says, and its lag would seem to be 0.
 func TestGroupResetKeepsWithinThePartition(t *testing.T) {
 	t.Parallel()
-	s := serveBox(t)
+	s := serveNode(t)
 	for _, line := range []string{"topic create t", "produce t", "topic trim t --partition 0 --before 1"} {
 		if r := s.do("a\nb\nc\n", line); r.code != cli.ExitOK {
 			t.Fatalf("%+v", r)

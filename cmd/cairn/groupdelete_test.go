@@ -9,8 +9,8 @@ import (
 
 func TestDeleteIdleGroups(t *testing.T) {
 	t.Parallel()
-	s := serveBox(t)
-	s.tell([]step{
+	s := serveNode(t)
+	s.report([]step{
 		{line: "topic create t"},
 		{line: "group reset a --topic t --to end"},
 		{line: "group reset b --topic t --to end"},

@@ -16,7 +16,7 @@ import (
 // A group whose partitions the server assigns is shown like any other.
 func TestServedGroupIsDescribed(t *testing.T) {
 	t.Parallel()
-	s := serveBox(t)
+	s := serveNode(t)
 	for _, line := range []string{"topic create t --partitions 2", "produce t"} {
 		if r := s.do("a\nb\nc\n", line); r.code != cli.ExitOK {
 			t.Fatalf("%+v", r)
@@ -58,8 +58,8 @@ func TestServedGroupIsDescribed(t *testing.T) {
 
 func TestLagIsTheSameEverywhere(t *testing.T) {
 	t.Parallel()
-	s := serveBox(t)
-	s.tell([]step{
+	s := serveNode(t)
+	s.report([]step{
 		{line: "topic create t --partitions 2"}, {line: "produce t -p 0 a b c d e"}, {line: "produce t -p 1 a b c"},
 		{line: "group reset partial --topic t -p 0 --offset 1"}, {line: "group reset queue --share --topic t -p 0 --offset 1"},
 		{line: "topic trim t --partition 0 --before 3"},
@@ -105,5 +105,5 @@ func TestLagIsTheSameEverywhere(t *testing.T) {
 			}
 		}
 	}
-	s.tell([]step{{line: "group describe partial", out: []string{"lag 7, 2 deleted unread", "partial t 1 -1 3 3 - - 0"}}})
+	s.report([]step{{line: "group describe partial", out: []string{"lag 7, 2 deleted unread", "partial t 1 -1 3 3 - - 0"}}})
 }

@@ -16,7 +16,7 @@ import (
 
 // Kafka's tools set a password for one SCRAM mechanism at a time.
 func TestLoginOfAUserWithOnlySHA512(t *testing.T) {
-	s := serveBox(t, map[string]string{
+	s := serveNode(t, map[string]string{
 		"listeners": "PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0", "connection.failed.authentication.delay.ms": "0",
 	})
 	t.Setenv("CAIRN_DATA", s.data)

@@ -15,8 +15,8 @@ import (
 
 func TestLogs(t *testing.T) {
 	t.Parallel()
-	s := serveBox(t)
-	s.tell([]step{{line: "topic create logs"}})
+	s := serveNode(t)
+	s.report([]step{{line: "topic create logs"}})
 	client, err := kgo.NewClient(kgo.SeedBrokers(s.at["kafka"].String()), kgo.DefaultProduceTopic("logs"))
 	if err != nil {
 		t.Fatal(err)

@@ -22,8 +22,8 @@ func hourly(n int) (lines string) {
 
 func TestLossIsCounted(t *testing.T) {
 	t.Parallel()
-	s := serveBox(t) // other tests change the default retention of the shared node
-	s.tell([]step{
+	s := serveNode(t) // other tests change the default retention of the shared node
+	s.report([]step{
 		{line: "topic create kept retention.ms=6mo", out: []string{"Retention: 180 days."}},
 		{line: "produce kept --input-format records", in: hourly(10)},
 		{line: "group reset keeper --topic kept --to 1"},
@@ -36,7 +36,7 @@ func TestLossIsCounted(t *testing.T) {
 			t.Errorf("%s: exit %d, %s", harmless, r.code, r.errs)
 		}
 	}
-	s.tell([]step{
+	s.report([]step{
 		{line: "topic alter kept retention.ms=4h", errs: "up to 6 records now, and 4 later; group keeper has yet to read up to 5 records"},
 		{line: "group delete keeper", errs: "up to 9 records"},
 		{line: "topic delete kept", errs: "deletes all records: up to "},
@@ -45,8 +45,8 @@ func TestLossIsCounted(t *testing.T) {
 
 func TestABrokerSettingCostsOnlyTheTopicsThatInheritIt(t *testing.T) {
 	t.Parallel()
-	s := serveBox(t, map[string]string{"log.retention.hours": "48"})
-	s.tell([]step{
+	s := serveNode(t, map[string]string{"log.retention.hours": "48"})
+	s.report([]step{
 		{line: "topic create own retention.ms=-1 retention.bytes=1GiB", out: []string{"no time limit, up to 1 GiB per partition"}},
 		{line: "produce own --input-format records", in: hourly(5)},
 		{line: "produce heir --input-format records", in: hourly(5), errs: "(retention: 2 days)"},
@@ -68,13 +68,13 @@ func self(t *testing.T) string {
 	return path
 }
 
-func testOnlyAPersonIsAsked(t *testing.T, s *testNode) {
+func testOnlyAPersonIsRequested(t *testing.T, s *testNode) {
 	for i, c := range []struct {
 		script, typed string
 		deletes       bool
 	}{{`exec "$@"`, "n", false}, {`exec "$@"`, "y", true}, {`exec "$@" --yes`, "n", true}, {`"$@"; exit $?`, "n", true}, {`exec "$@" 2>/dev/null`, "n", true}} {
 		topic := fmt.Sprint("asked-", i)
-		s.tell([]step{{line: "produce " + topic + " a"}})
+		s.report([]step{{line: "produce " + topic + " a"}})
 		keyboard, terminal := openTerminal(t)
 		keyboard.WriteString(c.typed + "\n")
 		cmd := exec.CommandContext(t.Context(), "sh", "-c", c.script, "sh", self(t), "topic", "delete", topic, "--data", s.data)
@@ -88,7 +88,7 @@ func testOnlyAPersonIsAsked(t *testing.T, s *testNode) {
 
 func TestTheBacklogOfAStoppedConnectorIsCounted(t *testing.T) {
 	t.Parallel()
-	s := serveBox(t)
+	s := serveNode(t)
 	local := " --data " + s.data
 	for _, c := range [][2]string{
 		{"produce a 1 2 3", ""}, {"produce b 1 2", ""}, {"produce c 1 2 3 4", ""},

@@ -94,11 +94,11 @@ func declaredCodes(t *testing.T) map[string]declaredCode {
 func findingsPage(t *testing.T) string {
 	codes := declaredCodes(t)
 	p := &page{}
-	p.say("# Findings\n\n%s\n", strings.TrimSpace(generated))
+	p.report("# Findings\n\n%s\n", strings.TrimSpace(generated))
 	p.prose("Each finding of `cairn doctor` has a `code`, which never changes, and a `subject`. Its text is for people, and may change. " +
 		"Default notifications send the grade `bad`. [Monitoring](../monitoring.md#findings) describes the fields and the grades.")
 	for i, title := range []string{"## Nodes and the cluster", "\n## Connectors and transforms"} {
-		p.say("%s\n", title)
+		p.report("%s\n", title)
 		p.table("code | grade | meaning")
 		for _, value := range slices.Sorted(maps.Keys(codes)) {
 			c := codes[value]

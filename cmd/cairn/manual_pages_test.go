@@ -31,30 +31,30 @@ const generated = "<!-- Generated from the code by `make generate`. Do not edit.
 // page is a Markdown page in the making.
 type page struct{ strings.Builder }
 
-func (p *page) say(format string, args ...any) { fmt.Fprintf(p, format+"\n", args...) }
+func (p *page) report(format string, args ...any) { fmt.Fprintf(p, format+"\n", args...) }
 
 // prose is a paragraph, wrapped at 100 columns.
 func (p *page) prose(format string, args ...any) {
 	line := ""
 	for _, word := range strings.Fields(fmt.Sprintf(format, args...)) {
 		if line != "" && utf8.RuneCountInString(line)+1+utf8.RuneCountInString(word) > 100 {
-			p.say("%s", line)
+			p.report("%s", line)
 			line = ""
 		}
 		line = strings.TrimSpace(line + " " + word)
 	}
-	p.say("%s\n", line)
+	p.report("%s\n", line)
 }
 
 func (p *page) table(head string) {
-	p.say("| %s |\n|%s", head, strings.Repeat("---|", strings.Count(head, "|")+1))
+	p.report("| %s |\n|%s", head, strings.Repeat("---|", strings.Count(head, "|")+1))
 }
 
 func (p *page) row(cells ...string) {
 	for i, c := range cells {
 		cells[i] = strings.ReplaceAll(strings.Join(strings.Fields(c), " "), "|", `\|`)
 	}
-	p.say("| %s |", strings.Join(cells, " | "))
+	p.report("| %s |", strings.Join(cells, " | "))
 }
 
 // text is the page with one newline at its end.
@@ -77,8 +77,8 @@ func sentence(text string) string {
 
 func settingsPage() string {
 	p := &page{}
-	p.say("# Settings\n\n%s- [Node settings](#node-settings)\n- [Kafka broker settings](#kafka-broker-settings)\n- [Topic settings](#topic-settings)\n- [zoo.cfg](#zoocfg)\n", generated)
-	p.say("## Node settings\n")
+	p.report("# Settings\n\n%s- [Node settings](#node-settings)\n- [Kafka broker settings](#kafka-broker-settings)\n- [Topic settings](#topic-settings)\n- [zoo.cfg](#zoocfg)\n", generated)
+	p.report("## Node settings\n")
 	p.prose("Flags override environment variables, which override the configuration file (`--config` or `CAIRN_CONFIG`). In the file, each setting has the name of its flag without the leading dashes.")
 	p.table("flag | variable | default | meaning")
 	start, _, _ := rootCommand().Find([]string{"start"})
@@ -92,7 +92,7 @@ func settingsPage() string {
 	p.row("`[kafka]` table in the file", "", "", "Kafka broker settings, listed below.")
 	p.row("`[connector.NAME]` tables in the file", "", "", "[Connectors](../connect/connectors.md#connectors-in-cairntoml), one table each.")
 
-	p.say("\n## Kafka broker settings\n")
+	p.report("\n## Kafka broker settings\n")
 	p.prose("Put broker settings in the `[kafka]` table of the configuration file. A *static* setting takes effect at the next start. A *dynamic* setting can also be changed at run time with `cairn broker alter` or `kafka-configs.sh --entity-type brokers`.")
 	one, three := brokerSettings(1), brokerSettings(3)
 	p.table("setting | default | update mode | meaning")
@@ -112,11 +112,11 @@ func settingsPage() string {
 		}
 		p.row(code(e.Name), standard, changed, e.Doc)
 	}
-	p.say("")
+	p.report("")
 	p.prose("cairn accepts the following broker settings but ignores them. However, if you use one of them to enable a security feature, the node refuses to start instead of running without that feature.")
 	p.prose("%s", strings.Join(idle, ", "))
 
-	p.say("## Topic settings\n")
+	p.report("## Topic settings\n")
 	p.prose("Set topic settings with the `--config` flag of `cairn topic create` and `cairn topic alter`, or with `kafka-configs.sh --entity-type topics`. Most topic settings take their default from a broker setting.")
 	p.table("setting | default | meaning")
 	idle = nil
@@ -129,10 +129,10 @@ func settingsPage() string {
 		}
 		p.row(code(e.Name), code(defaultOf(e, two[i])), e.Doc)
 	}
-	p.say("")
+	p.report("")
 	p.prose("cairn accepts the following topic settings but ignores them: %s", strings.Join(idle, ", "))
 
-	p.say("## zoo.cfg\n")
+	p.report("## zoo.cfg\n")
 	p.prose("The following keys have the same meaning as in ZooKeeper 3.9.5. Keys that begin with `-D` are Java system properties, which cairn reads only from the environment variable `SERVER_JVMFLAGS`. The other keys go in `zoo.cfg`. If ZooKeeper also accepts a key as a system property, you can instead put `-Dzookeeper.KEY` in `SERVER_JVMFLAGS`.")
 	var keys []string
 	for _, key := range zoocfg.Effective() {
@@ -144,7 +144,7 @@ func settingsPage() string {
 	for _, u := range zoocfg.Idle() {
 		name := code(strings.Replace(u.Name+"|", ".|", ".*|", 1))
 		name = strings.Replace(name, "|", "", 1)
-		if u.Grave {
+		if u.Fatal {
 			name = "**" + name + "**"
 		}
 		p.row(name, u.Why)
@@ -155,7 +155,7 @@ func settingsPage() string {
 // derivedDefaults are the defaults that differ from the value in Kafka's registry of settings.
 var derivedDefaults = map[string]string{
 	"log.dir": "`topics` in the data directory", "log.dirs": "`topics` in the data directory", "listeners": "`--kafka-listen`",
-	"log.segment.bytes": "1/64 of the disk's size, but at least 16 MiB and at most 1 GiB", "sasl.enabled.mechanisms": code(strings.Join(access.Stored, ",")),
+	"log.segment.bytes": "1/64 of the disk's size, but at least 16 MiB and at most 1 GiB", "sasl.enabled.mechanisms": code(strings.Join(auth.Stored, ",")),
 }
 
 func brokerSettings(brokers int) []settings.Entry {
@@ -237,44 +237,44 @@ func (p *page) flagsOf(c *cobra.Command, connection []*pflag.Flag) {
 		}
 	}
 	if len(own) > 0 {
-		p.say("")
+		p.report("")
 		p.flags(own)
 	}
 	if len(addresses) > 0 {
-		p.say("\nIt takes the [connection flags](#connection-flags), with %s.", strings.Join(addresses, ", "))
+		p.report("\nIt takes the [connection flags](#connection-flags), with %s.", strings.Join(addresses, ", "))
 	} else if len(own) < len(all) {
-		p.say("\nIt takes the [connection flags](#connection-flags) for logging in.")
+		p.report("\nIt takes the [connection flags](#connection-flags) for logging in.")
 	}
 }
 
 func commandsPage() string {
 	p := &page{}
-	p.say("# Commands\n\n%sThis page contains the help text of every command, which `cairn COMMAND --help` also prints. With\n`--json`, commands print JSON, one value per line. If the description of a flag ends in\n`[env: NAME]`, you can set the environment variable `NAME` instead of passing the flag.\n", generated)
+	p.report("# Commands\n\n%sThis page contains the help text of every command, which `cairn COMMAND --help` also prints. With\n`--json`, commands print JSON, one value per line. If the description of a flag ends in\n`[env: NAME]`, you can set the environment variable `NAME` instead of passing the flag.\n", generated)
 	root := rootCommand()
 	connection := connectionFlags(root)
-	p.say("## Connection flags\n")
+	p.report("## Connection flags\n")
 	p.prose("Commands that connect to a node take these flags. Such a command links to this table, and names the flags for addresses that it takes.")
 	p.flags(connection)
-	p.say("\n## List of commands\n")
+	p.report("\n## List of commands\n")
 	p.table("command | description")
 	walk(root, func(c *cobra.Command) {
 		p.row(fmt.Sprintf("[%s](#%s)", c.CommandPath(), anchor(c.CommandPath())), sentence(c.Short))
 	})
 	walk(root, func(c *cobra.Command) {
-		p.say("\n## %s\n\n%s\n", c.CommandPath(), sentence(c.Short))
-		p.say("```\n%s\n```", c.UseLine())
+		p.report("\n## %s\n\n%s\n", c.CommandPath(), sentence(c.Short))
+		p.report("```\n%s\n```", c.UseLine())
 		if path := cli.ShortcutOf(c); path != "" {
-			p.say("\nThe same as [%s](#%s).", path, anchor(path))
+			p.report("\nThe same as [%s](#%s).", path, anchor(path))
 			return
 		}
 		if len(c.Aliases) > 0 {
-			p.say("\nAliases: %s.", code(strings.Join(c.Aliases, "`, `")))
+			p.report("\nAliases: %s.", code(strings.Join(c.Aliases, "`, `")))
 		}
 		if c.Long != "" {
-			p.say("\n```text\n%s\n```", strings.TrimSpace(c.Long))
+			p.report("\n```text\n%s\n```", strings.TrimSpace(c.Long))
 		}
 		if c.Example != "" {
-			p.say("\nExamples:\n\n```sh\n%s\n```", strings.ReplaceAll(strings.TrimPrefix(c.Example, "  "), "\n  ", "\n"))
+			p.report("\nExamples:\n\n```sh\n%s\n```", strings.ReplaceAll(strings.TrimPrefix(c.Example, "  "), "\n  ", "\n"))
 		}
 		p.flagsOf(c, connection)
 	})
@@ -296,8 +296,8 @@ type reference struct {
 	kafka                    kadm.BrokerApiVersions
 }
 
-func askForReference(t *testing.T) (r reference) {
-	s := serveBox(t)
+func requestForReference(t *testing.T) (r reference) {
+	s := serveNode(t)
 	for _, line := range []string{"produce topic value", "consume topic --group group --from start --max 1", "zk ls /"} { // what only shows once it was used
 		if got := s.do("", line); got.code != cli.ExitOK {
 			t.Fatal(got)
@@ -336,7 +336,7 @@ func askForReference(t *testing.T) (r reference) {
 }
 
 // zookeeperWords are the four-letter words of ZooKeeper 3.9.5, and what they tell.
-var zookeeperWords = []struct{ word, tells string }{
+var zookeeperWords = []struct{ word, reports string }{
 	{"conf", "the server's configuration"}, {"cons", "the open client connections"}, {"crst", "confirms that the connection statistics shown by `cons` were reset"}, {"dirs", "size of the data on disk"},
 	{"dump", "sessions and their ephemeral znodes"}, {"envi", "the server's version and environment"}, {"gtmk", "the current value of ZooKeeper's trace mask"}, {"hash", "digests (checksums) of the znode tree"},
 	{"isro", "`ro` if the server is in read-only mode, otherwise `rw`"}, {"mntr", "the server's metrics"}, {"ruok", "`imok`, which shows that the server is running"}, {"srst", "confirms that the server statistics shown by `srvr` were reset"}, {"srvr", "the server's role, latest zxid and request latencies"},
@@ -367,9 +367,9 @@ func (r *reference) kafkaName(key int16) string {
 
 func apisPage(r reference) string {
 	p := &page{}
-	p.say("# Served APIs\n\n%sThis page lists the requests that cairn supports, as reported by a running node.\n", generated)
-	p.say("- [Kafka requests](#kafka-requests)\n- [ZooKeeper requests](#zookeeper-requests)\n- [HTTP](#http)\n")
-	p.say("## Kafka requests\n")
+	p.report("# Served APIs\n\n%sThis page lists the requests that cairn supports, as reported by a running node.\n", generated)
+	p.report("- [Kafka requests](#kafka-requests)\n- [ZooKeeper requests](#zookeeper-requests)\n- [HTTP](#http)\n")
+	p.report("## Kafka requests\n")
 	p.prose("The oldest supported version of each request is the same as in Kafka 4. Produce is supported from version 3. cairn still advertises Produce versions 0 to 2, because some clients disable compression if a broker does not list those versions.")
 	p.table("key | request | versions")
 	r.kafka.EachKeySorted(func(key, first, last int16) {
@@ -384,16 +384,16 @@ func apisPage(r reference) string {
 		ops = append(ops, m[1])
 	}
 	slices.Sort(ops)
-	p.say("\n## ZooKeeper requests\n")
+	p.report("\n## ZooKeeper requests\n")
 	p.prose("%s", code(strings.Join(ops, "`, `")))
 	p.prose("The client port also accepts these four-letter words. If the node is started with a `zoo.cfg`, only the words listed in `4lw.commands.whitelist` are enabled.")
 	p.table("word | response")
 	for _, w := range zookeeperWords {
 		if _, ok := zkadmin.Word([4]byte([]byte(w.word))); ok {
-			p.row(code(w.word), w.tells)
+			p.row(code(w.word), w.reports)
 		}
 	}
-	p.say("\n## HTTP\n")
+	p.report("\n## HTTP\n")
 	p.table("path | response")
 	for line := range strings.Lines(r.index) {
 		path, title, _ := strings.Cut(strings.TrimSpace(line), " ")
@@ -403,7 +403,7 @@ func apisPage(r reference) string {
 	for _, m := range adminCommand.FindAllStringSubmatch(r.commands, -1) {
 		commands = append(commands, code(m[1]))
 	}
-	p.say("")
+	p.report("")
 	p.prose("ZooKeeper's AdminServer commands are served under `/commands/`: %s", strings.Join(commands, ", "))
 	return p.text()
 }
@@ -414,17 +414,17 @@ var series = regexp.MustCompile(`(?m)^(\w+?)(_bucket|_sum|_count)?(?:\{(.*)\})? 
 // be there, and no other.
 func metricsPage(t *testing.T, served string) string {
 	p := &page{}
-	p.say("# Metrics\n\n%s", strings.TrimSpace(generated))
-	p.say("")
+	p.report("# Metrics\n\n%s", strings.TrimSpace(generated))
+	p.report("")
 	p.prose("`GET /metrics` on the HTTP port returns these metrics in the Prometheus text format. [Monitoring](../monitoring.md) explains which ones to watch. To compute a quantile from a histogram, use PromQL's `histogram_quantile`. Summaries report their quantiles directly, as in ZooKeeper.")
 	known, goCode := map[string]bool{}, source(t)
 	for line := range strings.Lines(read(t, filepath.Join(manual, "reference/metrics.tsv"))) {
 		line = strings.TrimSpace(line)
 		if title, ok := strings.CutPrefix(line, "## "); ok {
 			if len(known) > 0 {
-				p.say("")
+				p.report("")
 			}
-			p.say("## %s\n", title)
+			p.report("## %s\n", title)
 			p.table("metric | type | description")
 			continue
 		}
@@ -483,7 +483,7 @@ func limitsTable() string {
 		p.row(cells...)
 	}
 	l := limits.Derive(1 << 30)
-	p.say("")
+	p.report("")
 	p.prose("These limits do not depend on memory: %d ACLs, %d client quotas, %d ZooKeeper connections per address (`maxClientCnxns`), %s per ZooKeeper request (`-Djute.maxbuffer`), and %d nodes per cluster.",
 		controller.ACLsMax, controller.QuotasMax, l.ZooKeeper.ConnectionsPerAddressMax, bytesText(int64(l.ZooKeeper.FrameBytesMax)+1), configs.JoinMax)
 	return p.text()

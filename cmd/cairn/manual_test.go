@@ -82,13 +82,13 @@ func TestReferenceIsCurrent(t *testing.T) {
 			t.Setenv(name, "")
 		}
 	}
-	asked := askForReference(t)
+	requested := requestForReference(t)
 	for path, text := range map[string]string{
 		"reference/settings.md": settingsPage(),
 		"reference/commands.md": commandsPage(),
-		"reference/metrics.md":  metricsPage(t, asked.metrics),
+		"reference/metrics.md":  metricsPage(t, requested.metrics),
 		"reference/findings.md": findingsPage(t),
-		"reference/apis.md":     apisPage(asked),
+		"reference/apis.md":     apisPage(requested),
 		"reference/limits.md":   withTable(t, "reference/limits.md", limitsTable()),
 	} {
 		path = filepath.Join(manual, path)
@@ -181,7 +181,7 @@ func TestExamplesOfTheManual(t *testing.T) {
 	t.Chdir(t.TempDir()) // where they write files
 	for name, text := range pages {
 		t.Run(name, func(t *testing.T) {
-			s, run := serveBox(t), 0
+			s, run := serveNode(t), 0
 			for _, block := range consoleText.FindAllStringSubmatch(text, -1) {
 				for _, example := range strings.Split("\n"+block[1], "\n$ ")[1:] {
 					line, want, _ := strings.Cut(example, "\n")

@@ -129,7 +129,7 @@ func prepareReaders(t *testing.T, m *member, security string) string {
 
 func TestANodeThatHangsIsSkipped(t *testing.T) {
 	t.Parallel()
-	s := serveBox(t)
+	s := serveNode(t)
 	hung, err := loopback.Listen()
 	if err != nil {
 		t.Fatal(err)

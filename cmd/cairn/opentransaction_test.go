@@ -11,14 +11,14 @@ import (
 )
 
 func TestEveryCommittedReadReportsAnOpenTransaction(t *testing.T) {
-	s := serveBox(t)
-	s.tell([]step{{line: "topic create t --partitions 1"}, {line: "produce t 68"}})
+	s := serveNode(t)
+	s.report([]step{{line: "topic create t --partitions 1"}, {line: "produce t 68"}})
 	client := s.client(kgo.TransactionalID("open"))
 	client.BeginTransaction()
 	if err := client.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Value: []byte("1")}).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
-	s.tell([]step{{line: "produce t 250"}})
+	s.report([]step{{line: "produce t 250"}})
 	const note = "stops at offset 1 of partition 0"
 	for flags, warns := range map[string]bool{"--to-end": true, "--from 1h --to 2200-01-01": true, "--last 1": true, "--to 1": false} {
 		if got := s.do("", "consume t --committed "+flags); got.code != 0 || got.out != "68\n" || strings.Contains(got.errs, note) != warns {

@@ -10,8 +10,8 @@ import (
 
 func TestConfirmationsAndKafkaErrors(t *testing.T) {
 	t.Parallel()
-	s := serveBox(t)
-	s.tell([]step{{line: "topic create t u"}, {line: "group reset g --topic t --to start"}, {line: "zk create /a/b -p"}})
+	s := serveNode(t)
+	s.report([]step{{line: "topic create t u"}, {line: "group reset g --topic t --to start"}, {line: "zk create /a/b -p"}})
 	kafka := " at " + s.address("bootstrap") + ".\n"
 	for _, c := range [][2]string{
 		{"topic create t", "cairn: create topic t: Topic 't' already exists (TOPIC_ALREADY_EXISTS)\n"},
@@ -28,12 +28,12 @@ func TestConfirmationsAndKafkaErrors(t *testing.T) {
 	if r := s.do("", "topic delete u --json"); r.errs != "" || r.rows(t)[0]["deleted"] != true {
 		t.Errorf("%+v", r)
 	}
-	s.tell([]step{{line: "acl allow anna read --topic t", code: cli.ExitFailed, errs: "`cairn security enable`"}})
+	s.report([]step{{line: "acl allow anna read --topic t", code: cli.ExitFailed, errs: "`cairn security enable`"}})
 }
 
 func TestIfNotExists(t *testing.T) {
 	withoutContexts(t)
-	s := serveBox(t)
+	s := serveNode(t)
 	t.Setenv("CAIRN_DATA", s.data)
 	const password = "correct horse\n"
 	for _, line := range []string{
@@ -59,8 +59,8 @@ func TestIfNotExists(t *testing.T) {
 
 func TestJSONNamesItsSubject(t *testing.T) {
 	t.Parallel()
-	s := serveBox(t)
-	s.tell([]step{
+	s := serveNode(t)
+	s.report([]step{
 		{line: "topic create a b --config retention.ms=1d"}, {line: "produce a x"},
 		{line: "topic describe a c", code: cli.ExitFailed, errs: "describe topic c: the topic does not exist"},
 		{line: "broker describe --all --json", out: []string{`"broker":1,`}},

@@ -15,7 +15,7 @@ import (
 
 func TestProbe(t *testing.T) {
 	dir := t.TempDir()
-	if host.This.Place(dir).FileSystem == "tmpfs" {
+	if host.This.Location(dir).FileSystem == "tmpfs" {
 		if r := cairn("", "probe", "--data", dir); r.code != cli.ExitFailed || !strings.Contains(r.errs, "tmpfs") {
 			t.Errorf("code %d: %s%s", r.code, r.out, r.errs)
 		}

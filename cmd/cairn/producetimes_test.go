@@ -13,7 +13,7 @@ const oldReadings, importReadings = "day;clock;v\n14.03.2020;10:00;1\n14.03.2020
 
 func TestProduceGivesRecordsTheirOwnTime(t *testing.T) {
 	t.Parallel()
-	serveBox(t).tell([]step{
+	serveNode(t).report([]step{
 		{in: oldReadings, line: "produce h --dry-run --time-zone Europe/Berlin" + importReadings, out: []string{`2020-03-14T09:00:00Z {"day"`}},
 		{in: oldReadings, line: "produce h --dry-run --json" + importReadings, out: []string{`"timestamp":1584180000000`}},
 		{in: oldReadings, line: "produce h --time-zone +01:00" + importReadings, errs: "created topic h with retention.ms=-1"},
@@ -34,7 +34,7 @@ func TestProduceDoesNotLoseHistorySilently(t *testing.T) {
 	t.Parallel()
 	const export = `{"topic":"t","partition":0,"offset":0,"timestamp":1000,"key":null,"value":"v"}`
 	in := func(d time.Duration) string { return fmt.Sprintf("t\n%d\n", time.Now().Add(d).Unix()) }
-	serveBox(t, map[string]string{"log.retention.hours": "48"}).tell([]step{
+	serveNode(t, map[string]string{"log.retention.hours": "48"}).report([]step{
 		{in: in(-72 * time.Hour), line: "produce older --file - --time-field t", errs: "the default of 2 days"},
 		{in: in(-time.Hour), line: "produce recent --file - --time-field t", errs: "created topic recent (retention: 2 days)"},
 		{in: oldReadings, line: "produce recent" + importReadings, code: cli.ExitFailed, errs: "`cairn topic alter recent --config retention.ms=-1`, or else use --allow-expired (nothing was produced)"},
@@ -51,7 +51,7 @@ func TestProduceDoesNotLoseHistorySilently(t *testing.T) {
 
 func TestProduceCreatesNoTopicForHistoryIfAutomaticCreationIsOff(t *testing.T) {
 	t.Parallel()
-	serveBox(t, map[string]string{"auto.create.topics.enable": "false"}).tell([]step{
+	serveNode(t, map[string]string{"auto.create.topics.enable": "false"}).report([]step{
 		{in: oldReadings, line: "produce h" + importReadings, code: cli.ExitFailed, errs: "`cairn topic create h --config retention.ms=-1`"},
 		{line: "topic create h --config retention.ms=-1"},
 		{in: oldReadings, line: "produce h" + importReadings, errs: "2 records acknowledged"},
@@ -60,7 +60,7 @@ func TestProduceCreatesNoTopicForHistoryIfAutomaticCreationIsOff(t *testing.T) {
 
 func TestProduceSaysThatItCreatedATopic(t *testing.T) {
 	t.Parallel()
-	s := serveBox(t)
+	s := serveNode(t)
 	for i, line := range []string{"produce sensrs x", "produce sensrs x", "produce other x --quiet"} {
 		if r := s.do("", line); r.code != cli.ExitOK || r.out != "" || strings.Contains(r.errs, "cairn: created topic ") != (i == 0) {
 			t.Errorf("%s, command %d: exit %d\n%s%s", line, i+1, r.code, r.out, r.errs)
@@ -69,7 +69,7 @@ func TestProduceSaysThatItCreatedATopic(t *testing.T) {
 }
 
 func TestProduceAssumesTheDefaultRetentionIfItMayNotReadTheSettings(t *testing.T) {
-	s := serveBox(t, map[string]string{"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer"})
+	s := serveNode(t, map[string]string{"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer"})
 	t.Setenv("CAIRN_DATA", s.data)
 	expect(t, "", "topic create h", cli.ExitOK, "")
 	expect(t, "", "acl allow ANONYMOUS write --topic h", cli.ExitOK, "")

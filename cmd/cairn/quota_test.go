@@ -9,13 +9,13 @@ import (
 
 // Quotas are set, listed and removed without Kafka's tools.
 func TestQuotas(t *testing.T) {
-	s := serveBox(t)
+	s := serveNode(t)
 	t.Setenv("CAIRN_DATA", s.data)
 	at := " --bootstrap " + s.at["kafka"].String()
 	for _, step := range []struct {
-		line string
-		code int
-		says string
+		line    string
+		code    int
+		reports string
 	}{
 		{"quota list", cli.ExitOK, "QUOTA"},
 		{"quota set sensor-7 producer_byte_rate=100000 request_percentage=12.5", cli.ExitOK, "user sensor-7 is now limited."},
@@ -35,8 +35,8 @@ func TestQuotas(t *testing.T) {
 		{"quota remove * --client-id web", cli.ExitOK, ""},
 	} {
 		got := cairn("", strings.Fields(step.line)...)
-		if got.code != step.code || !strings.Contains(got.out+got.errs, step.says) {
-			t.Errorf("%s: %d\n%s%s\nwant %d, %q", step.line, got.code, got.out, got.errs, step.code, step.says)
+		if got.code != step.code || !strings.Contains(got.out+got.errs, step.reports) {
+			t.Errorf("%s: %d\n%s%s\nwant %d, %q", step.line, got.code, got.out, got.errs, step.code, step.reports)
 		}
 	}
 	if rows := cairn("", "quota", "list", "--json").rows(t); len(rows) != 0 {

@@ -72,11 +72,11 @@ func openTerminal(t *testing.T) (keyboard, terminal *os.File) {
 
 func TestRecordsAndAdministration(t *testing.T) {
 	t.Parallel()
-	s := serveBox(t, map[string]string{"transaction.state.log.num.partitions": "1"})
+	s := serveNode(t, map[string]string{"transaction.state.log.num.partitions": "1"})
 	for name, test := range map[string]func(*testing.T, *testNode){
 		"keys": testKeysAndTombstones, "files": testFiles, "export": testExportAndImport, "positions": testPositions,
-		"gaps": testEndsWithoutRecords, "trim": testTrimAsks, "habits": testHabits,
-		"questions": testOnlyAPersonIsAsked, "ambiguous": testAmbiguousPositions, "markers": testAGroupPassesMarkers,
+		"gaps": testEndsWithoutRecords, "trim": testTrimRequests, "habits": testHabits,
+		"questions": testOnlyAPersonIsRequested, "ambiguous": testAmbiguousPositions, "markers": testAGroupPassesMarkers,
 		"period": testConsumeAPeriod, "jq": testConsumeJQ, "CSV": testConsumeCSV,
 		"settings": testSettings, "transactions": testTransactions, "znode ACLs": testZnodeACLs,
 	} {
@@ -88,7 +88,7 @@ func TestRecordsAndAdministration(t *testing.T) {
 }
 
 func testKeysAndTombstones(t *testing.T, s *testNode) {
-	s.tell([]step{
+	s.report([]step{
 		{line: "topic create keys"},
 		{line: "produce keys v -k a -H h=1=2 -H h:3 -H flag"},
 		{in: "ignored\n", line: "produce keys --key a --tombstone", errs: "1 record acknowledged"},
@@ -118,7 +118,7 @@ func testFiles(t *testing.T, s *testNode) {
 	bad := writeFile(t, dir, "bad.jsonl", strings.Repeat("{}\n", 5000)+"{\n")
 	// With 70 bytes of overhead, a value of 930 bytes exactly fills a batch.
 	fits, large := writeFile(t, dir, "fits.txt", strings.Repeat(strings.Repeat("x", 930)+"\n", 3)), writeFile(t, dir, "large.txt", "a\n"+strings.Repeat("x", 931))
-	s.tell([]step{
+	s.report([]step{
 		{line: "topic create files --config max.message.bytes=1KB"},
 		{line: "topic create keyed --config cleanup.policy=compact"},
 		{line: "produce files --file " + bad, code: cli.ExitFailed, errs: "bad.jsonl, line 5001: invalid JSON"},
@@ -132,14 +132,14 @@ func testFiles(t *testing.T, s *testNode) {
 		{in: "[{\"a\": 1},\n2]", line: "produce files --file -", errs: "2 records acknowledged"},
 	})
 	s.exactly(t, "consume files --to-end --keys", "a\t{\"id\":\"a\",\"t\":21.5}\nb\t{\"id\":\"b\",\"t\":3}\n\t{\"a\":1}\n\t2\n")
-	s.tell([]step{
+	s.report([]step{
 		{line: "produce files --file " + fits, errs: "3 records acknowledged"},
 		{line: "produce files " + good, errs: "use --file"},
 	})
 }
 
 func testExportAndImport(t *testing.T, s *testNode) {
-	s.tell([]step{{line: "topic create original copy piped --partitions 3 --config retention.ms=-1"}, {line: "topic create narrow"}})
+	s.report([]step{{line: "topic create original copy piped --partitions 3 --config retention.ms=-1"}, {line: "topic create narrow"}})
 	every := make([]byte, 256)
 	for i := range every {
 		every[i] = byte(i)
@@ -157,7 +157,7 @@ func testExportAndImport(t *testing.T, s *testNode) {
 	}
 	export := s.do("", "consume original --to-end --json").out
 	file := writeFile(t, t.TempDir(), "export.jsonl", export)
-	s.tell([]step{
+	s.report([]step{
 		{line: "produce copy --file " + file, errs: "reading exported records"},
 		{in: export, line: "produce piped --input-format records"},
 		{line: "produce narrow --file " + file, code: cli.ExitFailed, errs: "cairn topic alter narrow --partitions 3"},
@@ -186,7 +186,7 @@ func testPositions(t *testing.T, s *testNode) {
 	for i, value := range []string{"a", "b", "c", "d", "x", "y"} { // one per day, from 1 March 2001
 		export += fmt.Sprintf(`{"partition":%d,"timestamp":%d,"value":%q}`+"\n", i/4, time.Date(2001, 3, 1+i%4, 0, 0, 0, 0, time.UTC).UnixMilli(), value)
 	}
-	s.tell([]step{
+	s.report([]step{
 		{line: "topic create days --partitions 3 --config retention.ms=-1"},
 		{in: export, line: "produce days --input-format records"},
 		{line: "consume days -p 3", code: cli.ExitFailed, errs: "partition 3 does not exist"},
@@ -211,7 +211,7 @@ func testPositions(t *testing.T, s *testNode) {
 
 // The last offsets of a partition may be markers and aborted records, which a consumer never sees.
 func testEndsWithoutRecords(t *testing.T, s *testNode) {
-	s.tell([]step{{line: "topic create gaps"}})
+	s.report([]step{{line: "topic create gaps"}})
 	first, second := s.client(kgo.TransactionalID("gaps-1")), s.client(kgo.TransactionalID("gaps-2"))
 	end := func(how kgo.TransactionEndTry) {
 		if err := first.EndTransaction(t.Context(), how); err != nil {
@@ -230,8 +230,8 @@ func testEndsWithoutRecords(t *testing.T, s *testNode) {
 	}
 }
 
-func testTrimAsks(t *testing.T, s *testNode) {
-	s.tell([]step{{line: "topic create trimmed"}, {line: "produce trimmed a b c"}})
+func testTrimRequests(t *testing.T, s *testNode) {
+	s.report([]step{{line: "topic create trimmed"}, {line: "produce trimmed a b c"}})
 	keyboard, terminal := openTerminal(t)
 	trim := func(typed string, flags ...string) (int, string) {
 		var out strings.Builder
@@ -248,11 +248,11 @@ func testTrimAsks(t *testing.T, s *testNode) {
 	if code, out := trim("y\n"); code != cli.ExitOK || !strings.Contains(out, "starts at offset 3") {
 		t.Errorf("confirmed: exit %d, %s", code, out)
 	}
-	s.tell([]step{{line: "produce trimmed d"}, {line: "topic trim trimmed", out: []string{"starts at offset 4"}}}) // a script is not asked
+	s.report([]step{{line: "produce trimmed d"}, {line: "topic trim trimmed", out: []string{"starts at offset 4"}}}) // a script is not asked
 }
 
 func testHabits(t *testing.T, s *testNode) {
-	s.tell([]step{
+	s.report([]step{
 		{line: "topics create habits --replication-factor 1 --config retention.ms=7d --config retention.bytes=100MB --config segment.ms=3600000"},
 		{line: "topic describe habits", out: []string{"retention.bytes 100000000", "retention.ms 604800000", "segment.ms 3600000"}},
 		{line: "produce habits a"},

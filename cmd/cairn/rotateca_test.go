@@ -9,14 +9,14 @@ import (
 )
 
 func TestRotateCA(t *testing.T) {
-	s := serveBox(t)
+	s := serveNode(t)
 	t.Setenv("CAIRN_DATA", s.data) // where the commands find the node's socket
 	t.Chdir(t.TempDir())
 	for _, step := range []struct {
-		line string
-		code int
-		says string
-		cas  int // the number of certificates in ca.pem afterwards
+		line    string
+		code    int
+		reports string
+		cas     int // the number of certificates in ca.pem afterwards
 	}{
 		{"security rotate-ca", cli.ExitFailed, "no CA yet", 0},
 		{"user create anna", cli.ExitOK, "Created", 0},
@@ -43,8 +43,8 @@ func TestRotateCA(t *testing.T) {
 	} {
 		got := cairn("correct horse", strings.Fields(step.line)...)
 		// The exit code of doctor also depends on the machine that runs the test.
-		if got.code != step.code && step.line != "doctor" || !strings.Contains(got.out+got.errs, step.says) {
-			t.Fatalf("%s: %d\n%s%s\nwant %d, %q", step.line, got.code, got.out, got.errs, step.code, step.says)
+		if got.code != step.code && step.line != "doctor" || !strings.Contains(got.out+got.errs, step.reports) {
+			t.Fatalf("%s: %d\n%s%s\nwant %d, %q", step.line, got.code, got.out, got.errs, step.code, step.reports)
 		}
 		if step.cas <= 0 {
 			continue

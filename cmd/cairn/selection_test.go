@@ -22,7 +22,7 @@ import (
 // clocks, and with timestamps in any order. Record i has the field id = 2^i, so a sum names a set.
 func TestEveryReaderSelectsTheSameRecords(t *testing.T) {
 	t.Parallel()
-	s, random := serveBox(t), rand.New(rand.NewPCG(1, 93))
+	s, random := serveNode(t), rand.New(rand.NewPCG(1, 93))
 	day, keys := time.Date(2026, 3, 28, 0, 0, 0, 0, time.UTC), []string{"a/x/t", "a/y/t", "a/x", "a", "b/x/t", "C#"}
 	type record struct {
 		key string
@@ -35,7 +35,7 @@ func TestEveryReaderSelectsTheSameRecords(t *testing.T) {
 		records = append(records, r)
 		lines += fmt.Sprintf(`{"key":%q,"timestamp":%d,"value":"{\"id\":%d,\"n\":%d}"}`+"\n", r.key, r.at.UnixMilli(), int64(1)<<i, i)
 	}
-	s.tell([]step{{line: "topic create t retention.ms=-1"}, {line: "produce t --input-format records", in: lines}})
+	s.report([]step{{line: "topic create t retention.ms=-1"}, {line: "produce t --input-format records", in: lines}})
 	filters := [][2]string{{"", ".*"}, {"#", ".*"}, {"a/#", "a.*"}, {"a/+/t", "a/./t"}, {"+/x/#", "./x.*"}, {"a/x", "a/x"}, {"C#", "C#"}, {"+", "a|C#"}}
 	for range 30 {
 		zone, _ := timefield.LoadZone([]string{"UTC", "Europe/Vienna", "Asia/Tokyo"}[random.IntN(3)])
@@ -81,7 +81,7 @@ func (s *testNode) readAll(q url.Values) map[string]string {
 		outputs[line] = r.out
 	}
 	for _, route := range []string{"records?", "export?", "logs?", "summary?fields=id&"} {
-		at := cli.ConsoleClient{Client: cli.Web, Base: "http://" + s.address("http")}
+		at := cli.HTTPClient{Client: cli.Web, Base: "http://" + s.address("http")}
 		body, err := at.Call(s.t.Context(), http.MethodGet, "/api/v1/topics/t/"+route+q.Encode(), nil)
 		if err != nil {
 			s.t.Fatalf("%s with %v: %v", route, q, err)
@@ -101,9 +101,9 @@ func sumOfIDs(output string) (sum int64) {
 
 func TestKeysAreSelectedBeforeValuesAreRead(t *testing.T) {
 	t.Parallel()
-	s := serveBox(t)
+	s := serveNode(t)
 	local := " --data " + s.data
-	s.tell([]step{{line: `produce t --key-separator = a/json={"v":1} b/json={"v":2} a/text=Online +={"v":4} c={"v":8}`}})
+	s.report([]step{{line: `produce t --key-separator = a/json={"v":1} b/json={"v":2} a/text=Online +={"v":4} c={"v":8}`}})
 	s.exactly(t, "consume t --key +/json --last 1 --jq .v", "2\n")
 	expect(t, "", "transform test --from t --key +/json --jq .v"+local, cli.ExitOK, "1\n2\n")
 	expect(t, "", "transform test --from t --key a/#"+local, cli.ExitOK, "Online")
@@ -124,7 +124,7 @@ func TestKeysAreSelectedBeforeValuesAreRead(t *testing.T) {
 }
 
 func testAmbiguousPositions(_ *testing.T, s *testNode) {
-	s.tell([]step{
+	s.report([]step{
 		{line: "produce far a"},
 		{line: "group reset far --topic far --to 1773475200", code: cli.ExitUsage, errs: "--to @1773475200 for the time, or --to offset:1773475200"},
 		{line: "consume far --to 20260314", code: cli.ExitUsage, errs: "--to 2026-03-14 for the time"},
@@ -134,7 +134,7 @@ func testAmbiguousPositions(_ *testing.T, s *testNode) {
 }
 
 func testAGroupPassesMarkers(t *testing.T, s *testNode) {
-	s.tell([]step{{line: "topic create marked"}})
+	s.report([]step{{line: "topic create marked"}})
 	client := s.client(kgo.TransactionalID("marked"))
 	s.begin(client, "marked", "a")
 	if err := client.EndTransaction(t.Context(), kgo.TryCommit); err != nil {
@@ -142,5 +142,5 @@ func testAGroupPassesMarkers(t *testing.T, s *testNode) {
 	}
 	eventually(t, "", "topic describe marked --json --data "+s.data, `"end":2`)
 	s.exactly(t, "consume marked --group marked --to-end --committed", "a\n")
-	s.tell([]step{{line: "group describe marked", out: []string{"lag 0"}}})
+	s.report([]step{{line: "group describe marked", out: []string{"lag 0"}}})
 }

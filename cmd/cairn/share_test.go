@@ -13,8 +13,8 @@ import (
 
 // serveQueue starts a node with the topic jobs, which the share group w reads from the start.
 func serveQueue(t *testing.T, values string) *testNode {
-	s := serveBox(t, map[string]string{"group.share.min.record.lock.duration.ms": "1000"})
-	s.tell([]step{{line: "topic create jobs"}, {line: "produce jobs " + values}, {line: "group reset w --share --topic jobs --to start"}})
+	s := serveNode(t, map[string]string{"group.share.min.record.lock.duration.ms": "1000"})
+	s.report([]step{{line: "topic create jobs"}, {line: "produce jobs " + values}, {line: "group reset w --share --topic jobs --to start"}})
 	return s
 }
 
@@ -24,7 +24,7 @@ func (s *testNode) work(flags, command string) result {
 
 func TestShareGroupCommands(t *testing.T) {
 	t.Parallel()
-	serveQueue(t, "a b c").tell([]step{
+	serveQueue(t, "a b c").report([]step{
 		{line: "consume jobs --share w --max 2", out: []string{"a b"}},
 		{line: "group list", out: []string{"w Empty share share"}},
 		{line: "group describe w", out: []string{"Share group w: Empty, 0 members, lag 1", "w jobs 0 2 3 1 0"}},
@@ -55,7 +55,7 @@ func TestExitStatusDecidesAboutARecord(t *testing.T) {
 	if r.code != cli.ExitOK || r.out != "0:1 1:1 2:1 2:2 2:3 2:4 2:5 " || !strings.Contains(r.errs, "jobs-0 at offset 1: the command rejected") {
 		t.Errorf("%+v", r)
 	}
-	s.tell([]step{{line: "group describe w", out: []string{"lag 0"}}, {line: "produce jobs $(exit);\xff"}})
+	s.report([]step{{line: "group describe w", out: []string{"lag 0"}}, {line: "produce jobs $(exit);\xff"}})
 	for range 6 { // more often than the delivery limit
 		if r := s.work("--idle 30s", "cat | ./missing"); r.code != cli.ExitFailed || !strings.Contains(r.errs, "cannot run the command") {
 			t.Fatalf("%+v", r)
@@ -79,7 +79,7 @@ func TestALongJobKeepsItsRecord(t *testing.T) {
 	}
 	t.Parallel()
 	s, gate := serveQueue(t, "slow other"), filepath.Join(t.TempDir(), "gate")
-	s.tell([]step{{line: "group alter w --config share.record.lock.duration.ms=3s"}})
+	s.report([]step{{line: "group alter w --config share.record.lock.duration.ms=3s"}})
 	if err := syscall.Mkfifo(gate, 0o600); err != nil {
 		t.Fatal(err)
 	}

@@ -16,7 +16,7 @@ import (
 
 // siteNode starts a node that enforces ACLs. want runs a command through its socket.
 func siteNode(t *testing.T) (s *testNode, want func(line, in string, code int, parts ...string) string) {
-	s = serveBox(t, map[string]string{"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer"})
+	s = serveNode(t, map[string]string{"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer"})
 	t.Setenv("CAIRN_DATA", s.data)
 	return s, func(line, in string, code int, parts ...string) string {
 		t.Helper()
@@ -146,7 +146,7 @@ func TestSiteFileDoesNotBypassACLs(t *testing.T) {
 	at := " --http " + s.at["http"].String()
 	want("export"+at, "", cli.ExitFailed, "requires an admin")
 	want("apply -"+at, "[topic.a]", cli.ExitFailed, "requires an admin")
-	want("apply - --http "+serveBox(t).at["http"].String(), "[topic.a]", cli.ExitOK, "create topic/a")
+	want("apply - --http "+serveNode(t).at["http"].String(), "[topic.a]", cli.ExitOK, "create topic/a")
 }
 
 func TestSiteFileLifeCycle(t *testing.T) {

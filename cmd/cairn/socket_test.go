@@ -13,7 +13,7 @@ import (
 
 // CAIRN_DATA says which node is meant, though another program is at the usual port.
 func TestTheNodeOfADataDirectory(t *testing.T) {
-	s := serveBox(t, nil)
+	s := serveNode(t, nil)
 	if l, err := net.Listen("tcp", "127.0.0.1:9600"); err == nil { // otherwise somebody is there already
 		defer func() { _ = l.Close() }()
 	}
@@ -26,7 +26,7 @@ func TestTheNodeOfADataDirectory(t *testing.T) {
 // Once there are users, the commands work on the node's machine through its unix socket, without a
 // login. At the ports they log in, and a viewer changes nothing.
 func TestCommandsOnTheNodesMachine(t *testing.T) {
-	s := serveBox(t, map[string]string{"listeners": "SASL_PLAINTEXT://127.0.0.1:0"})
+	s := serveNode(t, map[string]string{"listeners": "SASL_PLAINTEXT://127.0.0.1:0"})
 	dir := t.TempDir()
 	password := filepath.Join(dir, "password")
 	if err := os.WriteFile(password, []byte("correct horse\n"), 0o600); err != nil {
@@ -41,9 +41,9 @@ func TestCommandsOnTheNodesMachine(t *testing.T) {
 	as := func(name string) string { return at + " --user " + name + " --password-file " + password }
 	t.Setenv("CAIRN_DATA", s.data)
 	for _, step := range []struct {
-		line string
-		code int
-		says string
+		line    string
+		code    int
+		reports string
 	}{
 		{"topic create before", cli.ExitOK, "Created topic before"}, // the node has no listener without a login
 		{"cluster status" + at, cli.ExitOK, ""},
@@ -84,8 +84,8 @@ func TestCommandsOnTheNodesMachine(t *testing.T) {
 		{"doctor --ca " + password + at, cli.ExitUsage, "no PEM certificate"},
 	} {
 		got := cairn("", strings.Fields(step.line)...)
-		if got.code != step.code || !strings.Contains(got.out+got.errs, step.says) || strings.Contains(got.out+got.errs, "horse") {
-			t.Errorf("%s: %d\n%s%s\nwant %d, %q", step.line, got.code, got.out, got.errs, step.code, step.says)
+		if got.code != step.code || !strings.Contains(got.out+got.errs, step.reports) || strings.Contains(got.out+got.errs, "horse") {
+			t.Errorf("%s: %d\n%s%s\nwant %d, %q", step.line, got.code, got.out, got.errs, step.code, step.reports)
 		}
 	}
 

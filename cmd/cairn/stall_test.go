@@ -16,12 +16,12 @@ import (
 // ends at its limit.
 func TestStall(t *testing.T) {
 	var s kafkaops.Stall
-	var told []time.Duration
+	var reported []time.Duration
 	for now := time.Duration(0); now < 10*time.Minute; now += time.Second {
 		moved := now < 3*time.Second || now == 100*time.Second
 		speak, over := s.Step(now, !moved, 2*time.Minute)
 		if speak {
-			told = append(told, now/time.Second)
+			reported = append(reported, now/time.Second)
 		}
 		if over {
 			if now != 220*time.Second {
@@ -31,12 +31,12 @@ func TestStall(t *testing.T) {
 		}
 	}
 	want := []time.Duration{7, 37, 67, 97, 105, 135, 165, 195}
-	if len(told) != len(want) {
-		t.Fatalf("spoke at %d, want %d", told, want)
+	if len(reported) != len(want) {
+		t.Fatalf("spoke at %d, want %d", reported, want)
 	}
 	for i := range want {
-		if told[i] != want[i] {
-			t.Fatalf("spoke at %d, want %d", told, want)
+		if reported[i] != want[i] {
+			t.Fatalf("spoke at %d, want %d", reported, want)
 		}
 	}
 }
@@ -65,8 +65,8 @@ func TestProduceGivesUp(t *testing.T) {
 // The time in which a group gives out its partitions is not idle.
 func TestConsumeIdleInSlowGroup(t *testing.T) {
 	t.Parallel()
-	s := serveBox(t, map[string]string{"group.initial.rebalance.delay.ms": "1000"})
-	s.tell([]step{
+	s := serveNode(t, map[string]string{"group.initial.rebalance.delay.ms": "1000"})
+	s.report([]step{
 		{line: "topic create t --partitions 3"},
 		{line: "produce t a b c"},
 		{line: "consume t --group g --from start --idle 200ms", out: []string{"a b c"}},
@@ -78,8 +78,8 @@ func TestConsumeIdleInSlowGroup(t *testing.T) {
 // A topic that is not there is named, and its records are printed once it is.
 func TestConsumeOfMissingTopic(t *testing.T) {
 	t.Parallel()
-	s := serveBox(t)
-	s.tell([]step{{line: "consume nosuch --idle 200ms", errs: "topic nosuch does not exist"}})
+	s := serveNode(t)
+	s.report([]step{{line: "consume nosuch --idle 200ms", errs: "topic nosuch does not exist"}})
 	out, errs, code := &clitest.Output{}, &clitest.Output{}, make(chan int, 1)
 	go func() {
 		code <- run([]string{"consume", "later", "--from", "start", "--max", "1", "--bootstrap", s.at["kafka"].String()}, nil, out, errs)
@@ -89,7 +89,7 @@ func TestConsumeOfMissingTopic(t *testing.T) {
 			t.Fatalf("nothing is said of the topic: %q", errs)
 		}
 	}
-	s.tell([]step{{line: "topic create later"}, {line: "produce later a"}})
+	s.report([]step{{line: "topic create later"}, {line: "produce later a"}})
 	select {
 	case c := <-code:
 		if c != cli.ExitOK || out.String() != "a\n" {
@@ -103,8 +103,8 @@ func TestConsumeOfMissingTopic(t *testing.T) {
 // Records that no text holds are told apart.
 func TestConsumeJSONOfBytes(t *testing.T) {
 	t.Parallel()
-	s := serveBox(t)
-	s.tell([]step{
+	s := serveNode(t)
+	s.report([]step{
 		{line: "topic create t"},
 		{in: "\xff:\xfe\n\xfe:\xff\n", line: "produce t --key-separator :"},
 		{line: "consume t --from start --max 2 --json", out: []string{

@@ -15,8 +15,8 @@ import (
 func TestBackupsThroughPipes(t *testing.T) {
 	passphrase := " --passphrase-file " + writeFile(t, t.TempDir(), "pass", "a long passphrase")
 	t.Chdir(t.TempDir())
-	source, target := serveBox(t), serveBox(t)
-	source.tell([]step{{line: "produce t a"}, {line: "zk create /app x"}})
+	source, target := serveNode(t), serveNode(t)
+	source.report([]step{{line: "produce t a"}, {line: "zk create /app x"}})
 	source.onSocket(cli.ExitOK, "", "user create anna")
 	expect(t, "", "user certificate anna --to -", cli.ExitOK, "PRIVATE KEY")
 	znodes := expect(t, "", "backup --to -", cli.ExitOK, "Wrote standard output").out

@@ -10,8 +10,8 @@ import (
 )
 
 func TestSummarize(t *testing.T) {
-	s := serveBox(t)
-	s.tell([]step{{line: "topic create plant --partitions 2 --config retention.ms=-1"}})
+	s := serveNode(t)
+	s.report([]step{{line: "topic create plant --partitions 2 --config retention.ms=-1"}})
 	node := s.at["http"].String()
 	// 1797894000000 is midnight of 2026-12-22 in Vienna.
 	var records []string

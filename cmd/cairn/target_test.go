@@ -40,7 +40,7 @@ func wantOtherCluster(t *testing.T, err error, source string) {
 
 func TestAddressesOfOtherProtocols(t *testing.T) {
 	withoutContexts(t)
-	local, remote := serveBox(t), serveBox(t)
+	local, remote := serveNode(t), serveNode(t)
 	lines := map[string]string{"bootstrap": "topic list", "http": "connect list", "servers": "zk ls /"}
 	for own, line := range lines {
 		for other := range lines {
@@ -81,7 +81,7 @@ func TestAddressesOfOtherProtocols(t *testing.T) {
 
 func TestAnUnnamedServerGetsNoCredentialsOrChanges(t *testing.T) {
 	withoutContexts(t)
-	named := serveBox(t)
+	named := serveNode(t)
 	unnamed := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method != http.MethodGet || r.Header.Get("Authorization") != "" {
 			t.Errorf("%s %s with %v", r.Method, r.URL, r.Header)
@@ -110,7 +110,7 @@ func TestAnUnnamedServerGetsNoCredentialsOrChanges(t *testing.T) {
 
 func TestOtherUsersReachTheSelectedNodeOverTCP(t *testing.T) {
 	withoutContexts(t)
-	s, data := serveBox(t), t.TempDir()
+	s, data := serveNode(t), t.TempDir()
 	socket := filepath.Join(data, "cairn.sock")
 	if err := os.WriteFile(socket, nil, 0); err != nil {
 		t.Fatal(err)

@@ -29,7 +29,7 @@ func TestOutputStaysText(t *testing.T) {
 }
 
 func TestClientConfigNotesAnUnknownUser(t *testing.T) {
-	s := serveBox(t, map[string]string{"listeners": "SASL_SSL://127.0.0.1:0"})
+	s := serveNode(t, map[string]string{"listeners": "SASL_SSL://127.0.0.1:0"})
 	t.Setenv("CAIRN_DATA", s.data)
 	if got := cairn("correct horse\n", "user", "create", "anna"); got.code != cli.ExitOK {
 		t.Fatalf("%+v", got)

@@ -14,7 +14,7 @@ func TestTransformCommands(t *testing.T) {
 	if testing.Short() {
 		t.Skip("too slow for -short")
 	}
-	s, dir := serveBox(t), t.TempDir()
+	s, dir := serveNode(t), t.TempDir()
 	file := func(name, text string) string {
 		path := filepath.Join(dir, name)
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
@@ -31,7 +31,7 @@ func TestTransformCommands(t *testing.T) {
 	saved := file("saved.csv", "\ufeffid;at;temp\r\na;2026-03-14T08:00:01Z;1,5\r\n\r\na;2026-03-14T08:00:02Z;2,5\r\n")
 	window := []string{`"key":"a"`, `"count":2`, `"mean":2`}
 	const ridge = " ../../engine/services/connectors/transform/onnx/testdata/ridge.onnx"
-	s.tell([]step{{line: "topic create in"}, {line: "produce in", in: `{"temp":5}` + "\n" + `{"temp":90}` + "\n"}})
+	s.report([]step{{line: "topic create in"}, {line: "produce in", in: `{"temp":5}` + "\n" + `{"temp":90}` + "\n"}})
 	for _, want := range []step{
 		{line: "transform test --key-field id --steps " + file("steps.toml", steps) + " --file " + clean, out: window, errs: "read 2 records and would write 1"},
 		{line: "transform test --key-field id --steps " + file("wide.toml", string(wide)) + " --file " + saved, out: window},

@@ -15,7 +15,7 @@ import (
 // Users are made and deleted on the machine of a node, and passwords come from standard input or a
 // file. The other commands log in as one of them.
 func TestUsers(t *testing.T) {
-	s := serveBox(t, map[string]string{"listeners": "PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0"})
+	s := serveNode(t, map[string]string{"listeners": "PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0"})
 	t.Setenv("CAIRN_DATA", s.data) // where the commands find its socket
 	file, other := filepath.Join(t.TempDir(), "password"), filepath.Join(t.TempDir(), "other")
 	for name, text := range map[string]string{file: "from a file\n", other: "battery staple"} {
@@ -26,7 +26,7 @@ func TestUsers(t *testing.T) {
 	for _, step := range []struct {
 		in, line string
 		code     int
-		says     string
+		reports  string
 	}{
 		{"", "user list", cli.ExitOK, "MECHANISMS"},
 		{"", "acl list", cli.ExitFailed, "cairn security enable"},
@@ -58,15 +58,15 @@ func TestUsers(t *testing.T) {
 		{"", "user list", cli.ExitOK, "anna  -     SCRAM-SHA-256,SCRAM-SHA-512,PLAIN"},
 	} {
 		got := cairn(step.in, strings.Fields(step.line)...)
-		if got.code != step.code || !strings.Contains(got.out+got.errs, step.says) || strings.Contains(got.out+got.errs, "horse") {
-			t.Errorf("%s: %d\n%s%s\nwant %d, %q", step.line, got.code, got.out, got.errs, step.code, step.says)
+		if got.code != step.code || !strings.Contains(got.out+got.errs, step.reports) || strings.Contains(got.out+got.errs, "horse") {
+			t.Errorf("%s: %d\n%s%s\nwant %d, %q", step.line, got.code, got.out, got.errs, step.code, step.reports)
 		}
 	}
 	login := " --bootstrap " + s.at[node.KafkaLogin].String()
 	for _, step := range []struct {
-		line string
-		code int
-		says string
+		line    string
+		code    int
+		reports string
 	}{
 		{"topic create t --user anna --password-file " + other + login, cli.ExitOK, "Created topic t"},
 		{"topic delete t --json --user anna --password-file " + other + login, cli.ExitOK, `{"deleted":true,"topic":"t"}`},
@@ -75,8 +75,8 @@ func TestUsers(t *testing.T) {
 		{"topic list" + login, cli.ExitFailed, "use --user if it requires authentication"},
 		{"topic list --user anna --password-file " + other + " --bootstrap " + s.at["kafka"].String(), cli.ExitOK, ""},
 	} {
-		if got := cairn("", strings.Fields(step.line)...); got.code != step.code || !strings.Contains(got.out+got.errs, step.says) {
-			t.Errorf("%s: %d\n%s%s\nwant %d, %q", step.line, got.code, got.out, got.errs, step.code, step.says)
+		if got := cairn("", strings.Fields(step.line)...); got.code != step.code || !strings.Contains(got.out+got.errs, step.reports) {
+			t.Errorf("%s: %d\n%s%s\nwant %d, %q", step.line, got.code, got.out, got.errs, step.code, step.reports)
 		}
 	}
 	if rows := cairn("", "user", "list", "--json").rows(t); len(rows) != 1 || rows[0]["user"] != "anna" {
@@ -87,7 +87,7 @@ func TestUsers(t *testing.T) {
 // Who speaks TLS to a port that does not, or the other way round, is told what to change; and so is
 // whoever comes to ZooKeeper without the login that it wants.
 func TestWhatIsMissingIsNamed(t *testing.T) {
-	s := serveBox(t, map[string]string{"listeners": "PLAINTEXT://127.0.0.1:0,SASL_SSL://127.0.0.1:0"})
+	s := serveNode(t, map[string]string{"listeners": "PLAINTEXT://127.0.0.1:0,SASL_SSL://127.0.0.1:0"})
 	t.Setenv("CAIRN_DATA", s.data)
 	dir := t.TempDir()
 	file, ca := filepath.Join(dir, "password"), filepath.Join(dir, "ca.pem")
@@ -107,9 +107,9 @@ func TestWhatIsMissingIsNamed(t *testing.T) {
 	}
 	open, login := " --bootstrap "+s.at["kafka"].String(), " --bootstrap "+s.at[node.KafkaLogin].String()
 	for _, step := range []struct {
-		line string
-		code int
-		says string
+		line    string
+		code    int
+		reports string
 	}{
 		{"topic list" + login + as + " --ca " + ca, cli.ExitOK, ""},
 		{"topic list" + login + as, cli.ExitUnready, "use --ca with the cluster's CA certificate"},
@@ -127,8 +127,8 @@ func TestWhatIsMissingIsNamed(t *testing.T) {
 		{"user delete anna", cli.ExitOK, ""},
 		{"zk ls /" + zoo + " --ca " + ca + " --cert " + own, cli.ExitUnready, "`cairn user certificate NAME`"},
 	} {
-		if got := cairn("", strings.Fields(step.line)...); got.code != step.code || !strings.Contains(got.out+got.errs, step.says) {
-			t.Errorf("%s: %d\n%s%s\nwant %d, %q", step.line, got.code, got.out, got.errs, step.code, step.says)
+		if got := cairn("", strings.Fields(step.line)...); got.code != step.code || !strings.Contains(got.out+got.errs, step.reports) {
+			t.Errorf("%s: %d\n%s%s\nwant %d, %q", step.line, got.code, got.out, got.errs, step.code, step.reports)
 		}
 	}
 	if text := cli.Advice(errors.New("remote error: tls: certificate required")); !strings.Contains(text, "use --cert") {

@@ -1,4 +1,4 @@
-package access
+package auth
 
 import (
 	"errors"
@@ -44,8 +44,8 @@ func acceptedBy(t *testing.T, u *Users, http *Passwords, password string) (ways 
 	}
 	l := u.BeginDigestMD5(here, 0, nil)
 	challenge, _, _ := l.Step(nil)
-	_, answer, _ := AnswerDigestMD5(challenge, "anna", password)
-	if _, _, err := l.Step(answer); err == nil {
+	_, response, _ := RespondDigestMD5(challenge, "anna", password)
+	if _, _, err := l.Step(response); err == nil {
 		ways = append(ways, DigestMD5)
 	}
 	return ways
@@ -139,7 +139,7 @@ func TestPlainLoginToZooKeeper(t *testing.T) {
 			l.OfferPlain()
 		}
 		challenge, _, _ := l.Step(nil)
-		if offered := AnswerPlain(challenge, c.name, c.password) != nil; offered != c.encrypted {
+		if offered := RespondPlain(challenge, c.name, c.password) != nil; offered != c.encrypted {
 			t.Errorf("%+v: PLAIN is offered: %v", c, offered)
 		}
 		if _, who, err := l.Step([]byte("\x00" + c.name + "\x00" + c.password)); (err == nil) != c.ok || (who != nil) != c.ok {

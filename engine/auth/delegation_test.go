@@ -1,4 +1,4 @@
-package access
+package auth
 
 import (
 	"encoding/base64"
@@ -25,11 +25,11 @@ func byToken(t *testing.T, u *Users, id, secret string, now time.Time) (*Login, 
 	}
 	c := client.WithNonceGenerator(func() string { return "mine,tokenauth=true" }).NewConversation() // the extension stands behind the nonce
 	first, _ := c.Step("")
-	answer, _, err := l.Step([]byte(first))
+	response, _, err := l.Step([]byte(first))
 	if err != nil {
 		return l, nil, err
 	}
-	f := string(answer)
+	f := string(response)
 	salt, rest := f[len("r=mine"):], ""
 	for i := range salt {
 		if salt[i] == ',' {
@@ -121,7 +121,7 @@ func TestTokensEndWithTheirOwner(t *testing.T) {
 			return who, err
 		}
 	}
-	vouched := logsIn(Vouched("anna"))
+	durable := logsIn(External("anna"))
 	if err := u.Create(ctx, "anna", "correct horse", Admin, false); err != nil {
 		t.Fatal(err)
 	}
@@ -129,7 +129,7 @@ func TestTokensEndWithTheirOwner(t *testing.T) {
 	if who, err := first(); err != nil || u.RoleOf(*who) != Admin {
 		t.Errorf("the owner's: %v %v", who, err)
 	}
-	if who, err := vouched(); err != nil || *who != Vouched("anna") || u.RoleOf(*who) != NoRole {
+	if who, err := durable(); err != nil || *who != External("anna") || u.RoleOf(*who) != NoRole {
 		t.Errorf("that of one for whom others vouch: %v %v", who, err)
 	}
 	if err := u.Delete(ctx, "anna"); err != nil {

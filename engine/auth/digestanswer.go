@@ -1,4 +1,4 @@
-package access
+package auth
 
 import (
 	"crypto/rand"
@@ -8,13 +8,13 @@ import (
 	"strings"
 )
 
-// DigestAnswer is the client side of a DIGEST-MD5 login to ZooKeeper (RFC 2831, section 2.1).
-type DigestAnswer struct {
+// DigestResponse is the client side of a DIGEST-MD5 login to ZooKeeper (RFC 2831, section 2.1).
+type DigestResponse struct {
 	proof func(method string) string
 }
 
-// AnswerDigestMD5 computes the client's response to a server's challenge.
-func AnswerDigestMD5(challenge []byte, name, password string) (*DigestAnswer, []byte, error) {
+// RespondDigestMD5 computes the client's response to a server's challenge.
+func RespondDigestMD5(challenge []byte, name, password string) (*DigestResponse, []byte, error) {
 	fields, err := parseDirectives(string(challenge))
 	if err != nil || fields["nonce"] == "" {
 		return nil, nil, errors.New("the server sent a malformed DIGEST-MD5 challenge")
@@ -24,7 +24,7 @@ func AnswerDigestMD5(challenge []byte, name, password string) (*DigestAnswer, []
 	}
 	nonce, own := fields["nonce"], rand.Text()
 	session := hashed(string(digestSecret(name, password)) + ":" + nonce + ":" + own)
-	a := &DigestAnswer{func(method string) string {
+	a := &DigestResponse{func(method string) string {
 		return hashed(session + ":" + nonce + ":00000001:" + own + ":auth:" + hashed(method+":"+digestURI))
 	}}
 	escape := strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace
@@ -33,6 +33,6 @@ func AnswerDigestMD5(challenge []byte, name, password string) (*DigestAnswer, []
 }
 
 // Check reports whether the server's final message proves that the server knows the password.
-func (a *DigestAnswer) Check(last []byte) bool {
+func (a *DigestResponse) Check(last []byte) bool {
 	return subtle.ConstantTimeCompare(last, []byte("rspauth="+a.proof(""))) == 1
 }

@@ -1,4 +1,4 @@
-package access
+package auth
 
 import (
 	"net/netip"
@@ -21,17 +21,17 @@ func TestAnswerOfAZooKeeperClient(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		check, answer, err := AnswerDigestMD5(challenge, c.name, c.password)
+		check, response, err := RespondDigestMD5(challenge, c.name, c.password)
 		if err != nil {
 			t.Fatal(err)
 		}
-		last, who, err := l.Step(answer)
+		last, who, err := l.Step(response)
 		if (err == nil) != c.ok || (who != nil) != c.ok || check.Check(last) != c.ok || check.Check([]byte("rspauth=")) {
 			t.Errorf("%v: %v %v", c, who, err)
 		}
 	}
 	for _, bad := range []string{"", "x", `realm="zk-sasl-md5"`, `realm="elsewhere",nonce="n"`} {
-		if _, _, err := AnswerDigestMD5([]byte(bad), name, password); err == nil {
+		if _, _, err := RespondDigestMD5([]byte(bad), name, password); err == nil {
 			t.Errorf("%q is answered", bad)
 		}
 	}

@@ -1,4 +1,4 @@
-package access
+package auth
 
 import (
 	"crypto/md5" // ZooKeeper's clients know no other way to log in by a password
@@ -76,8 +76,8 @@ var errUnexpectedMessage = refuse("unexpected DIGEST-MD5 message at this step of
 
 // Step processes one message from the client, and has the same results as Login.Step. A user found
 // in the externally configured passwords, such as a JAAS file, is returned as an external client
-// (see Vouched) and not as one of the users that the cluster stores.
-func (l *DigestLogin) Step(message []byte) (answer []byte, who *Client, err error) {
+// (see External) and not as one of the users that the cluster stores.
+func (l *DigestLogin) Step(message []byte) (response []byte, who *Client, err error) {
 	switch {
 	case l.over, l.nonce == "" && len(message) > 0:
 		return nil, nil, errUnexpectedMessage
@@ -104,11 +104,11 @@ func (l *DigestLogin) Step(message []byte) (answer []byte, who *Client, err erro
 	name := fields["username"]
 	_, configured := l.passwords[name]
 	_, stored := l.users.Find(name)
-	answer, who, err = l.verify(name, fields)
+	response, who, err = l.verify(name, fields)
 	if err = l.users.settle(loginAttempt{name: name, exists: configured || stored, from: l.from, now: l.now}, err); err != nil {
 		return nil, nil, err
 	}
-	return answer, who, nil
+	return response, who, nil
 }
 
 func (l *DigestLogin) verify(name string, fields map[string]string) ([]byte, *Client, error) {
@@ -149,7 +149,7 @@ func (l *DigestLogin) verify(name string, fields map[string]string) ([]byte, *Cl
 // steps as for a known user.
 func (l *DigestLogin) secret(name string) ([]byte, *Client) {
 	if password, ok := l.passwords[name]; ok {
-		who := Vouched(name)
+		who := External(name)
 		return digestSecret(name, password), &who
 	}
 	if user, e, ok := l.users.find(name); ok {
@@ -201,5 +201,5 @@ func parseDirectives(text string) (map[string]string, error) {
 }
 
 // IsUser reports whether the client is one of the users that the cluster stores. It is false for a
-// client that the operator's own CA, token issuer or password list authenticated (see Vouched).
+// client that the operator's own CA, token issuer or password list authenticated (see External).
 func (c Client) IsUser() bool { return !c.foreign }

@@ -1,4 +1,4 @@
-package access
+package auth
 
 import (
 	"errors"
@@ -21,9 +21,9 @@ func TestDigestOfTheRFC(t *testing.T) {
 	}
 }
 
-// answerTo is what a client says to the server's question.
-func answerTo(question, name, password, more string) string {
-	q, _ := parseDirectives(question)
+// respondTo is what a client says to the server's question.
+func respondTo(request, name, password, more string) string {
+	q, _ := parseDirectives(request)
 	uri := digestURI
 	session := string(digestSecret(name, password)) + ":" + q["nonce"] + ":mine"
 	response := hashed(hashed(session) + ":" + q["nonce"] + ":00000001:mine:auth:" + hashed("AUTHENTICATE:"+uri))
@@ -55,11 +55,11 @@ func TestWhoLogsInToZooKeeper(t *testing.T) {
 		{"zk", "secretword", `,authzid="anna"`, false}, {"zk", "secretword", `,realm="x"`, false}, {"", "", "", false},
 	} {
 		l := u.BeginDigestMD5(from, 0, others)
-		question, who, err := l.Step(nil)
+		request, who, err := l.Step(nil)
 		if who != nil || err != nil {
 			t.Fatalf("%v %v", who, err)
 		}
-		proof, who, err := l.Step([]byte(answerTo(string(question), c.name, c.password, c.more)))
+		proof, who, err := l.Step([]byte(respondTo(string(request), c.name, c.password, c.more)))
 		if (err == nil) != c.ok || (who != nil) != c.ok || c.ok && (who.Name != c.name || !strings.HasPrefix(string(proof), "rspauth=") || !u.Is(*who)) {
 			t.Errorf("%q with %q%s: %v %v", c.name, c.password, c.more, who, err)
 		}
@@ -72,12 +72,12 @@ func TestWhoLogsInToZooKeeper(t *testing.T) {
 	}
 	for range failuresMax {
 		l := u.BeginDigestMD5(from, 0, nil)
-		question, _, _ := l.Step(nil)
-		_, _, _ = l.Step([]byte(answerTo(string(question), "anna", "guess", "")))
+		request, _, _ := l.Step(nil)
+		_, _, _ = l.Step([]byte(respondTo(string(request), "anna", "guess", "")))
 	}
 	l := u.BeginDigestMD5(from, 0, others)
-	question, _, _ := l.Step(nil)
-	if _, _, err := l.Step([]byte(answerTo(string(question), "anna", "of the file", ""))); !errors.Is(err, errRateLimited) {
+	request, _, _ := l.Step(nil)
+	if _, _, err := l.Step([]byte(respondTo(string(request), "anna", "of the file", ""))); !errors.Is(err, errRateLimited) {
 		t.Errorf("after %d wrong passwords: %v", failuresMax, err)
 	}
 	if l := u.BeginDigestMD5(from, 0, others); true {

@@ -1,4 +1,4 @@
-// Package access authenticates clients. It manages users and their credentials, and implements the
+// Package auth authenticates clients. It manages users and their credentials, and implements the
 // SASL mechanisms.
 //
 // Kafka clients, ZooKeeper clients and HTTP clients all log in as the same users. Users are stored
@@ -21,4 +21,4 @@
 //   - passwords.go: HTTP Basic authentication (RFC 7617)
 //   - delegation.go: delegation tokens (KIP-48)
 //   - loginlimiter.go: the rate limit on failed logins
-package access
+package auth

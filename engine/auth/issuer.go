@@ -1,4 +1,4 @@
-package access
+package auth
 
 // issuerKey is the key in User.config for the fingerprint of the next CA, if that CA has signed a
 // certificate for the user during the overlap of a CA rotation.

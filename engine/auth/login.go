@@ -1,4 +1,4 @@
-package access
+package auth
 
 import (
 	"bytes"
@@ -36,14 +36,14 @@ type Login struct {
 	ByToken bool
 	Now     time.Time
 
-	users *Users
-	from  netip.Addr
-	now   time.Duration
-	asked loginAttempt // what the rate limiter knows of this login; the name is empty until the client sends it
-	scram *exchange    // SCRAM state; nil before the first message, and with PLAIN
-	known bool         // the user exists
-	who   Client
-	mqtt  bool // a PLAIN login may use an imported password
+	users   *Users
+	from    netip.Addr
+	now     time.Duration
+	attempt loginAttempt // what the rate limiter knows of this login; the name is empty until the client sends it
+	scram   *exchange    // SCRAM state; nil before the first message, and with PLAIN
+	known   bool         // the user exists
+	who     Client
+	mqtt    bool // a PLAIN login may use an imported password
 
 	check   TokenCheck // validates the token of an OAUTHBEARER login
 	refused error      // why the OAUTHBEARER token was rejected
@@ -87,7 +87,7 @@ func (l *Login) credential(mechanism, name string) Credential {
 // Step processes one message from the client and returns the response. If it returns a Client, the
 // login has succeeded. If it returns an error, which is always a *Refusal, the login has failed.
 // Otherwise the client must send another message.
-func (l *Login) Step(message []byte) (answer []byte, who *Client, err error) {
+func (l *Login) Step(message []byte) (response []byte, who *Client, err error) {
 	if len(message) > MessageMax {
 		return nil, nil, refuse("SASL message of %d bytes is too large", len(message))
 	}
@@ -105,17 +105,17 @@ func (l *Login) Step(message []byte) (answer []byte, who *Client, err error) {
 		if as != "" && as != name {
 			return nil, nil, errImpersonation
 		}
-		l.asked = loginAttempt{name: name, from: l.from, now: l.now}
+		l.attempt = loginAttempt{name: name, from: l.from, now: l.now}
 		if !l.scram.token {
-			_, l.asked.exists = l.users.Find(name)
+			_, l.attempt.exists = l.users.Find(name)
 		}
-		if !l.users.limiter.admits(l.asked) {
+		if !l.users.limiter.admits(l.attempt) {
 			return nil, nil, errRateLimited
 		}
 		return []byte(l.scram.challenge(nonce, l.credential(l.Mechanism, name))), nil, nil
 	}
 	signature, err := l.prove(string(message))
-	if err = l.users.settle(l.asked, err); err != nil {
+	if err = l.users.settle(l.attempt, err); err != nil {
 		l.Ends = time.Time{}
 		return nil, nil, err
 	}

@@ -1,4 +1,4 @@
-package access
+package auth
 
 import (
 	"hash/maphash"
@@ -85,8 +85,8 @@ func (f failures) plusOne(limit int, decay, now time.Duration) failures {
 	return f
 }
 
-// standing is the limiter's state for one attempt.
-type standing struct {
+// limiterState is the limiter's state for one attempt.
+type limiterState struct {
 	counts    map[userAt]failures // loginLimiter.users or loginLimiter.unknown
 	key       userAt
 	decay     time.Duration
@@ -95,14 +95,14 @@ type standing struct {
 	throttled bool
 }
 
-// standingOf looks up the state for an attempt. The caller holds mu.
-func (g *loginLimiter) standingOf(a loginAttempt) standing {
+// stateOf looks up the state for an attempt. The caller holds mu.
+func (g *loginLimiter) stateOf(a loginAttempt) limiterState {
 	if g.users == nil {
 		g.users, g.unknown = map[userAt]failures{}, map[userAt]failures{}
 		g.addresses, g.successes, g.seed = map[netip.Addr]failures{}, map[userAt]time.Duration{}, maphash.MakeSeed()
 	}
 	g.now = max(g.now, a.now)
-	s := standing{counts: g.unknown, key: userAt{maphash.String(g.seed, a.name), sourceOf(a.from)}, decay: failureDecay}
+	s := limiterState{counts: g.unknown, key: userAt{maphash.String(g.seed, a.name), sourceOf(a.from)}, decay: failureDecay}
 	if a.exists {
 		s.counts = g.users
 	}
@@ -129,7 +129,7 @@ func (g *loginLimiter) standingOf(a loginAttempt) standing {
 func (g *loginLimiter) admits(a loginAttempt) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	s := g.standingOf(a)
+	s := g.stateOf(a)
 	return !s.throttled
 }
 
@@ -137,7 +137,7 @@ func (g *loginLimiter) admits(a loginAttempt) bool {
 func (g *loginLimiter) isSuspect(a loginAttempt) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return g.standingOf(a).suspect
+	return g.stateOf(a).suspect
 }
 
 // settle records the result of a password check, and returns the result to report: either result
@@ -146,7 +146,7 @@ func (g *loginLimiter) isSuspect(a loginAttempt) bool {
 func (g *loginLimiter) settle(a loginAttempt, result error) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	s := g.standingOf(a)
+	s := g.stateOf(a)
 	switch {
 	case s.throttled:
 		return errRateLimited

@@ -1,4 +1,4 @@
-package access
+package auth
 
 import (
 	"strings"
@@ -26,7 +26,7 @@ const invalidToken = `{"status":"invalid_token"}`
 // the byte 0x01:
 //
 //	n,[a=name],^Aauth=Bearer token^A[key=value^A…]^A
-func (l *Login) token(message string) (answer []byte, who *Client, err error) {
+func (l *Login) token(message string) (response []byte, who *Client, err error) {
 	if l.refused != nil {
 		return nil, nil, l.refused
 	}
@@ -56,6 +56,6 @@ func (l *Login) token(message string) (answer []byte, who *Client, err error) {
 	case as != "" && as != name:
 		return nil, nil, errImpersonation
 	}
-	l.who, l.Ends = Vouched(name), ends
+	l.who, l.Ends = External(name), ends
 	return []byte{}, &l.who, nil
 }

@@ -1,4 +1,4 @@
-package access
+package auth
 
 import (
 	"crypto/hmac"
@@ -59,7 +59,7 @@ func (x *exchange) challenge(clientNonce string, c Credential) string {
 
 // prove verifies the client's final message, c=header,r=nonce[,extensions],p=proof, and returns the
 // server's signature. ok is false if the proof does not match the password.
-func (x *exchange) prove(mechanism, message string) (answer string, ok bool, err error) {
+func (x *exchange) prove(mechanism, message string) (response string, ok bool, err error) {
 	at := strings.LastIndex(message, ",p=")
 	if at < 0 {
 		return "", false, errScram

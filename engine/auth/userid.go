@@ -1,4 +1,4 @@
-package access
+package auth
 
 // idKey is the key in User.config of the user's ID.
 const idKey = "id"

@@ -1,4 +1,4 @@
-package access
+package auth
 
 import (
 	"bytes"
@@ -60,17 +60,17 @@ type Client struct {
 // Created returns the Entry.Created of the client's user, or 0 for an external client.
 func (c Client) Created() int64 { return c.created }
 
-// Vouched returns an external client, meaning a client that was authenticated by the operator's own
+// External returns an external client, meaning a client that was authenticated by the operator's own
 // CA, token issuer or password list. Its name need not be a user of the cluster.
-func Vouched(name string) Client { return Client{Name: name, foreign: true} }
+func External(name string) Client { return Client{Name: name, foreign: true} }
 
 // Called returns the Client of the named user. If the cluster stores no such user, it returns an
-// externally authenticated Client with that name (see Vouched).
+// externally authenticated Client with that name (see External).
 func (u *Users) Called(name string) Client {
 	if _, e, ok := u.find(name); ok {
 		return Client{Name: name, created: e.Created}
 	}
-	return Vouched(name)
+	return External(name)
 }
 
 // Shows authenticates a client certificate that the cluster CA issued, given the user name and the
@@ -173,7 +173,7 @@ func (u *Users) All() []User {
 
 // Is reports whether an authenticated client is still valid. A client becomes invalid when its user
 // is deleted, or when the cluster CA that signed its certificate is replaced. A client that was
-// authenticated externally (see Vouched) needs no user.
+// authenticated externally (see External) needs no user.
 func (u *Users) Is(c Client) bool {
 	if u.issuerRetired(c) {
 		return false
@@ -186,7 +186,7 @@ func (u *Users) Is(c Client) bool {
 }
 
 // RoleOf returns the role of an authenticated client. It returns NoRole if the client is no longer
-// valid (see Is), or if the client was authenticated externally (see Vouched).
+// valid (see Is), or if the client was authenticated externally (see External).
 func (u *Users) RoleOf(c Client) Role {
 	user, e, ok := u.find(c.Name)
 	if !ok || c.foreign || e.Created != c.created || u.issuerRetired(c) {

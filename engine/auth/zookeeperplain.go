@@ -1,4 +1,4 @@
-package access
+package auth
 
 import (
 	"crypto/subtle"
@@ -17,9 +17,9 @@ const plainDirective = "cairn-plain"
 // if the connection is encrypted.
 func (l *DigestLogin) OfferPlain() { l.offersPlain = true }
 
-// AnswerPlain returns the PLAIN response to a DIGEST-MD5 challenge, or nil if the server does not
+// RespondPlain returns the PLAIN response to a DIGEST-MD5 challenge, or nil if the server does not
 // offer that extension. The response contains the password, so send it only over TLS.
-func AnswerPlain(challenge []byte, name, password string) []byte {
+func RespondPlain(challenge []byte, name, password string) []byte {
 	if fields, _ := parseDirectives(string(challenge)); fields[plainDirective] != "true" {
 		return nil
 	}
@@ -33,18 +33,18 @@ func (l *DigestLogin) plain(message string) ([]byte, *Client, error) {
 		if err := l.users.LimitGuesses(name, l.from, l.now, subtle.ConstantTimeCompare([]byte(password), []byte(want)) == 1); err != nil {
 			return nil, nil, err
 		}
-		who := Vouched(name)
+		who := External(name)
 		return []byte{}, &who, nil
 	}
 	login := Login{Mechanism: Plain, users: l.users, from: l.from, now: l.now}
-	answer, who, err := login.plain(message)
+	response, who, err := login.plain(message)
 	if err != nil {
 		return nil, nil, err
 	}
 	if user, _ := l.users.Find(name); user.config[DigestMD5] == "" && user.Role() != Admin {
 		return nil, nil, refuse("user %q may not log in to ZooKeeper: run `cairn user passwd --zookeeper` for that user", name)
 	}
-	return answer, who, nil
+	return response, who, nil
 }
 
 // LimitGuesses applies the limit on failed logins to a password that is not stored in the cluster

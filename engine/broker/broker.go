@@ -58,13 +58,13 @@ type Config struct {
 	// Data is the node's data directory. Logs are stored under it unless the operator sets log
 	// directories.
 	Data string
-	// Asked holds the operator's settings. If Strict is set, a setting that cairn cannot honour is
+	// Operator holds the operator's settings. If Strict is set, a setting that cairn cannot honour is
 	// an error. Strict is false for a data directory created by an older release; such settings are
 	// then only reported, because that release ignored them.
-	Asked  Asked
-	Strict bool
-	Limits limits.Limits
-	CPUs   int
+	Operator OperatorSettings
+	Strict   bool
+	Limits   limits.Limits
+	CPUs     int
 	// Host is the address at which other nodes reach this node. If the broker listens on all
 	// interfaces, other brokers advertise Host to their clients.
 	//
@@ -79,8 +79,8 @@ type Config struct {
 	Adjust       Adjust
 }
 
-// Asked holds the operator's settings for the broker.
-type Asked struct {
+// OperatorSettings holds the operator's settings for the broker.
+type OperatorSettings struct {
 	Listen string
 	// ListenChosen is true if the operator set Listen explicitly. Otherwise the listeners in
 	// Settings take precedence over Listen.
@@ -94,8 +94,8 @@ type Asked struct {
 	// Settings are the operator's broker settings, keyed by Kafka's names.
 	Settings map[string]string
 
-	ignored       []settings.Unkept // ignored settings; set by resolveSettings
-	listenerSpecs []listenerSpec    // at least one; set by resolveSettings
+	ignored       []settings.IgnoredSetting // ignored settings; set by resolveSettings
+	listenerSpecs []listenerSpec            // at least one; set by resolveSettings
 }
 
 // Adjust lets simulations modify the configuration of the broker's components. Nil functions are
@@ -144,11 +144,11 @@ type Deps struct {
 	// Peers connects to the other brokers; it is nil on a standalone node.
 	Peers *peer.Peers
 	// Users holds the accounts that clients authenticate as.
-	Users *access.Users
+	Users *auth.Users
 	// Policy is the cluster's security policy; nil means none.
 	Policy *policy.Live
 	// Tokens stores the delegation tokens.
-	Tokens access.Tree
+	Tokens auth.Tree
 	// Certificates supplies the default certificates for TLS listeners.
 	Certificates Certificates
 	// Removed, if set, reports whether an offline broker was permanently removed from the cluster.
@@ -285,7 +285,7 @@ func (b *Broker) defaults() map[string]string {
 
 // operator returns the operator's settings, with log.dirs set to the effective log directories.
 func (b *Broker) operator() map[string]string {
-	s := maps.Clone(b.cfg.Asked.Settings)
+	s := maps.Clone(b.cfg.Operator.Settings)
 	if dirs, err := b.logDirPaths(); err == nil { // on an error, openLogs fails the startup
 		s["log.dirs"] = strings.Join(dirs, ",")
 	}
@@ -372,7 +372,7 @@ func (b *Broker) openServer() error {
 	}
 	b.server = server // requests may need it at once
 	if err := server.Start(); err != nil {
-		return &ListenError{b.cfg.Asked.failedAddress(err), err}
+		return &ListenError{b.cfg.Operator.failedAddress(err), err}
 	}
 	b.onClose("kafka server", func() error {
 		ctx, cancel := context.WithTimeout(context.Background(), stopTime)
@@ -453,19 +453,19 @@ func ServerOf(b *Broker) *kafkaserver.Server { return b.server }
 // TopicsOf returns the broker's partitions, and its connection to other brokers (Deps.Peers).
 func TopicsOf(b *Broker) (*topics.Topics, *peer.Peers) { return b.topics, b.deps.Peers }
 
-// Door describes an open listener.
-type Door struct {
+// OpenListener describes an open listener.
+type OpenListener struct {
 	settings.Listener
 	Address net.Addr
-	// Asks is true if the listener requires authentication, by SASL or mTLS.
-	Asks bool
+	// RequiresLogin is true if the listener requires authentication, by SASL or mTLS.
+	RequiresLogin bool
 }
 
-// Doors returns the open listeners, in the order in which they are configured.
-func (b *Broker) Doors() (list []Door) {
-	for _, d := range b.cfg.Asked.listenerSpecs {
-		asked, _ := d.TLSOf(b.cfg.Asked.Settings) // validated by Open
-		list = append(list, Door{d.Listener, b.server.Address(d.Name), d.Login() || d.TLS() && asked.Clients == tls.RequireAnyClientCert})
+// Listeners returns the open listeners, in the order in which they are configured.
+func (b *Broker) Listeners() (list []OpenListener) {
+	for _, d := range b.cfg.Operator.listenerSpecs {
+		configured, _ := d.TLSOf(b.cfg.Operator.Settings) // validated by Open
+		list = append(list, OpenListener{d.Listener, b.server.Address(d.Name), d.Login() || d.TLS() && configured.Clients == tls.RequireAnyClientCert})
 	}
 	return list
 }

@@ -45,7 +45,7 @@ func (k brokers) sendFlushedPage(to *catalog.Broker, list []topics.Flushed, retr
 		return
 	}
 	n := min(len(list), flushedMax)
-	peer.Ask(k.b.deps.Peers, to.ID, rpcFlushed, flushedRequest{to.Incarnation, list[:n]}, func(_ nothing, err error) {
+	peer.Request(k.b.deps.Peers, to.ID, rpcFlushed, flushedRequest{to.Incarnation, list[:n]}, func(_ nothing, err error) {
 		switch {
 		case err == nil:
 			k.sendFlushedPage(to, list[n:], retries)

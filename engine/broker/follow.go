@@ -49,7 +49,7 @@ func (b *Broker) replicaDeps() replica.Deps {
 	deps.CutOff = func(r *replica.Replica, at replica.Position, gap replica.Gap) { b.topics.CutOff(r, at, gap) }
 	deps.Diverged = func(r *replica.Replica, d replica.Divergence) { b.topics.Diverged(r, d) }
 	if b.fetcher != nil {
-		deps.Vouched, deps.Propose, deps.Delays = b.fetcher.Vouched, b.proposeInSync, b.watchDelays()
+		deps.DurableChanged, deps.Propose, deps.Delays = b.fetcher.DurableChanged, b.proposeInSync, b.watchDelays()
 		deps.LeaderAcks = func(r *replica.Replica, epoch int32, done func()) { b.topics.LeaderAcks(r, epoch, done) }
 	}
 	return deps

@@ -12,8 +12,8 @@ import (
 	"cairn/engine/storage/seglog"
 )
 
-// Rooms exposes the broker's components to tests.
-type Rooms struct {
+// Components exposes the broker's components to tests.
+type Components struct {
 	Catalog *catalog.Catalog
 	Topics  *topics.Topics
 	Dirs    []*seglog.Dir    // the log directories that could be opened
@@ -26,7 +26,7 @@ type Rooms struct {
 	UsedTenths *atomic.Int32
 	Enroll     *func(catalog.Registration, func(error))
 
-	Register, Leave, LookAtSpace, TellDirectories func()
+	Register, Leave, LookAtSpace, ReportDirectories func()
 
 	EnsureTopic         func(name string, done func(error))
 	GroupSettings       func() group.Settings
@@ -34,16 +34,16 @@ type Rooms struct {
 	Throttled           func(topic string, partition int32) (rate int64, ok bool)
 }
 
-// helper is implemented by testing.TB. Requiring it keeps production code from calling Rooms.
+// helper is implemented by testing.TB. Requiring it keeps production code from calling Components.
 type helper interface{ Helper() }
 
-// Rooms returns the broker's components. It is for tests only.
-func (b *Broker) Rooms(t helper) Rooms {
+// Components returns the broker's components. It is for tests only.
+func (b *Broker) Components(t helper) Components {
 	t.Helper()
-	return Rooms{
+	return Components{
 		Catalog: b.catalog, Topics: b.topics, Dirs: b.dirs.Opened(), Fetcher: b.fetcher, Trim: b.trim,
 		Epoch: &b.registration.Epoch, UsedTenths: &b.dirs.UsedTenths, Enroll: &b.registration.Write,
-		Register: b.registration.Register, Leave: b.registration.Leave, LookAtSpace: b.dirs.MeasureSpace, TellDirectories: b.registration.Update,
+		Register: b.registration.Register, Leave: b.registration.Leave, LookAtSpace: b.dirs.MeasureSpace, ReportDirectories: b.registration.Update,
 		EnsureTopic: b.router.EnsureTopic, GroupSettings: b.coordinators.GroupSettings, TransactionSettings: b.coordinators.TransactionSettings, Throttled: b.throttled,
 	}
 }

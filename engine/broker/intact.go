@@ -104,7 +104,7 @@ func await[R, Q any](b *Broker, broker int32, what string, q Q) (R, error) {
 		return none, logrepair.ErrStopped
 	}
 	results := make(chan result, 1)
-	peer.Ask(b.deps.Peers, broker, what, q, func(r R, err error) { results <- result{r, err} })
+	peer.Request(b.deps.Peers, broker, what, q, func(r R, err error) { results <- result{r, err} })
 	select {
 	case r := <-results:
 		return r.response, r.err

@@ -12,7 +12,7 @@ import (
 
 // effectiveSettings returns the static configuration, overridden by this broker's dynamic settings.
 func (b *Broker) effectiveSettings() map[string]string {
-	all := maps.Clone(b.cfg.Asked.Settings)
+	all := maps.Clone(b.cfg.Operator.Settings)
 	own, _ := b.catalog.Current().BrokerOverrides(b.cfg.ID)
 	maps.Copy(all, own)
 	return all

@@ -82,19 +82,19 @@ func (b *Broker) groupPositions(ctx context.Context, metadata *catalog.Snapshot)
 	listed := make(chan []group.Listed, 1)
 	b.coordinators.Groups.List(ctx, nil, func(l []group.Listed, _ *kerr.Error) { listed <- l })
 	for some := range slices.Chunk(receive(ctx, listed), groupsAtOnce) {
-		answers := make([][]chan group.Answer, len(some))
+		responses := make([][]chan group.Response, len(some))
 		for i, g := range some {
 			for _, q := range lagRequests(g) {
-				answered := make(chan group.Answer, 1)
-				answers[i] = append(answers[i], answered)
-				b.coordinators.Groups.Ask(ctx, q, func(a group.Answer) { answered <- a })
+				responded := make(chan group.Response, 1)
+				responses[i] = append(responses[i], responded)
+				b.coordinators.Groups.Submit(ctx, q, func(a group.Response) { responded <- a })
 			}
 		}
 		for i, g := range some {
 			p := progress{metadata, map[string]map[int32]int64{}, map[group.Partition]share.State{}}
 			complete := true
-			for _, answered := range answers[i] {
-				complete = complete && p.add(receive(ctx, answered))
+			for _, responded := range responses[i] {
+				complete = complete && p.add(receive(ctx, responded))
 			}
 			if complete {
 				all = p.appendPositions(all, g)
@@ -139,11 +139,11 @@ type progress struct {
 	states    map[group.Partition]share.State
 }
 
-// add returns false if the answer is missing.
-func (p progress) add(answer group.Answer) bool {
+// add returns false if the response is missing.
+func (p progress) add(response group.Response) bool {
 	var topics []string
-	switch a := answer.(type) {
-	case *group.FetchAnswer:
+	switch a := response.(type) {
+	case *group.FetchResponse:
 		for _, t := range a.Topics {
 			for _, o := range t.Partitions {
 				if o.Offset >= 0 {
@@ -152,20 +152,20 @@ func (p progress) add(answer group.Answer) bool {
 			}
 		}
 		return a.Err == nil
-	case *sharegroup.Answer:
+	case *sharegroup.Response:
 		for _, o := range a.Offsets {
 			if t := p.metadata.TopicByID(o.Topic); t != nil && o.State != nil {
 				p.offsetsIn(t.Name)[o.Number], _ = o.State.Start() // stored states have been validated
 				p.states[o.Partition] = o.State
 			}
 		}
-	case *group.DescribeAnswer:
+	case *group.DescribeResponse:
 		for _, m := range a.Members {
 			var member kafkaadmin.Member
 			member.ReadClassic(m.Metadata, m.Assignment)
 			topics = append(topics, member.Topics()...)
 		}
-	case *group.ServedAnswer:
+	case *group.ServedResponse:
 		for _, m := range a.Members {
 			topics = append(topics, m.Topics...)
 			for _, assigned := range m.Has {
@@ -176,7 +176,7 @@ func (p progress) add(answer group.Answer) bool {
 	for _, topic := range topics {
 		p.offsetsIn(topic)
 	}
-	return answer != nil
+	return response != nil
 }
 
 func (p progress) offsetsIn(topic string) map[int32]int64 {

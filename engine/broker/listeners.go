@@ -26,7 +26,7 @@ type Certificates struct {
 
 // listeners returns the listener configurations for the Kafka server.
 func (b *Broker) listeners() (list []kafkaserver.ListenerConfig, err error) {
-	for _, d := range b.cfg.Asked.listenerSpecs {
+	for _, d := range b.cfg.Operator.listenerSpecs {
 		l := kafkaserver.ListenerConfig{
 			Name: d.Name, Address: d.Listen, AdvertisedHost: d.AdvertisedHost, AdvertisedPort: d.AdvertisedPort, Login: d.mechanisms,
 		}
@@ -39,8 +39,8 @@ func (b *Broker) listeners() (list []kafkaserver.ListenerConfig, err error) {
 				l.TLS = authority.Lenient{Policy: p}
 			}
 		}
-		if slices.Contains(d.mechanisms, access.OAuthBearer) {
-			i, err := startIssuer(b.running, d.Listener, b.cfg.Asked.Settings, b.deps)
+		if slices.Contains(d.mechanisms, auth.OAuthBearer) {
+			i, err := startIssuer(b.running, d.Listener, b.cfg.Operator.Settings, b.deps)
 			if err != nil {
 				return nil, err
 			}
@@ -61,11 +61,11 @@ func (b *Broker) listeners() (list []kafkaserver.ListenerConfig, err error) {
 // policy returns the TLS policy of a listener. It uses the configured key and trust stores, and
 // falls back to the node's own certificate and the cluster's CA.
 func (b *Broker) policy(l settings.Listener) (*authority.Policy, error) {
-	asked, err := l.TLSOf(b.cfg.Asked.Settings)
+	configured, err := l.TLSOf(b.cfg.Operator.Settings)
 	if err != nil {
 		return nil, err
 	}
-	mapping, err := authority.ParseMapping(asked.Mapping)
+	mapping, err := authority.ParseMapping(configured.Mapping)
 	if err != nil {
 		return nil, fmt.Errorf("ssl.principal.mapping.rules: %w", err)
 	}
@@ -81,9 +81,9 @@ func (b *Broker) policy(l settings.Listener) (*authority.Policy, error) {
 	}
 	p := &authority.Policy{
 		Own: own, Trusted: keys.Trusted, TrustedNames: keys.TrustedNames,
-		Authority: b.deps.Certificates.Authority, Users: b.deps.Users, Mapping: mapping, Clients: asked.Clients,
+		Authority: b.deps.Certificates.Authority, Users: b.deps.Users, Mapping: mapping, Clients: configured.Clients,
 		GoodClock: func() bool { return b.deps.KeptClock(b.deps.Clock.Now()) }, Now: func() time.Time { return b.deps.Clock.Now().ForCredentials() },
-		VersionMin: asked.Versions[0], VersionMax: asked.Versions[1], Suites: asked.Suites,
+		VersionMin: configured.Versions[0], VersionMax: configured.Versions[1], Suites: configured.Suites,
 	}
 	if !keys.HasKey() || p.Clients != tls.NoClientCert {
 		b.deps.Certificates.Want()
@@ -120,10 +120,10 @@ func (b *Broker) CertificateEnds() (first time.Time) {
 // NeedsClock returns the configured authentication methods that are unavailable while the clock is
 // not synchronized.
 func (b *Broker) NeedsClock() (ways []string) {
-	if slices.ContainsFunc(b.cfg.Asked.listenerSpecs, func(d listenerSpec) bool { return slices.Contains(d.mechanisms, access.OAuthBearer) }) {
+	if slices.ContainsFunc(b.cfg.Operator.listenerSpecs, func(d listenerSpec) bool { return slices.Contains(d.mechanisms, auth.OAuthBearer) }) {
 		ways = append(ways, "access tokens")
 	}
-	if b.cfg.Asked.Settings["delegation.token.secret.key"] != "" {
+	if b.cfg.Operator.Settings["delegation.token.secret.key"] != "" {
 		ways = append(ways, "delegation tokens")
 	}
 	return ways

@@ -18,7 +18,7 @@ const TopicsDir = "topics"
 
 // logDirPaths returns the log directories from log.dirs, or else log.dir, or else the default.
 func (b *Broker) logDirPaths() ([]string, error) {
-	paths, err := settings.LogDirsOf(b.cfg.Asked.Settings)
+	paths, err := settings.LogDirsOf(b.cfg.Operator.Settings)
 	if paths == nil && err == nil {
 		paths = []string{path.Join(b.cfg.Data, TopicsDir)}
 	}
@@ -76,9 +76,9 @@ func (b *Broker) Interrupted() error {
 func JournalStats(b *Broker, path string) seglog.JournalStats { return b.dirs.JournalStats(path) }
 
 // LifeTarget returns the target life of the devices that hold the log directories. b may be nil.
-func LifeTarget(b *Broker) strain.Target {
+func LifeTarget(b *Broker) pressure.Target {
 	if b == nil {
-		return strain.Target{}
+		return pressure.Target{}
 	}
 	return logdirs.LifeTarget(b.catalog.Current().Settings)
 }

@@ -105,7 +105,7 @@ func (b *Broker) WriteMetrics(ctx context.Context, out io.Writer) {
 	} {
 		fmt.Fprintf(w, "%s %d\n", g.name, g.value)
 	}
-	for _, u := range b.Unkept() {
+	for _, u := range b.IgnoredSettings() {
 		fmt.Fprintf(w, "%s 1\n", observe.Series("cairn_setting_without_effect", "setting", u.Name))
 	}
 	b.writeTopics(w)

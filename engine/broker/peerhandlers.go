@@ -44,30 +44,30 @@ type (
 // handlers returns the handlers for requests from other brokers.
 func (b *Broker) handlers() *peer.Handlers {
 	h := &peer.Handlers{
-		Questions: map[string]peer.Question{
-			rpcEpochs: peer.Answer(b.handleEpochs),
-			rpcDrop: peer.Answer(func(_ int32, q dropRequest, done func(nothing, error)) {
+		Requests: map[string]peer.Handler{
+			rpcEpochs: peer.NewHandler(b.handleEpochs),
+			rpcDrop: peer.NewHandler(func(_ int32, q dropRequest, done func(nothing, error)) {
 				b.topics.Dropped(q.Topic, func() { done(nothing{}, nil) })
 			}),
-			trim.Name:      peer.Answer(b.trim.Followed),
-			hold.QueryName: peer.Answer(b.topics.Unsent),
-			rpcFlushed:     peer.Answer(b.handleFlushed),
-			rpcIntact:      peer.Answer(b.handleIntact),
+			trim.Name:      peer.NewHandler(b.trim.Followed),
+			hold.QueryName: peer.NewHandler(b.topics.Unsent),
+			rpcFlushed:     peer.NewHandler(b.handleFlushed),
+			rpcIntact:      peer.NewHandler(b.handleIntact),
 		},
-		Vouch: b.onDurableOffset,
-		Phase: b.rounds.Follow,
-		Serve: func(c net.Conn, broker int32) { b.server.ServeBox(c, broker) },
+		Durable: b.onDurableOffset,
+		Phase:   b.rounds.Follow,
+		Serve:   func(c net.Conn, broker int32) { b.server.ServeNode(c, broker) },
 	}
-	maps.Copy(h.Questions, b.router.Handlers())
-	maps.Copy(h.Questions, b.coordinators.Handlers())
+	maps.Copy(h.Requests, b.router.Handlers())
+	maps.Copy(h.Requests, b.coordinators.Handlers())
 	return h
 }
 
 // onDurableOffset tells the local leader replica up to which offset a follower has flushed.
-func (b *Broker) onDurableOffset(v fetcher.Voucher) {
+func (b *Broker) onDurableOffset(v fetcher.DurableOffset) {
 	if t := b.catalog.Current().TopicByID(catalog.UUID(v.Topic)); t != nil {
 		if r, err := b.topics.Lookup(t.Name, v.Partition); err == nil && r != nil && r.TopicID() == v.Topic {
-			r.Vouch(v.Member, v.Epoch, v.Offset)
+			r.SetDurableOffset(v.Member, v.Epoch, v.Offset)
 		}
 	}
 }
@@ -137,7 +137,7 @@ func (k brokers) moreEpochs(id int32, list []controller.PartitionEpoch, done fun
 	if len(list) > 0 {
 		q.After = &list[len(list)-1]
 	}
-	peer.Ask(k.b.deps.Peers, id, rpcEpochs, q, func(r epochs, err error) {
+	peer.Request(k.b.deps.Peers, id, rpcEpochs, q, func(r epochs, err error) {
 		if list = append(list, r.Epochs...); err == nil && r.More && len(r.Epochs) > 0 && len(list) <= k.b.cfg.Limits.Storage.PartitionsMax {
 			k.moreEpochs(id, list, done)
 			return
@@ -154,6 +154,6 @@ func (k brokers) DropTopic(id int32, topic catalog.UUID, done func(error)) {
 	case k.b.deps.Peers == nil:
 		done(errStandalone)
 	default:
-		peer.Ask(k.b.deps.Peers, id, rpcDrop, dropRequest{topic}, func(_ nothing, err error) { done(err) })
+		peer.Request(k.b.deps.Peers, id, rpcDrop, dropRequest{topic}, func(_ nothing, err error) { done(err) })
 	}
 }

@@ -32,7 +32,7 @@ func (b *Broker) HandOver(controllerID int32, epoch int64, done func(led int, er
 
 // endpoints returns the addresses that other brokers advertise for this broker.
 func (b *Broker) endpoints() (list []catalog.Endpoint) {
-	for _, l := range b.cfg.Asked.listenerSpecs {
+	for _, l := range b.cfg.Operator.listenerSpecs {
 		host, port := hostPort(b.server.Address(l.Name))
 		if ip := net.ParseIP(host); ip == nil || ip.IsUnspecified() {
 			// Wildcard listener: other brokers advertise the configured host. This broker itself

@@ -32,7 +32,7 @@ func (b *Broker) OpenScrub(deps scrub.Deps) *scrub.Scrubber {
 	s := scrub.Open(deps)
 	if b.deps.Peers != nil {
 		h := b.handlers()
-		h.Questions[scrub.Question] = s.Answer()
+		h.Requests[scrub.RequestName] = s.Handler()
 		b.deps.Peers.Serve(h)
 	}
 	return s

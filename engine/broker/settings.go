@@ -17,7 +17,7 @@ import (
 
 // Check validates the operator's settings as Open does, and reads the key stores that they name.
 // Pass 0 as the id if the broker has none yet. For the strict argument, see Config.Strict.
-func Check(k Asked, id int32, strict bool) (settings.Resolved, error) {
+func Check(k OperatorSettings, id int32, strict bool) (settings.Resolved, error) {
 	resolved, problems := k.Resolve(id, strict)
 	for _, l := range resolved.Listeners {
 		warnings, err := checkListener(l, resolved.Settings)
@@ -39,7 +39,7 @@ func checkListener(l settings.ServedListener, values map[string]string) (problem
 		}
 		problems = slices.Concat(stores.Problems())
 	}
-	if !slices.Contains(l.Mechanisms, access.OAuthBearer) {
+	if !slices.Contains(l.Mechanisms, auth.OAuthBearer) {
 		return problems, nil
 	}
 	tokens, err := l.TokensOf(values)
@@ -51,7 +51,7 @@ func checkListener(l settings.ServedListener, values map[string]string) (problem
 }
 
 // Resolve validates the settings without reading any file. The arguments are those of Check.
-func (k *Asked) Resolve(id int32, strict bool) (settings.Resolved, error) {
+func (k *OperatorSettings) Resolve(id int32, strict bool) (settings.Resolved, error) {
 	return settings.Startup{
 		Listen: k.Listen, ListenChosen: k.ListenChosen, Secure: k.Secure, AdvertisedHost: k.AdvertisedHost, AdvertisedPort: k.AdvertisedPort,
 		Settings: k.Settings, NodeID: id, Strict: strict,
@@ -61,12 +61,12 @@ func (k *Asked) Resolve(id int32, strict bool) (settings.Resolved, error) {
 // resolveSettings validates the operator's broker settings, and derives the listeners and the
 // authorizer from them.
 func (b *Broker) resolveSettings() error {
-	k := &b.cfg.Asked
+	k := &b.cfg.Operator
 	resolved, err := k.Resolve(b.cfg.ID, b.cfg.Strict)
 	if err != nil {
 		return err
 	}
-	k.Settings, k.ignored, b.authorizer = resolved.Settings, resolved.Unkept, resolved.Authorizer
+	k.Settings, k.ignored, b.authorizer = resolved.Settings, resolved.Ignored, resolved.Authorizer
 	for _, l := range resolved.Listeners {
 		k.listenerSpecs = append(k.listenerSpecs, listenerSpec{l.Listener, l.Mechanisms, l.CertificateLogin})
 	}
@@ -81,7 +81,7 @@ type listenerSpec struct {
 }
 
 // failedAddress returns the configured address of the listener that a startup error refers to.
-func (k *Asked) failedAddress(err error) string {
+func (k *OperatorSettings) failedAddress(err error) string {
 	for _, d := range k.listenerSpecs {
 		if strings.Contains(err.Error(), "kafka listener "+d.Name+" on ") {
 			return d.Listen
@@ -90,40 +90,40 @@ func (k *Asked) failedAddress(err error) string {
 	return k.Listen
 }
 
-// Unkept returns the ignored settings: broker settings that were set in the configuration or with
+// IgnoredSettings returns the ignored settings: broker settings that were set in the configuration or with
 // Kafka's tools but have no effect in cairn.
-func (b *Broker) Unkept() []settings.Unkept {
+func (b *Broker) IgnoredSettings() []settings.IgnoredSetting {
 	s := b.catalog.Current()
 	own, _ := s.BrokerOverrides(b.cfg.ID)
 	all, _ := s.DefaultBrokerOverrides()
-	list := slices.Concat(b.cfg.Asked.ignored, settings.UnkeptOf(all), settings.UnkeptOf(own))
-	if u, differs := minInSyncDiffers(b.cfg.Asked.Settings["min.insync.replicas"], s); differs {
+	list := slices.Concat(b.cfg.Operator.ignored, settings.IgnoredOf(all), settings.IgnoredOf(own))
+	if u, differs := minInSyncDiffers(b.cfg.Operator.Settings["min.insync.replicas"], s); differs {
 		list = append(list, u)
 	}
-	slices.SortStableFunc(list, func(a, b settings.Unkept) int { return cmp.Compare(a.Name, b.Name) })
-	return slices.CompactFunc(list, func(a, b settings.Unkept) bool { return a.Name == b.Name })
+	slices.SortStableFunc(list, func(a, b settings.IgnoredSetting) int { return cmp.Compare(a.Name, b.Name) })
+	return slices.CompactFunc(list, func(a, b settings.IgnoredSetting) bool { return a.Name == b.Name })
 }
 
 // minInSyncDiffers reports whether min.insync.replicas in this node's configuration file differs
 // from the cluster-wide value.
-func minInSyncDiffers(file string, s *catalog.Snapshot) (settings.Unkept, bool) {
+func minInSyncDiffers(file string, s *catalog.Snapshot) (settings.IgnoredSetting, bool) {
 	want, err := strconv.Atoi(strings.TrimSpace(file))
 	if err != nil { // unset or auto
-		return settings.Unkept{}, false
+		return settings.IgnoredSetting{}, false
 	}
 	is := s.Settings.Topic(nil).MinInSyncReplicas(settings.AutoReplication(s.BrokerCount()))
-	return settings.Unkept{
-		Name: "min.insync.replicas", Grave: want > is,
+	return settings.IgnoredSetting{
+		Name: "min.insync.replicas", Fatal: want > is,
 		Why: fmt.Sprintf("the cluster-wide value is %d, but this node's configuration file says %d: change the cluster-wide value with "+
 			"`cairn broker alter --config min.insync.replicas=%d`, or edit the file", is, want, want),
 	}, want != is
 }
 
-// NameUnkept logs the ignored settings. It is called once the node is ready.
-func (b *Broker) NameUnkept() {
+// LogIgnoredSettings logs the ignored settings. It is called once the node is ready.
+func (b *Broker) LogIgnoredSettings() {
 	var harmless []string
-	for _, u := range b.Unkept() {
-		if !u.Grave && u.Why == "" {
+	for _, u := range b.IgnoredSettings() {
+		if !u.Fatal && u.Why == "" {
 			harmless = append(harmless, u.Name)
 			continue
 		}

@@ -21,7 +21,7 @@ func (b *Broker) SuspendedShareGroups() int { return b.shares.Suspended() }
 func (b *Broker) openShares() error {
 	b.shares = shareserver.New(shareserver.Config{ID: b.cfg.ID, Limits: b.cfg.Limits.Group}, shareserver.Deps{
 		Clock: b.deps.Clock, Observer: b.deps.Observer, Catalog: b.catalog.Current, Recent: b.deps.Tree.ReadIndex,
-		Coordinator: b.coordinators.Groups.Ask, Refused: b.coordinators.Budget.Groups.Refused,
+		Coordinator: b.coordinators.Groups.Submit, Refused: b.coordinators.Budget.Groups.Refused,
 		ListGroups: b.coordinators.Groups.List, Replicas: kafkaserver.LocalReplicas(b.topics),
 		CreateTopics: b.router.CreateTopics, Dial: b.dialBroker, Features: b.Features, AwaitsFuller: b.topics.AwaitsFuller,
 	})

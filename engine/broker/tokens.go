@@ -13,8 +13,8 @@ import (
 // openDelegations enables delegation tokens (KIP-48) if delegation.token.secret.key is set, and
 // starts removing expired tokens periodically.
 func (b *Broker) openDelegations(set *settings.Broker) {
-	d := access.NewDelegations(b.deps.Tokens, access.DelegationRules{
-		Key:  b.cfg.Asked.Settings["delegation.token.secret.key"],
+	d := auth.NewDelegations(b.deps.Tokens, auth.DelegationRules{
+		Key:  b.cfg.Operator.Settings["delegation.token.secret.key"],
 		Last: set.Milliseconds("delegation.token.max.lifetime.ms"), Each: set.Milliseconds("delegation.token.expiry.time.ms"),
 	})
 	if d == nil || b.deps.Users == nil {
@@ -39,11 +39,11 @@ func (b *Broker) openDelegations(set *settings.Broker) {
 
 // startIssuer starts loading the keys with which a listener validates OAuth access tokens.
 func startIssuer(ctx context.Context, l settings.Listener, values map[string]string, deps Deps) (*oauth.Issuer, error) {
-	asked, err := l.TokensOf(values)
+	configured, err := l.TokensOf(values)
 	if err != nil {
 		return nil, err
 	}
-	issuer, err := oauth.New(l.Name, asked, oauth.Deps{Dial: deps.Dial, Log: deps.Observer.Log, Now: func() (time.Time, bool) {
+	issuer, err := oauth.New(l.Name, configured, oauth.Deps{Dial: deps.Dial, Log: deps.Observer.Log, Now: func() (time.Time, bool) {
 		now := deps.Clock.Now()
 		return now.ForCredentials(), deps.KeptClock(now)
 	}})

@@ -125,7 +125,7 @@ func (o *owner) applyEntry(data []byte) error {
 	if p != nil {
 		p.kept = o.flushes.done.when(o.applied + 1)
 	}
-	if from.nodeID != o.e.cfg.Box {
+	if from.nodeID != o.e.cfg.NodeID {
 		p = nil // Another node forwarded this write, and that node calls the done callback.
 	}
 	if p != nil {
@@ -140,7 +140,7 @@ func (o *owner) applyEntry(data []byte) error {
 	o.noteOverQuota(outcome.OverQuota)
 	for i := range outcome.Changes {
 		if !znode.IsSecretChange(outcome.Changes, i) {
-			o.e.metrics.told(outcome.Changes[i].Kind, o.e.watches.fire(&outcome.Changes[i]))
+			o.e.metrics.notified(outcome.Changes[i].Kind, o.e.watches.fire(&outcome.Changes[i]))
 		}
 	}
 	o.gather(outcome.Changes)
@@ -180,14 +180,14 @@ func (o *owner) applyConfChange(entry *pb.Entry) {
 		o.fail(fmt.Errorf("apply entry %d of type %v: %w", entry.GetIndex(), entry.GetType(), err))
 		return
 	}
-	was := slices.Contains(o.raft.IDs(o.e.cfg.Box), o.raft.ID)
+	was := slices.Contains(o.raft.IDs(o.e.cfg.NodeID), o.raft.ID)
 	o.raft.Conf = confOf(o.node.ApplyConfChange(change))
-	if was && o.e.deps.Ask != nil && !slices.Contains(o.raft.IDs(o.e.cfg.Box), o.raft.ID) {
+	if was && o.e.deps.Request != nil && !slices.Contains(o.raft.IDs(o.e.cfg.NodeID), o.raft.ID) {
 		o.do(o.members.Rejoin(fmt.Errorf("%w (removed by entry %d of its own log)", ErrRemoved, entry.GetIndex())))
 		return
 	}
 	o.disk.confIndex = entry.GetIndex()
 	o.members.Changed()
 	o.again = true
-	o.writes.answerSettled(false)
+	o.writes.respondToSettled(false)
 }

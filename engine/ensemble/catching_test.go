@@ -12,9 +12,9 @@ import (
 	"cairn/engine/ensemble/raftlog"
 )
 
-// writer gives what creates so many znodes through a box, which must all come to be, and lets 5 ms
+// writer gives what creates so many znodes through a node, which must all come to be, and lets 5 ms
 // pass.
-func (n *network) writer(t *testing.T, b *box) func(count int, data string) {
+func (n *network) writer(t *testing.T, b *node) func(count int, data string) {
 	written := 0
 	return func(count int, data string) {
 		for range count {
@@ -29,7 +29,7 @@ func (n *network) writer(t *testing.T, b *box) func(count int, data string) {
 	}
 }
 
-// A box that was brought a snapshot gets what was written meanwhile out of the log, and not another
+// A node that was brought a snapshot gets what was written meanwhile out of the log, and not another
 // snapshot, and another.
 func TestOneSnapshotIsEnoughWhileOthersWrite(t *testing.T) {
 	for seed := uint64(1); seed <= seedCount(4); seed++ {
@@ -38,7 +38,7 @@ func TestOneSnapshotIsEnoughWhileOthersWrite(t *testing.T) {
 			l.CatchUpEntries, l.SnapshotEntries, l.SnapshotLogBytes = 20, 100_000, 2<<20
 			net := three(t, seed, l)
 			leader, lagging, _ := net.followers(t)
-			net.cut[lagging.cfg.Box] = true
+			net.cut[lagging.cfg.NodeID] = true
 			write := net.writer(t, leader)
 			for range 70 {
 				write(10, strings.Repeat("x", 4000))
@@ -49,7 +49,7 @@ func TestOneSnapshotIsEnoughWhileOthersWrite(t *testing.T) {
 			}
 			brought := net.snapshots
 			away := 0
-			net.arrived = func(to uint64) { net.cut[to], away = true, 40 } // the box answers late
+			net.arrived = func(to uint64) { net.cut[to], away = true, 40 } // the node answers late
 			clear(net.cut)
 			for n := 0; n < 300 && (away > 0 || lagging.Status().Zxid+200 < leader.Status().Zxid); n++ {
 				write(50, "small")
@@ -65,7 +65,7 @@ func TestOneSnapshotIsEnoughWhileOthersWrite(t *testing.T) {
 	}
 }
 
-// A snapshot that is written for a box that lags is of use when it is there, however much was
+// A snapshot that is written for a node that lags is of use when it is there, however much was
 // written meanwhile.
 func TestASnapshotIsOfUseHoweverLongItTakes(t *testing.T) {
 	l := smallLimits()
@@ -73,7 +73,7 @@ func TestASnapshotIsOfUseHoweverLongItTakes(t *testing.T) {
 	net := three(t, 5, l)
 	net.slowTree = 500 * time.Millisecond
 	leader, lagging, _ := net.followers(t)
-	net.cut[lagging.cfg.Box] = true
+	net.cut[lagging.cfg.NodeID] = true
 	write := net.writer(t, leader)
 	for range 60 {
 		write(20, "")
@@ -89,7 +89,7 @@ func TestASnapshotIsOfUseHoweverLongItTakes(t *testing.T) {
 	net.s.RunFor(time.Second) // the last writes complete
 }
 
-// What stays for a box that catches up is bounded, and is not copied for every step.
+// What stays for a node that catches up is bounded, and is not copied for every step.
 func TestTheLogInMemoryStaysForWhoCatchesUp(t *testing.T) {
 	s, err := newStorage(&raftlog.Recovered{})
 	if err != nil {

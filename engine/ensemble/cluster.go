@@ -35,8 +35,8 @@ type Cluster struct {
 	Members []ClusterMember `json:"members"`
 	// Acts lists this leader's most recent automatic changes to membership and voters.
 	Acts []Act `json:"acts,omitempty"`
-	// Trouble describes what is wrong. It is empty if the ensemble is healthy.
-	Trouble string `json:"trouble,omitempty"`
+	// Problem describes what is wrong. It is empty if the ensemble is healthy.
+	Problem string `json:"trouble,omitempty"`
 }
 
 // ClusterMember describes one server in a Cluster.
@@ -89,18 +89,18 @@ func (o *owner) cluster(done func(Cluster, error)) {
 	case len(o.e.cfg.Servers.Servers) == 0:
 		done(Cluster{}, ErrAlone)
 		return
-	case o.raft.Leads() || o.raft.Lead == raft.None || o.e.deps.Ask == nil:
+	case o.raft.Leads() || o.raft.Lead == raft.None || o.e.deps.Request == nil:
 		done(o.describeCluster(), nil)
 		return
 	}
 	own := o.describeCluster()
-	o.e.deps.Ask(o.raft.Leader(), o.members.Question(true), func(b []byte, err error) {
+	o.e.deps.Request(o.raft.Leader(), o.members.EncodedRequest(true), func(b []byte, err error) {
 		var c Cluster
 		if err == nil {
 			err = json.Unmarshal(b, &c)
 		}
 		if err != nil {
-			own.Trouble = fmt.Sprintf("the leader, server %d, does not respond: %v", own.Leader, err)
+			own.Problem = fmt.Sprintf("the leader, server %d, does not respond: %v", own.Leader, err)
 			c = own
 		}
 		done(c, nil)
@@ -110,7 +110,7 @@ func (o *owner) cluster(done func(Cluster, error)) {
 // describeCluster returns this server's view of the ensemble.
 func (o *owner) describeCluster() Cluster {
 	c := Cluster{
-		Server: o.e.cfg.Box, Leader: o.raft.Leader(), Serving: o.e.serving.Load(), Term: o.node.BasicStatus().HardState.GetTerm(),
+		Server: o.e.cfg.NodeID, Leader: o.raft.Leader(), Serving: o.e.serving.Load(), Term: o.node.BasicStatus().HardState.GetTerm(),
 		Zxid: o.e.tree.Zxid(), Rules: o.e.tree.Rules(), Version: o.members.Servers().Version,
 		Ensemble: o.members.Ensemble(),
 	}
@@ -130,21 +130,21 @@ func (o *owner) describeCluster() Cluster {
 	// sort.Slice keeps the binary smaller: slices.SortFunc generates about 20 KB of code for a
 	// large struct.
 	sort.Slice(c.Members, func(i, j int) bool { return c.Members[i].Server < c.Members[j].Server })
-	c.Trouble = o.trouble()
+	c.Problem = o.problem()
 	return c
 }
 
 func (o *owner) clusterMember(s quorum.Server, progress map[uint64]tracker.Progress, last uint64) ClusterMember {
-	place, _ := o.members.Roster().Member(uint64(s.ID))
-	m := ClusterMember{Server: uint64(s.ID), Role: s.Role(), RaftID: place.Raft, Behind: -1, Peer: s.PeerAddress(), Client: s.ClientAddress, Line: s.Text()}
+	member, _ := o.members.Roster().Member(uint64(s.ID))
+	m := ClusterMember{Server: uint64(s.ID), Role: s.Role(), RaftID: member.Raft, Behind: -1, Peer: s.PeerAddress(), Client: s.ClientAddress, Line: s.Text()}
 	switch {
-	case place.LeftMs != 0:
+	case member.LeftMs != 0:
 		m.State = "leaving"
-	case place.Raft != 0 && place.Raft == o.raft.Lead:
+	case member.Raft != 0 && member.Raft == o.raft.Lead:
 		m.State = "leader"
-	case slices.Contains(o.raft.Conf.Voters, place.Raft):
+	case slices.Contains(o.raft.Conf.Voters, member.Raft):
 		m.State = "follower"
-	case place.Disk == "":
+	case member.Disk == "":
 		m.State = "waiting"
 	case s.Observer:
 		m.State = "observer"
@@ -152,35 +152,35 @@ func (o *owner) clusterMember(s quorum.Server, progress map[uint64]tracker.Progr
 		m.State = "joining"
 	}
 	m.Witness = o.members.Succession.Duty(m.Server).Witness
-	said := o.members.Build(m.Server)
-	m.Build, m.Rules = said.Name, said.Rules
-	pr, known := progress[place.Raft]
+	reported := o.members.Build(m.Server)
+	m.Build, m.Rules = reported.Name, reported.Rules
+	pr, known := progress[member.Raft]
 	switch {
-	case m.Server == o.e.cfg.Box:
+	case m.Server == o.e.cfg.NodeID:
 		m.Alive, m.Build, m.Rules = true, o.e.cfg.Build, o.e.cfg.Rules
 		m.Client = cmp.Or(m.Client, o.e.cfg.ClientAddress)
 		if o.raft.Leads() {
 			m.Behind = 0
 		}
 	case known && o.raft.Leads():
-		m.Alive = o.elections.active(place.Raft, &pr)
+		m.Alive = o.elections.active(member.Raft, &pr)
 		m.Behind = max(int64(last)-int64(pr.Match), 0)
 	default:
-		m.Alive = o.members.Hears(m.Server) || o.members.Comparison.InContact(m.Server)
+		m.Alive = o.members.IsAlive(m.Server) || o.members.Comparison.InContact(m.Server)
 	}
 	return m
 }
 
-// trouble explains why writes are impossible, or returns "" if they are possible.
-func (o *owner) trouble() string {
-	if waits := cmp.Or(o.conflicts.trouble(), o.members.Waits()); waits != "" || o.raft.Lead != raft.None {
+// problem explains why writes are impossible, or returns "" if they are possible.
+func (o *owner) problem() string {
+	if waits := cmp.Or(o.conflicts.problem(), o.members.Waits()); waits != "" || o.raft.Lead != raft.None {
 		return waits
 	}
 	var away []string
 	voters := o.raft.Conf.Voters
 	for _, id := range voters {
 		server := quorum.ServerOf(id)
-		if id == o.raft.ID || o.members.Hears(server) {
+		if id == o.raft.ID || o.members.IsAlive(server) {
 			continue
 		}
 		where := ""
@@ -227,7 +227,7 @@ func (o *owner) transfer(server uint64, done func(error)) {
 
 // transferTo starts a leadership transfer to server, which must be a reachable voter.
 func (v *elections) transferTo(server uint64) error {
-	if server == v.e.cfg.Box {
+	if server == v.e.cfg.NodeID {
 		return nil
 	}
 	for _, id := range v.raft.Conf.Voters {

@@ -8,7 +8,7 @@ import (
 
 // The leader says where its own clients come in, also where the configuration does not.
 func TestTheLeaderTellsItsClientAddress(t *testing.T) {
-	a := newAsking(t, 15, 1, 2, 3)
+	a := newRequesting(t, 15, 1, 2, 3)
 	a.configure = func(c *Config) { c.ClientAddress = "192.0.2.1:2181" }
 	a.begin(1, 2, 3)
 	leader := a.leader(t)
@@ -17,11 +17,11 @@ func TestTheLeaderTellsItsClientAddress(t *testing.T) {
 	a.until("the ensemble is shown", func() bool { return len(got) == 3 })
 	for _, m := range got {
 		want := ""
-		if m.Server == leader.cfg.Box {
+		if m.Server == leader.cfg.NodeID {
 			want = "192.0.2.1:2181"
 		}
 		if m.Client != want {
-			t.Errorf("server %d, where server %d leads: clients at %q, want %q", m.Server, leader.cfg.Box, m.Client, want)
+			t.Errorf("server %d, where server %d leads: clients at %q, want %q", m.Server, leader.cfg.NodeID, m.Client, want)
 		}
 	}
 }
@@ -29,7 +29,7 @@ func TestTheLeaderTellsItsClientAddress(t *testing.T) {
 // The leader clears raft's flags of recent activity once per election timeout. On a slow network, that
 // must not make running followers appear offline. A follower that is cut off must appear offline.
 func TestSlowFollowersAreNotShownAsOffline(t *testing.T) {
-	a := newAsking(t, 16, 1, 2, 3)
+	a := newRequesting(t, 16, 1, 2, 3)
 	a.begin(1, 2, 3)
 	a.network.late = func() time.Duration { return 40 * time.Millisecond }
 	leader := a.leader(t)
@@ -50,7 +50,7 @@ func TestSlowFollowersAreNotShownAsOffline(t *testing.T) {
 			t.Fatalf("servers %v are shown as offline", servers)
 		}
 	}
-	follower := leader.cfg.Box%3 + 1
+	follower := leader.cfg.NodeID%3 + 1
 	a.cut[follower] = true
 	a.s.RunUntil(3*time.Second, func() bool { return false })
 	if servers := offline(); !slices.Equal(servers, []uint64{follower}) {

@@ -73,10 +73,10 @@ func (w *writes) settled(waited time.Duration) bool {
 	return !w.members.Promoting() || !w.raft.Leads() && waited >= promotionMax
 }
 
-// answerSettled sends the responses to reconfig requests that were waiting for raft's voter set to
+// respondToSettled sends the responses to reconfig requests that were waiting for raft's voter set to
 // change, if that change has happened or the wait has timed out. If the argument is true, it sends
 // all such responses regardless.
-func (w *writes) answerSettled(all bool) {
+func (w *writes) respondToSettled(all bool) {
 	if len(w.settling) == 0 {
 		return
 	}
@@ -93,7 +93,7 @@ func (w *writes) answerSettled(all bool) {
 
 // decline tells the originator of a write that the write was not proposed.
 func (w *writes) decline(p *proposal, err error) {
-	if p.from.nodeID == w.e.cfg.Box {
+	if p.from.nodeID == w.e.cfg.NodeID {
 		w.abandon(p, err)
 		return
 	}
@@ -126,7 +126,7 @@ func (w *writes) failPending(err error) {
 	mine := make([]*proposal, 0, len(w.pending))
 	for from, p := range w.pending {
 		w.removePending(from)
-		if from.nodeID == w.e.cfg.Box {
+		if from.nodeID == w.e.cfg.NodeID {
 			mine = append(mine, p)
 		}
 	}

@@ -53,9 +53,9 @@ type Config struct {
 	// Dir is the ensemble's directory, which contains the wal and snap subdirectories. It must be
 	// on a real file system.
 	Dir string
-	// Box is this node's server id; 0 is treated as 1. The raft id is derived from it (see package
+	// NodeID is this node's server id; 0 is treated as 1. The raft id is derived from it (see package
 	// quorum).
-	Box uint64
+	NodeID uint64
 	// Voters lists the voters of a new ensemble; empty means this node alone. It is ignored once a
 	// log exists.
 	Voters []uint64
@@ -158,11 +158,11 @@ type Deps struct {
 	Random io.Reader
 	// Transport sends messages to other nodes. It is nil on a standalone node.
 	Transport Transport
-	// Ask sends a membership request to another server, which handles it in Ensemble.Answer. Ask
+	// Request sends a membership request to another server, which handles it in Ensemble.HandleRequest. It
 	// never blocks. It calls the done callback once, with an error if the server does not respond.
-	// If Ask is nil, a node with an empty directory bootstraps from its configuration without
+	// If Request is nil, a node with an empty directory bootstraps from its configuration without
 	// contacting other servers.
-	Ask func(server uint64, question []byte, done func(answer []byte, err error))
+	Request func(server uint64, request []byte, done func(response []byte, err error))
 	// Named is called with the id of the ensemble that this node's data directory belongs to. It is
 	// called during Open if the id is on disk, and whenever the id is learned or changes. Named
 	// must not block, and may be nil.
@@ -224,11 +224,11 @@ func (c Config) silenceMax() time.Duration { return 2 * electionTicks * c.Heartb
 func (c Config) partitionedMax() time.Duration { return c.silenceMax() + c.LeaderlessMax }
 
 func (c Config) withDefaults() Config {
-	if c.Box == 0 {
-		c.Box = 1
+	if c.NodeID == 0 {
+		c.NodeID = 1
 	}
 	if len(c.Voters) == 0 {
-		c.Voters = []uint64{c.Box}
+		c.Voters = []uint64{c.NodeID}
 	}
 	if c.Limits == (limits.ZooKeeper{}) {
 		c.Limits = limits.Derive(0).ZooKeeper
@@ -285,8 +285,8 @@ func (c Config) validate(d Deps) error {
 		return errors.New("ensemble: Deps.Runtime, FS, Syncer and Random are required")
 	case len(c.Voters)+len(c.Learners) > 1 && d.Transport == nil:
 		return fmt.Errorf("ensemble: more than one member requires a transport (voters: %d, learners: %d)", len(c.Voters), len(c.Learners))
-	case d.Ask == nil && !slices.Contains(c.Voters, c.Box) && !slices.Contains(c.Learners, c.Box):
-		return fmt.Errorf("ensemble: node %d is neither among the voters %v nor the learners %v", c.Box, c.Voters, c.Learners)
+	case d.Request == nil && !slices.Contains(c.Voters, c.NodeID) && !slices.Contains(c.Learners, c.NodeID):
+		return fmt.Errorf("ensemble: node %d is neither among the voters %v nor the learners %v", c.NodeID, c.Voters, c.Learners)
 	}
 	return nil
 }

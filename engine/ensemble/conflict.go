@@ -56,8 +56,8 @@ type conflict struct {
 	cause        error
 	leader, term uint64 // the leader's raft id and term
 	first, last  uint64 // committed entries that only one of the two has
-	asking       bool
-	askAt        time.Duration
+	inFlight     bool
+	requestAt    time.Duration
 }
 
 // admits reports whether raft may see a message. The second argument is the snapshot that came with
@@ -91,8 +91,8 @@ func (c *conflicts) conflictWith(m *pb.Message, in *repair.Snapshot) *conflict {
 	if err := c.elections.checkHeartbeat(m); err != nil {
 		// This leader has committed entries with this node's help, so only time shows that it has a
 		// quorum without this node.
-		askAt := c.now.Mono + ledTicks*c.e.cfg.HeartbeatInterval
-		return &conflict{kind: quorum.IncidentRolledBack, cause: err, first: c.raft.Log.Last() + 1, last: m.GetCommit(), askAt: askAt}
+		requestAt := c.now.Mono + ledTicks*c.e.cfg.HeartbeatInterval
+		return &conflict{kind: quorum.IncidentRolledBack, cause: err, first: c.raft.Log.Last() + 1, last: m.GetCommit(), requestAt: requestAt}
 	}
 	first, found := c.find(m, in)
 	if !found {
@@ -180,19 +180,19 @@ func (c *conflicts) resolve() {
 	case open == nil:
 	case c.committed > open.last:
 		c.open = nil
-	case c.e.deps.Ask == nil:
+	case c.e.deps.Request == nil:
 		c.failLater(open.cause)
-	case !open.asking && c.now.Mono >= open.askAt:
-		open.asking = true
+	case !open.inFlight && c.now.Mono >= open.requestAt:
+		open.inFlight = true
 		e, server := c.e, quorum.ServerOf(open.leader)
-		e.deps.Ask(server, c.members.Comparison.LogQuestion(server), func(b []byte, err error) {
-			e.onLoop(func(o *owner) { o.do(c.answered(open, b, err)) })
+		e.deps.Request(server, c.members.Comparison.LogRequest(server), func(b []byte, err error) {
+			e.onLoop(func(o *owner) { o.do(c.onResponse(open, b, err)) })
 		})
 	}
 }
 
-func (c *conflicts) answered(open *conflict, response []byte, err error) membership.Action {
-	open.asking, open.askAt = false, c.now.Mono+confirmTicks*c.e.cfg.HeartbeatInterval
+func (c *conflicts) onResponse(open *conflict, response []byte, err error) membership.Action {
+	open.inFlight, open.requestAt = false, c.now.Mono+confirmTicks*c.e.cfg.HeartbeatInterval
 	if err != nil || c.open != open || c.committed > open.last || !c.members.Comparison.LeadsInTerm(response, open.term) {
 		return membership.Action{}
 	}
@@ -200,8 +200,8 @@ func (c *conflicts) answered(open *conflict, response []byte, err error) members
 	return c.members.RejoinCorrupt(open.cause)
 }
 
-// trouble explains an open conflict to operators, or returns "".
-func (c *conflicts) trouble() string {
+// problem explains an open conflict to operators, or returns "".
+func (c *conflicts) problem() string {
 	if c.open == nil {
 		return ""
 	}
@@ -226,5 +226,5 @@ func abandonDiverged(cfg Config, log *raftlog.Log, r *raftlog.Recovered, first u
 	if err := log.Close(); err != nil || disk.Name == "" {
 		return errors.Join(cause, err)
 	}
-	return disk.Diverged(cfg.Box, first, r.Superseded.Index, cause)
+	return disk.Diverged(cfg.NodeID, first, r.Superseded.Index, cause)
 }

@@ -22,7 +22,7 @@ import (
 func (s *site) fork(writes int) {
 	s.t.Helper()
 	s.start(s.older, s.lagging)
-	s.until("the two nodes serve", func() bool { return s.boxes[s.older].Serving() && s.boxes[s.lagging].Serving() })
+	s.until("the two nodes serve", func() bool { return s.nodes[s.older].Serving() && s.nodes[s.lagging].Serving() })
 	for n := range writes {
 		s.put(fmt.Sprint("/new", n))
 	}
@@ -32,7 +32,7 @@ func (s *site) fork(writes int) {
 func (s *site) rejoins() {
 	s.t.Helper()
 	reported := func() bool {
-		for id := range s.boxes {
+		for id := range s.nodes {
 			if len(s.incidents(id, quorum.IncidentDiverged)) == 0 {
 				return false
 			}
@@ -40,12 +40,12 @@ func (s *site) rejoins() {
 		return true
 	}
 	if !s.run(15*time.Second, reported) {
-		s.t.Fatalf("no loss is reported: %+v", s.boxes[s.intact].Status())
+		s.t.Fatalf("no loss is reported: %+v", s.nodes[s.intact].Status())
 	}
 	s.put("/after")
 	s.has(s.intact, "/after")
 	s.voting(s.intact, 1, 2, 3)
-	if _, _, ok := s.boxes[s.intact].get("/acknowledged0"); ok {
+	if _, _, ok := s.nodes[s.intact].get("/acknowledged0"); ok {
 		s.t.Fatal("the diverged node still serves its own history")
 	}
 	got := s.incidents(s.lagging, quorum.IncidentDiverged)
@@ -93,8 +93,8 @@ func TestADivergedNodeRejoins(t *testing.T) {
 					}
 					if clear(s.cut); !running {
 						s.start(s.intact)
-						s.until("it stops", func() bool { return s.boxes[s.intact].Serving() || s.boxes[s.intact].Failed() != nil })
-						if err := s.boxes[s.intact].Failed(); !errors.Is(err, ErrDiverged) {
+						s.until("it stops", func() bool { return s.nodes[s.intact].Serving() || s.nodes[s.intact].Failed() != nil })
+						if err := s.nodes[s.intact].Failed(); !errors.Is(err, ErrDiverged) {
 							t.Fatalf("the diverged node ends with %v", err)
 						}
 					}
@@ -125,14 +125,14 @@ func TestOneNodeCannotMakeTheMajorityRejoin(t *testing.T) {
 		})
 		s.fork(3)
 		s.s.RunFor(time.Second)
-		ids := [2]uint64{s.boxes[s.older].RaftID(), s.boxes[s.lagging].RaftID()}
+		ids := [2]uint64{s.nodes[s.older].RaftID(), s.nodes[s.lagging].RaftID()}
 		if seed%2 == 0 { // after a restart, the comparison of logs makes it the leader
 			s.stop(s.older, s.lagging)
 			s.start(s.older, s.lagging)
 		}
 		s.start(s.intact)
 		s.rejoins()
-		if now := [2]uint64{s.boxes[s.older].RaftID(), s.boxes[s.lagging].RaftID()}; now != ids {
+		if now := [2]uint64{s.nodes[s.older].RaftID(), s.nodes[s.lagging].RaftID()}; now != ids {
 			t.Fatalf("seed %d: the raft ids %x have become %x", 300+seed, ids, now)
 		}
 		s.has(s.intact, "/new2")
@@ -141,7 +141,7 @@ func TestOneNodeCannotMakeTheMajorityRejoin(t *testing.T) {
 }
 
 // editLog changes the log of a stopped node.
-func (a *asking) editLog(id uint64, edit func(*raftlog.Log, *raftlog.Recovered) error) {
+func (a *inFlight) editLog(id uint64, edit func(*raftlog.Log, *raftlog.Recovered) error) {
 	a.t.Helper()
 	log, r, err := raftlog.Open(raftlog.Config{Dir: a.dirs[id]}, raftlog.Deps{FS: vfs.OS()}, func(raftlog.SnapshotMeta, io.Reader) error { return nil })
 	if err == nil {

@@ -43,7 +43,7 @@ func filesIn(t *testing.T, dir, pattern string) []string {
 }
 
 // garbleEntry corrupts the entry that has created a znode.
-func (a *asking) garbleEntry(id uint64, path string) {
+func (a *inFlight) garbleEntry(id uint64, path string) {
 	a.t.Helper()
 	for _, name := range filesIn(a.t, a.dirs[id], "wal/*") {
 		b, _ := os.ReadFile(name)
@@ -56,9 +56,9 @@ func (a *asking) garbleEntry(id uint64, path string) {
 }
 
 // filled starts three nodes that hold the znodes /znode-00 and following.
-func filled(t *testing.T, seed uint64, znodes int, snapshotEntries uint64) *asking {
+func filled(t *testing.T, seed uint64, znodes int, snapshotEntries uint64) *inFlight {
 	t.Helper()
-	a := newAsking(t, seed, 1, 2, 3)
+	a := newRequesting(t, seed, 1, 2, 3)
 	a.limits = smallLimits()
 	a.limits.SnapshotEntries = snapshotEntries
 	a.begin(1, 2, 3)
@@ -66,7 +66,7 @@ func filled(t *testing.T, seed uint64, znodes int, snapshotEntries uint64) *aski
 	return a
 }
 
-func (a *asking) fill(znodes int) {
+func (a *inFlight) fill(znodes int) {
 	a.t.Helper()
 	for i := range znodes {
 		a.putBytes(fmt.Sprintf("/znode-%02d", i), 100)
@@ -75,14 +75,14 @@ func (a *asking) fill(znodes int) {
 }
 
 // recovered runs until the nodes serve with all znodes, and reopens those that ask for it.
-func (a *asking) recovered(znodes int, ids ...uint64) {
+func (a *inFlight) recovered(znodes int, ids ...uint64) {
 	a.t.Helper()
 	a.until("the nodes serve", func() bool {
-		return !slices.ContainsFunc(ids, func(id uint64) bool { return !a.boxes[id].Serving() && a.boxes[id].Failed() == nil }) ||
-			slices.ContainsFunc(ids, func(id uint64) bool { return a.boxes[id].Failed() != nil })
+		return !slices.ContainsFunc(ids, func(id uint64) bool { return !a.nodes[id].Serving() && a.nodes[id].Failed() == nil }) ||
+			slices.ContainsFunc(ids, func(id uint64) bool { return a.nodes[id].Failed() != nil })
 	})
 	for _, id := range ids {
-		if err := a.boxes[id].Failed(); err != nil {
+		if err := a.nodes[id].Failed(); err != nil {
 			if !errors.Is(err, ErrRejoin) {
 				a.t.Fatal(err)
 			}
@@ -99,16 +99,16 @@ func (a *asking) recovered(znodes int, ids ...uint64) {
 	}
 }
 
-func (a *asking) verify(id uint64) (result damage.Result) {
+func (a *inFlight) verify(id uint64) (result damage.Result) {
 	a.t.Helper()
 	done := false
-	a.boxes[id].Verify(func() damage.Result { return damage.Result{} }, func(r damage.Result) { result, done = r, true })
+	a.nodes[id].Verify(func() damage.Result { return damage.Result{} }, func(r damage.Result) { result, done = r, true })
 	a.until("the files are verified", func() bool { return done })
 	return result
 }
 
-func (a *asking) allIn(id uint64, state damage.State) bool {
-	reports := a.boxes[id].Damage()
+func (a *inFlight) allIn(id uint64, state damage.State) bool {
+	reports := a.nodes[id].Damage()
 	return len(reports) > 0 && !slices.ContainsFunc(reports, func(r damage.Report) bool { return r.State != state })
 }
 
@@ -133,7 +133,7 @@ func TestRunningNodesRepairTheirFilesFromMemory(t *testing.T) {
 	a.stop(1, 2, 3)
 	a.start(1, 2, 3)
 	a.recovered(70, 1, 2, 3)
-	for id, b := range a.boxes {
+	for id, b := range a.nodes {
 		if len(b.Damage()) > 0 || b.RaftID() != id {
 			t.Errorf("node %d has raft id %d and reports %+v", id, b.RaftID(), b.Damage())
 		}
@@ -153,8 +153,8 @@ func TestALeaderReplacesACorruptSnapshotBeforeSendingIt(t *testing.T) {
 	}
 	a.start(3)
 	a.recovered(40, 3)
-	if leader := a.leader(t).Status().Box; !a.allIn(leader, damage.Repaired) {
-		t.Errorf("the leader reports %+v", a.boxes[leader].Damage())
+	if leader := a.leader(t).Status().NodeID; !a.allIn(leader, damage.Repaired) {
+		t.Errorf("the leader reports %+v", a.nodes[leader].Damage())
 	}
 }
 
@@ -169,7 +169,7 @@ func TestCorruptLogsSupplyEachOtherWithoutAQuorum(t *testing.T) {
 	a.garbleEntry(3, "/znode-20")
 	a.start(1, 2, 3)
 	a.recovered(30, 1, 2, 3)
-	for id, b := range a.boxes {
+	for id, b := range a.nodes {
 		if a.has(id, "/a-long-entry"); b.RaftID() != id || !a.allIn(id, damage.Repaired) {
 			t.Errorf("node %d has raft id %d and reports %+v", id, b.RaftID(), b.Damage())
 		}
@@ -186,8 +186,8 @@ func TestACorruptNodeWaitsForTheOnlyGoodCopy(t *testing.T) {
 	a.garbleEntry(1, "/acknowledged")
 	a.start(1, 3)
 	a.s.RunFor(time.Minute)
-	if a.boxes[3].Serving() || a.boxes[1].Failed() != nil || !a.allIn(1, damage.Waiting) {
-		t.Fatalf("node 3: %+v\nnode 1: %v, %+v", a.boxes[3].Status(), a.boxes[1].Failed(), a.boxes[1].Damage())
+	if a.nodes[3].Serving() || a.nodes[1].Failed() != nil || !a.allIn(1, damage.Waiting) {
+		t.Fatalf("node 3: %+v\nnode 1: %v, %+v", a.nodes[3].Status(), a.nodes[1].Failed(), a.nodes[1].Damage())
 	}
 	a.start(2)
 	a.recovered(5, 1, 2, 3)
@@ -201,7 +201,7 @@ func TestANodeThatLostItsVoteRejoinsUnderANewID(t *testing.T) {
 	a.garbleEntry(1, "/znode-09")
 	a.start(1)
 	a.recovered(10, 1, 2, 3)
-	if b := a.boxes[1]; b.RaftID() == 1 || !a.allIn(1, damage.Repaired) || len(filesIn(t, a.dirs[1], "aside/wal/*")) == 0 {
+	if b := a.nodes[1]; b.RaftID() == 1 || !a.allIn(1, damage.Repaired) || len(filesIn(t, a.dirs[1], "aside/wal/*")) == 0 {
 		t.Errorf("raft id %d, reports %+v", b.RaftID(), b.Damage())
 	}
 }
@@ -211,18 +211,18 @@ func TestCorruptNodesNeverFoundANewEnsemble(t *testing.T) {
 	a.stop(1)
 	a.garbleEntry(1, "/znode-09")
 	a.start(1)
-	a.until("node 1 gives up its log", func() bool { return a.boxes[1].Failed() != nil })
+	a.until("node 1 gives up its log", func() bool { return a.nodes[1].Failed() != nil })
 	a.stop(1, 2, 3)
 	a.lose(2)
 	a.start(1, 2)
 	a.s.RunFor(time.Minute)
-	if a.boxes[1].Serving() || a.boxes[2].Serving() {
+	if a.nodes[1].Serving() || a.nodes[2].Serving() {
 		t.Fatal("two empty nodes have founded an ensemble while node 3 holds the data")
 	}
 }
 
 func TestASingleNodeWithoutAGoodCopyRefusesToStart(t *testing.T) {
-	cfg := Config{Dir: tempDir(t), Box: 1, Limits: smallLimits()}
+	cfg := Config{Dir: tempDir(t), NodeID: 1, Limits: smallLimits()}
 	b := openThreads(t, cfg)
 	for i := range 70 {
 		b.must(op(0, create(fmt.Sprintf("/znode-%02d", i), "data", 0)))
@@ -232,7 +232,7 @@ func TestASingleNodeWithoutAGoodCopyRefusesToStart(t *testing.T) {
 		runtime.Gosched()
 	}
 	b.close()
-	a := &asking{t: t, dirs: map[uint64]string{1: cfg.Dir}}
+	a := &inFlight{t: t, dirs: map[uint64]string{1: cfg.Dir}}
 	a.garbleEntry(1, "/znode-03") // the snapshot holds it
 	b = openThreads(t, cfg)
 	if _, _, ok := b.get("/znode-03"); !ok || len(b.Damage()) != 1 {

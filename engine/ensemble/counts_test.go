@@ -59,7 +59,7 @@ func TestWatchCountsAreKept(t *testing.T) {
 	}
 }
 
-// A client that comes back to the leader with another timeout has it on every box, whoever leads
+// A client that comes back to the leader with another timeout has it on every node, whoever leads
 // next.
 func TestAnotherTimeoutIsEverybodys(t *testing.T) {
 	net := three(t, 11, limits.ZooKeeper{})

@@ -23,8 +23,8 @@ func scheduler(seed uint64) *mailbox.Scheduler {
 	return mailbox.NewScheduler(seed, clock.NewVirtual(time.Unix(1_700_000_000, 0)))
 }
 
-// serveOn runs the scheduler until the box serves.
-func serveOn(t testing.TB, s *mailbox.Scheduler, b *box) {
+// serveOn runs the scheduler until the node serves.
+func serveOn(t testing.TB, s *mailbox.Scheduler, b *node) {
 	t.Helper()
 	if !s.RunUntil(10*time.Second, b.Serving) {
 		t.Fatalf("does not serve: %+v", b.Status())
@@ -91,11 +91,11 @@ func (s *script) next() znode.Entry {
 	}
 }
 
-// crashRun is one box under load, and the reference that the same entries give.
+// crashRun is one node under load, and the reference that the same entries give.
 type crashRun struct {
 	t     *testing.T
 	s     *mailbox.Scheduler
-	b     *box
+	b     *node
 	rng   *rand.Rand
 	write script
 
@@ -130,7 +130,7 @@ func newCrashRun(t *testing.T, seed uint64, dir string) *crashRun {
 func (r *crashRun) submit() {
 	e := r.write.next()
 	copied := e
-	copied.Box = 1
+	copied.NodeID = 1
 	want := r.reference.Apply(&copied)
 	r.shapes = append(r.shapes, shape(r.reference))
 	if e.Kind == znode.KindCreateSession {
@@ -181,15 +181,15 @@ func (r *crashRun) check(dir, what string, ackedBefore int) {
 	case got != r.shapes[k]:
 		r.t.Errorf("%s: after %d entries the tree differs from the reference", what, k)
 	}
-	answered := false
+	responded := false
 	b.CreateSession(5000, &outbox{}, func(g Grant, err error) {
-		answered = true
+		responded = true
 		if err != nil || znode.SessionIDOf(r.base+k+1, 1) != g.Session {
 			r.t.Errorf("%s: a new session: %x, %v", what, g.Session, err)
 		}
 	})
-	s.RunUntil(time.Second, func() bool { return answered })
-	if !answered {
+	s.RunUntil(time.Second, func() bool { return responded })
+	if !responded {
 		r.t.Errorf("%s: takes no writes", what)
 	}
 	b.close()

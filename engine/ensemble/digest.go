@@ -65,7 +65,7 @@ func (o *owner) repeatDigest() {
 // whose tree has diverged.
 func (o *owner) compareDigests() {
 	for _, found := range o.trees.Judge() {
-		if found.Server == o.e.cfg.Box {
+		if found.Server == o.e.cfg.NodeID {
 			o.markDiverged(found.Index, found.Right)
 			return
 		}

@@ -35,7 +35,7 @@
 //
 //	membership  joining, rollback detection, raft configuration changes (members.go)
 //	repair      diverged trees, and the steps of a restore (digest.go, exchange.go, restore.go)
-//	keeper      expiry of sessions, containers and TTL znodes
+//	reaper      expiry of sessions, containers and TTL znodes
 //
 // # Failures and upgrades
 //

@@ -29,7 +29,7 @@ type elections struct {
 
 	role             raft.StateType
 	lastLead         uint64          // server id of the most recent leader
-	leaderHeard      time.Duration   // time of the last message from the leader
+	leaderContact    time.Duration   // time of the last message from the leader
 	foundAt          time.Duration   // when the current leader became known
 	unavailableSince time.Duration   // when writes became impossible for lack of a leader, or 0
 	ended            map[uint64]bool // servers that disconnected and have sent nothing since
@@ -87,7 +87,7 @@ func (v *elections) checkHeartbeat(m *pb.Message) error {
 // leader, this node becomes free to vote for another candidate, and schedules its own campaign.
 // Voters campaign in order of their ids to avoid a split vote.
 func (v *elections) forget(nodeID uint64) {
-	if nodeID != v.raft.Leader() || nodeID == v.e.cfg.Box {
+	if nodeID != v.raft.Leader() || nodeID == v.e.cfg.NodeID {
 		return
 	}
 	if err := v.node.ForgetLeader(); err != nil {
@@ -131,7 +131,7 @@ func (v *elections) scheduleCampaign() {
 	if v.campaignAt != 0 || !v.raft.Votes() {
 		return
 	}
-	since, ticks := v.leaderHeard, silenceTicks
+	since, ticks := v.leaderContact, silenceTicks
 	switch {
 	case v.role == raft.StateCandidate || v.raft.Leads():
 		// No new campaign is needed: this node is the leader, or it is a candidate whose voters may
@@ -155,7 +155,7 @@ func (v *elections) scheduleCampaign() {
 // timeout makes it expensive, so the candidates retry in their usual order without waiting for it.
 func (v *elections) rejected() {
 	voters := len(v.raft.Conf.Voters)
-	lost := v.lastLead != 0 && v.lastLead != v.e.cfg.Box && v.members.Silence(v.lastLead) >= v.silence()
+	lost := v.lastLead != 0 && v.lastLead != v.e.cfg.NodeID && v.members.Silence(v.lastLead) >= v.silence()
 	if v.rejections++; lost && v.campaignAt == 0 && voters-1-v.rejections < quorum.Majority(voters) {
 		v.campaignAt = v.now.Mono + v.tickInterval() + v.campaignDelay(v.lastLead)
 	}

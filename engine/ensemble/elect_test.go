@@ -12,9 +12,9 @@ import (
 	"cairn/engine/ensemble/jute"
 )
 
-// resumed is how long it takes until a write through a box is acknowledged, tried again as often as
+// resumed is how long it takes until a write through a node is acknowledged, tried again as often as
 // it fails.
-func (n *network) resumed(t *testing.T, b *box, path string) time.Duration {
+func (n *network) resumed(t *testing.T, b *node, path string) time.Duration {
 	t.Helper()
 	began, acked := n.s.Clock().Now().Mono, false
 	try := func() {
@@ -28,7 +28,7 @@ func (n *network) resumed(t *testing.T, b *box, path string) time.Duration {
 			return n.s.Clock().Now().Mono - began
 		}
 	}
-	t.Fatalf("box %d takes no write: %+v", b.cfg.Box, b.Status())
+	t.Fatalf("box %d takes no write: %+v", b.cfg.NodeID, b.Status())
 	return 0
 }
 
@@ -41,7 +41,7 @@ func TestASilentLeaderIsReplacedInTime(t *testing.T) {
 		net := three(t, seed, limits.ZooKeeper{})
 		leader, a, _ := net.followers(t)
 		net.s.RunFor(time.Duration(seed) * 37 * time.Millisecond)
-		net.cut[leader.cfg.Box] = true
+		net.cut[leader.cfg.NodeID] = true
 		if took := net.resumed(t, a, "/after"); took > most {
 			t.Errorf("seed %d: a write was acknowledged after %v", seed, took)
 		}
@@ -56,8 +56,8 @@ func TestADeafLeaderIsReplacedInTime(t *testing.T) {
 		net := three(t, seed, limits.ZooKeeper{})
 		leader, a, b := net.followers(t)
 		net.s.RunFor(time.Duration(seed) * 37 * time.Millisecond)
-		for _, from := range []*box{a, b} {
-			net.deaf[[2]uint64{from.cfg.Box, leader.cfg.Box}] = true
+		for _, from := range []*node{a, b} {
+			net.deaf[[2]uint64{from.cfg.NodeID, leader.cfg.NodeID}] = true
 		}
 		if took := net.resumed(t, a, "/after"); took > most {
 			t.Errorf("seed %d: a write was acknowledged after %v", seed, took)
@@ -70,14 +70,14 @@ func TestALateRequestForAVoteDisturbsNobody(t *testing.T) {
 	net := three(t, 3, limits.ZooKeeper{})
 	leader, follower, _ := net.followers(t)
 	term := leader.Status().Term
-	for beyond, want := range []uint64{leader.cfg.Box, 0} {
+	for beyond, want := range []uint64{leader.cfg.NodeID, 0} {
 		m := &pb.Message{Type: pb.MsgPreVote.Enum(), From: new(leader.raftID.Load()), To: new(follower.raftID.Load()),
 			Term: new(term + uint64(beyond)), LogTerm: new(uint64(0)), Index: new(uint64(0))}
 		b, err := proto.Marshal(m)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := follower.Receive(leader.cfg.Box, append([]byte{frameRaft}, b...)); err != nil {
+		if err := follower.Receive(leader.cfg.NodeID, append([]byte{frameRaft}, b...)); err != nil {
 			t.Fatal(err)
 		}
 		net.s.RunUntil(10*time.Millisecond, func() bool { return follower.Status().Leader == 0 })
@@ -95,8 +95,8 @@ func TestAVoteMayWaitForADisk(t *testing.T) {
 		net := three(t, seed, limits.ZooKeeper{})
 		leader, a, b := net.followers(t)
 		net.s.RunFor(time.Duration(seed) * 37 * time.Millisecond)
-		net.slowDisk = map[uint64]time.Duration{a.cfg.Box: flush, b.cfg.Box: flush}
-		id := leader.cfg.Box
+		net.slowDisk = map[uint64]time.Duration{a.cfg.NodeID: flush, b.cfg.NodeID: flush}
+		id := leader.cfg.NodeID
 		net.cut[id] = true
 		a.Gone(id)
 		b.Gone(id)
@@ -115,7 +115,7 @@ func TestADeafFollowerDisturbsNobody(t *testing.T) {
 	net := three(t, 2, limits.ZooKeeper{})
 	leader, deaf, other := net.followers(t)
 	term := leader.Status().Term
-	net.deaf[[2]uint64{leader.cfg.Box, deaf.cfg.Box}] = true
+	net.deaf[[2]uint64{leader.cfg.NodeID, deaf.cfg.NodeID}] = true
 	if !net.s.RunUntil(10*time.Second, func() bool { return !deaf.Serving() }) {
 		t.Fatal("a box without a leader serves on")
 	}

@@ -26,7 +26,7 @@ func (o *owner) end(reason error) {
 	o.endReadOnly()
 	o.raft.Ready, o.elections.role, o.raft.Lead = false, raft.StateFollower, raft.None
 	o.sessions.keep.Follow()
-	o.writes.answerSettled(true)
+	o.writes.respondToSettled(true)
 	o.writes.failPending(errors.Join(ErrUncertain, reason))
 	for _, m := range o.sessions.moves {
 		m.grant(Grant{}, reason)

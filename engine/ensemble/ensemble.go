@@ -135,8 +135,8 @@ type Leadership struct {
 	// therefore every entry committed before that term.
 	Leader bool
 	Term   uint64
-	// Box is the leader's node id, or 0 if no leader is known.
-	Box uint64
+	// NodeID is the leader's node id, or 0 if no leader is known.
+	NodeID uint64
 }
 
 // Batch is a notification to a subscriber. It lists, in order, the changes that one committed batch

@@ -83,7 +83,7 @@ func TestAReplyFollowsTheEvent(t *testing.T) {
 	}
 	done := make(chan struct{})
 	b.Propose(Write{Entry: op(w.Session, create("/a", "1", jute.Persistent)), From: writer}, func(out Applied, err error) {
-		watcher.say(fmt.Sprintf("reply %v", out.Err))
+		watcher.report(fmt.Sprintf("reply %v", out.Err))
 	})
 	b.Propose(Write{Entry: op(w.Session, set("/a", "2")), From: writer}, func(out Applied, err error) { close(done) })
 	<-done
@@ -144,7 +144,7 @@ func TestASessionHasOneConnection(t *testing.T) {
 }
 
 // A connection whose write had no outcome takes no more writes. Until it has ended it is still the
-// session's, and is told when another takes its place or the box stops: it must not answer as if
+// session's, and is told when another takes its place or the node stops: it must not answer as if
 // nothing had happened.
 func TestAConnectionWithoutAnOutcomeIsStillKilled(t *testing.T) {
 	b := openThreads(t, Config{Dir: tempDir(t)})
@@ -327,7 +327,7 @@ func TestAFailedFlushIsTheEnd(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b := &box{t: t, Ensemble: e, syncer: s}
+	b := &node{t: t, Ensemble: e, syncer: s}
 	defer b.close()
 	b.await()
 	o := &outbox{}
@@ -424,7 +424,7 @@ func TestASnapshotThatFailsIsTriedAgain(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b := &box{t: t, Ensemble: e, syncer: s}
+	b := &node{t: t, Ensemble: e, syncer: s}
 	defer b.close()
 	b.await()
 	b.must(op(0, create("/n", "", jute.Persistent)))

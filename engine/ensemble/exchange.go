@@ -19,10 +19,10 @@ import (
 // request the snapshot or no longer needs it.
 var errUnwanted = errors.New("this node has not requested a replacement snapshot")
 
-// askTreeTicks is the number of heartbeats after which a node with a diverged tree asks the leader
+// requestTreeTicks is the number of heartbeats after which a node with a diverged tree asks the leader
 // for a snapshot again. The request is repeated because the leader may not have a usable snapshot
 // yet.
-const askTreeTicks = 4
+const requestTreeTicks = 4
 
 // repairTree takes the next step in replacing this node's tree with the leader's, if the tree has
 // diverged from the other nodes' trees (see repair.Trees).
@@ -38,17 +38,17 @@ func (o *owner) repairTree() {
 	if o.trees.CountsAlone() && !o.snap.running {
 		o.trustAlone()
 	}
-	if want, due := o.trees.Wants(askTreeTicks * o.e.cfg.HeartbeatInterval); due {
-		o.e.deps.Transport.Send(o.raft.Leader(), words(frameAsk, want.Index, want.Right, want.Least), false)
+	if want, due := o.trees.Wants(requestTreeTicks * o.e.cfg.HeartbeatInterval); due {
+		o.e.deps.Transport.Send(o.raft.Leader(), words(frameSnapshotRequest, want.Index, want.Right, want.Least), false)
 	}
 	if !o.snap.running { // otherwise, wait for the snapshot write in progress to end
 		o.exchange()
 	}
 }
 
-// takeAsk handles a snapshot request from a member whose tree has diverged. If the snapshot cannot
+// onSnapshotRequest handles a snapshot request from a member whose tree has diverged. If the snapshot cannot
 // be sent now, the request is dropped, and the member retries.
-func (o *owner) takeAsk(nodeID uint64, f *peerFrame) {
+func (o *owner) onSnapshotRequest(nodeID uint64, f *peerFrame) {
 	if !o.raft.Ready || !o.raft.Has(nodeID) {
 		return
 	}

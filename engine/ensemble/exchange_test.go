@@ -15,26 +15,26 @@ import (
 	"cairn/engine/ensemble/znode"
 )
 
-// rot is a bad bit: the boxes in it keep other data than they were told, once, in the node at the
+// rot is a bad bit: the nodes in it keep other data than they were told, once, in the node at the
 // path.
 type rot struct {
-	boxes map[uint64]string // box → what it keeps instead
+	nodes map[uint64]string // node → what it keeps instead
 	path  string
 }
 
-func (r *rot) apply(box uint64, t *znode.Tree, e *znode.Entry) znode.Outcome {
-	if instead, ok := r.boxes[box]; ok && len(e.Ops) == 1 && e.Ops[0].Path == r.path {
-		delete(r.boxes, box)
+func (r *rot) apply(nodeID uint64, t *znode.Tree, e *znode.Entry) znode.Outcome {
+	if instead, ok := r.nodes[nodeID]; ok && len(e.Ops) == 1 && e.Ops[0].Path == r.path {
+		delete(r.nodes, nodeID)
 		e.Ops[0].Data = []byte(instead)
 	}
 	return t.Apply(e)
 }
 
-// rotten opens boxes 1 to n, of which the last is an observer if there are four.
+// rotten opens nodes 1 to n, of which the last is an observer if there are four.
 func rotten(t *testing.T, seed, n uint64, l limits.ZooKeeper) (*network, *rot) {
 	t.Helper()
 	cryptotest.SetGlobalRandom(t, seed)
-	r := &rot{path: "/victim", boxes: map[uint64]string{}}
+	r := &rot{path: "/victim", nodes: map[uint64]string{}}
 	net := newNetwork(scheduler(seed), 1, 2, 3)
 	net.limits = l
 	if n < 3 {
@@ -44,14 +44,14 @@ func rotten(t *testing.T, seed, n uint64, l limits.ZooKeeper) (*network, *rot) {
 		if n == 4 {
 			c.Learners = []uint64{4}
 		}
-		box := c.Box
-		c.apply = func(t *znode.Tree, e *znode.Entry) znode.Outcome { return r.apply(box, t, e) }
+		nodeID := c.NodeID
+		c.apply = func(t *znode.Tree, e *znode.Entry) znode.Outcome { return r.apply(nodeID, t, e) }
 	}
 	for id := uint64(1); id <= n; id++ {
-		net.boxes[id] = net.open(t, id, tempDir(t))
+		net.nodes[id] = net.open(t, id, tempDir(t))
 	}
 	t.Cleanup(func() {
-		for _, b := range net.boxes {
+		for _, b := range net.nodes {
 			b.close()
 		}
 	})
@@ -59,12 +59,12 @@ func rotten(t *testing.T, seed, n uint64, l limits.ZooKeeper) (*network, *rot) {
 	return net, r
 }
 
-// leads waits for a box that leads and serves.
-func (n *network) leads(t *testing.T) *box {
+// leads waits for a node that leads and serves.
+func (n *network) leads(t *testing.T) *node {
 	t.Helper()
-	var found *box
+	var found *node
 	if !n.s.RunUntil(30*time.Second, func() bool {
-		for _, b := range n.boxes {
+		for _, b := range n.nodes {
 			if b.Serving() && b.Status().Role == "leader" {
 				found = b
 				return true
@@ -77,7 +77,7 @@ func (n *network) leads(t *testing.T) *box {
 	return found
 }
 
-// writes lets the log grow by so many entries, through any box that takes them.
+// writes lets the log grow by so many entries, through any node that takes them.
 func (n *network) writes(t *testing.T, count int) {
 	t.Helper()
 	for done := 0; done < count; {
@@ -98,22 +98,22 @@ func (n *network) writes(t *testing.T, count int) {
 	}
 }
 
-func mismatches(b *box) uint64 { return b.metrics.mismatches.Get() }
+func mismatches(b *node) uint64 { return b.metrics.mismatches.Get() }
 
-// same checks that all boxes have one tree, and what it holds.
+// same checks that all nodes have one tree, and what it holds.
 func (n *network) same(t *testing.T, victim string) {
 	t.Helper()
 	n.allServe(t)
 	n.writes(t, 1)
 	n.agree(t, znode.RulesVersion)
-	for id, b := range n.boxes {
+	for id, b := range n.nodes {
 		if data, _, ok := b.get("/victim"); !ok || data != victim {
 			t.Errorf("box %d has %q, want %q", id, data, victim)
 		}
 	}
 }
 
-// A box whose tree differs, voter or observer, is found out by the next comparison: its clients are
+// A node whose tree differs, voter or observer, is found out by the next comparison: its clients are
 // sent away, it is brought the leader's tree while writes go on, and serves again. A restart starts
 // from the right tree, and the others never stopped.
 func TestABoxThatDiffersRejoins(t *testing.T) {
@@ -126,9 +126,9 @@ func TestABoxThatDiffersRejoins(t *testing.T) {
 				net.createOn(t, 1, "/load", "")
 				leader, wrong, _ := net.followers(t)
 				if which == "an observer" {
-					wrong = net.boxes[4]
+					wrong = net.nodes[4]
 				}
-				id := wrong.cfg.Box
+				id := wrong.cfg.NodeID
 				o, initial := &outbox{}, 0
 				net.openSession(t, wrong, o)
 				if _, err := wrong.Subscribe("/victim", func(b Batch) {
@@ -138,8 +138,8 @@ func TestABoxThatDiffersRejoins(t *testing.T) {
 				}); err != nil {
 					t.Fatal(err)
 				}
-				r.boxes[id] = "rotten"
-				net.createOn(t, leader.cfg.Box, "/victim", "sound")
+				r.nodes[id] = "rotten"
+				net.createOn(t, leader.cfg.NodeID, "/victim", "sound")
 				net.writes(t, 600)
 				if data, _, _ := wrong.get("/victim"); data != "rotten" || wrong.Status().Snapshot.Index == 0 {
 					t.Fatalf("%q, %+v: the test shows nothing", data, wrong.Status().Snapshot)
@@ -157,7 +157,7 @@ func TestABoxThatDiffersRejoins(t *testing.T) {
 					net.writes(t, 200)
 				}
 				net.same(t, "sound")
-				for other, b := range net.boxes {
+				for other, b := range net.nodes {
 					if other != id && mismatches(b) != 0 {
 						t.Errorf("box %d differs too", other)
 					}
@@ -166,13 +166,13 @@ func TestABoxThatDiffersRejoins(t *testing.T) {
 					t.Errorf("the subscriber was told everything %d times, want twice", initial)
 				}
 				if got := net.leads(t); got != leader {
-					t.Errorf("box %d leads, it was box %d", got.cfg.Box, leader.cfg.Box)
+					t.Errorf("box %d leads, it was box %d", got.cfg.NodeID, leader.cfg.NodeID)
 				}
 				net.replace(t, id)
 				net.same(t, "sound")
 				net.writes(t, 2*repair.DigestEvery)
 				net.same(t, "sound")
-				if mismatches(net.boxes[id]) != 0 {
+				if mismatches(net.nodes[id]) != 0 {
 					t.Error("it differs again")
 				}
 			})
@@ -187,9 +187,9 @@ func foundOut(t *testing.T, seed uint64, l limits.ZooKeeper) (net *network, id u
 	net, r := rotten(t, seed, 3, l)
 	net.createOn(t, 1, "/load", "")
 	leader, wrong, _ := net.followers(t)
-	id = wrong.cfg.Box
-	r.boxes[id] = "rotten"
-	net.createOn(t, leader.cfg.Box, "/victim", "sound")
+	id = wrong.cfg.NodeID
+	r.nodes[id] = "rotten"
+	net.createOn(t, leader.cfg.NodeID, "/victim", "sound")
 	net.hold = true
 	net.writes(t, repair.DigestEvery+100)
 	net.s.RunFor(time.Second)
@@ -199,7 +199,7 @@ func foundOut(t *testing.T, seed uint64, l limits.ZooKeeper) (net *network, id u
 	return net, id
 }
 
-// A box that goes down before it was brought the right tree knows when it comes back that its own
+// A node that goes down before it was brought the right tree knows when it comes back that its own
 // is wrong.
 func TestABoxThatDiffersIsRestartedInTheMiddle(t *testing.T) {
 	l := smallLimits()
@@ -209,10 +209,10 @@ func TestABoxThatDiffersIsRestartedInTheMiddle(t *testing.T) {
 		for range 2 {
 			net.replace(t, id)
 			net.s.RunFor(10 * time.Second)
-			if b := net.boxes[id]; b.Serving() || !b.Status().Differs {
+			if b := net.nodes[id]; b.Serving() || !b.Status().Differs {
 				t.Fatalf("seed %d: it serves a tree that it knows to be wrong: %+v", seed, b.Status())
 			}
-			if _, err := net.write(t, net.boxes[id], op(0, set("/load", "")), nil); !errors.Is(err, ErrNoQuorum) {
+			if _, err := net.write(t, net.nodes[id], op(0, set("/load", "")), nil); !errors.Is(err, ErrNoQuorum) {
 				t.Fatalf("seed %d: it takes a write: %v", seed, err)
 			}
 			net.writes(t, 100)
@@ -222,8 +222,8 @@ func TestABoxThatDiffersIsRestartedInTheMiddle(t *testing.T) {
 		brought := net.snapshots
 		net.replace(t, id)
 		net.same(t, "sound")
-		if net.snapshots != brought || net.boxes[id].log.Snapshots()[0].Index < repair.DigestEvery {
-			t.Errorf("seed %d: started once more it is brought another tree, or has kept a wrong one: %v", seed, net.boxes[id].log.Snapshots())
+		if net.snapshots != brought || net.nodes[id].log.Snapshots()[0].Index < repair.DigestEvery {
+			t.Errorf("seed %d: started once more it is brought another tree, or has kept a wrong one: %v", seed, net.nodes[id].log.Snapshots())
 		}
 	}
 }
@@ -237,8 +237,8 @@ func TestALeaderThatDiffersHandsOver(t *testing.T) {
 		net, r := rotten(t, seed, 4, l)
 		net.createOn(t, 1, "/load", "")
 		wrong := net.leads(t)
-		r.boxes[wrong.cfg.Box] = "rotten"
-		net.createOn(t, wrong.cfg.Box, "/victim", "sound")
+		r.nodes[wrong.cfg.NodeID] = "rotten"
+		net.createOn(t, wrong.cfg.NodeID, "/victim", "sound")
 		net.writes(t, 2*repair.DigestEvery)
 		net.same(t, "sound")
 		if mismatches(wrong) != 1 || wrong.Status().Role == "leader" {
@@ -252,9 +252,9 @@ func TestTheLeadersTreeCountsAmongTwo(t *testing.T) {
 	net, r := rotten(t, 2, 2, smallLimits())
 	net.createOn(t, 1, "/load", "")
 	leader := net.leads(t)
-	other := net.boxes[3-leader.cfg.Box]
-	r.boxes[other.cfg.Box] = "rotten"
-	net.createOn(t, leader.cfg.Box, "/victim", "sound")
+	other := net.nodes[3-leader.cfg.NodeID]
+	r.nodes[other.cfg.NodeID] = "rotten"
+	net.createOn(t, leader.cfg.NodeID, "/victim", "sound")
 	net.writes(t, 2*repair.DigestEvery)
 	net.same(t, "sound")
 	if mismatches(other) != 1 || mismatches(leader) != 0 {
@@ -262,7 +262,7 @@ func TestTheLeadersTreeCountsAmongTwo(t *testing.T) {
 	}
 }
 
-// A box whose tree differs and that lags so far that raft brings it a snapshot needs no other.
+// A node whose tree differs and that lags so far that raft brings it a snapshot needs no other.
 func TestABoxThatDiffersIsBroughtRaftsSnapshot(t *testing.T) {
 	l := smallLimits()
 	l.CatchUpEntries, l.SnapshotEntries, l.SnapshotLogBytes = 20, 200, 16<<10
@@ -271,7 +271,7 @@ func TestABoxThatDiffersIsBroughtRaftsSnapshot(t *testing.T) {
 	net.cut[id] = true
 	big := strings.Repeat("x", 8000)
 	for n := range 300 {
-		net.createOn(t, leader.cfg.Box, fmt.Sprintf("/n%d", n), big)
+		net.createOn(t, leader.cfg.NodeID, fmt.Sprintf("/n%d", n), big)
 	}
 	net.hold = false
 	clear(net.cut)
@@ -284,7 +284,7 @@ func TestABoxThatDiffersIsBroughtRaftsSnapshot(t *testing.T) {
 // them another tree is asked for.
 func TestTheLogIsHeldForATreeThatIsToCome(t *testing.T) {
 	for _, row := range []struct {
-		logBytes int64 // of the box whose tree is wrong
+		logBytes int64 // of the node whose tree is wrong
 		brought  int
 	}{{1 << 20, 1}, {16 << 10, 2}} {
 		l := smallLimits()
@@ -292,13 +292,13 @@ func TestTheLogIsHeldForATreeThatIsToCome(t *testing.T) {
 		net, r := rotten(t, 6, 3, l)
 		net.createOn(t, 1, "/load", "")
 		leader, _, _ := net.followers(t)
-		id := leader.cfg.Box%3 + 1
+		id := leader.cfg.NodeID%3 + 1
 		net.limits.SnapshotLogBytes = row.logBytes
 		net.replace(t, id)
 		net.allServe(t)
-		wrong := net.boxes[id]
-		r.boxes[id] = "rotten"
-		net.createOn(t, leader.cfg.Box, "/victim", "sound")
+		wrong := net.nodes[id]
+		r.nodes[id] = "rotten"
+		net.createOn(t, leader.cfg.NodeID, "/victim", "sound")
 		net.hold = true
 		net.writes(t, repair.DigestEvery+5)
 		net.s.RunFor(2 * time.Second)
@@ -314,7 +314,7 @@ func TestTheLogIsHeldForATreeThatIsToCome(t *testing.T) {
 	}
 }
 
-// Any box's tree goes wrong, again and again, while messages are lost, boxes are cut off and
+// Any node's tree goes wrong, again and again, while messages are lost, nodes are cut off and
 // missed, and writes go on. In the end all have one tree, and the one that the log makes.
 func TestTreesThatGoWrongAtRandom(t *testing.T) {
 	l := smallLimits()
@@ -330,8 +330,8 @@ func TestTreesThatGoWrongAtRandom(t *testing.T) {
 			missed := false
 			for round := range 8 {
 				which := uint64(1 + rng.IntN(4))
-				clear(r.boxes)
-				r.boxes[which] = "rotten"
+				clear(r.nodes)
+				r.nodes[which] = "rotten"
 				sound := fmt.Sprint("sound ", round)
 				for tries := 0; ; tries++ {
 					if out, err := net.write(t, net.leads(t), op(0, set("/victim", sound)), nil); err == nil && out.Err == jute.OK {
@@ -346,7 +346,7 @@ func TestTreesThatGoWrongAtRandom(t *testing.T) {
 					net.writes(t, 300)
 					switch other := uint64(1 + rng.IntN(4)); rng.IntN(4) {
 					case 0:
-						found += mismatches(net.boxes[other])
+						found += mismatches(net.nodes[other])
 						net.replace(t, other)
 						missed = true
 					case 1:
@@ -363,14 +363,14 @@ func TestTreesThatGoWrongAtRandom(t *testing.T) {
 					net.writes(t, repair.DigestEvery) // whatever differs is found
 					net.s.RunFor(2 * repair.PollWait)
 					if data, _, _ := net.leads(t).get("/victim"); missed && data == "rotten" {
-						sound = data // a box that was away or restarted could not say that the leader's was wrong
+						sound = data // a node that was away or restarted could not say that the leader's was wrong
 						outvoted++
 					}
 					net.same(t, sound)
 					missed = false
 				}
 			}
-			for _, b := range net.boxes {
+			for _, b := range net.nodes {
 				found += mismatches(b)
 			}
 			if found == 0 {
@@ -383,19 +383,19 @@ func TestTreesThatGoWrongAtRandom(t *testing.T) {
 	}
 }
 
-// A tree that is ahead of what the box has applied waits for the log.
+// A tree that is ahead of what the node has applied waits for the log.
 func TestATreeThatIsAheadWaits(t *testing.T) {
 	l := smallLimits()
 	l.SnapshotEntries = 150
 	net, r := rotten(t, 7, 3, l)
 	net.createOn(t, 1, "/load", "")
 	leader, wrong, _ := net.followers(t)
-	r.boxes[wrong.cfg.Box] = "rotten"
-	net.createOn(t, leader.cfg.Box, "/victim", "sound")
+	r.nodes[wrong.cfg.NodeID] = "rotten"
+	net.createOn(t, leader.cfg.NodeID, "/victim", "sound")
 	net.hold = true
 	net.writes(t, repair.DigestEvery+5)
 	net.s.RunFor(2 * time.Second)
-	net.mute = wrong.cfg.Box
+	net.mute = wrong.cfg.NodeID
 	net.writes(t, 400)
 	net.hold = false
 	net.s.RunFor(3 * time.Second)
@@ -410,55 +410,55 @@ func TestATreeThatIsAheadWaits(t *testing.T) {
 	}
 }
 
-// A box whose tree is wrong says nothing about who belongs to the ensemble: that stands in the
+// A node whose tree is wrong says nothing about who belongs to the ensemble: that stands in the
 // tree.
 func TestABoxThatDiffersDoesNotVouchForOthers(t *testing.T) {
-	a := newAsking(t, 3, 1, 2, 3)
-	r := &rot{path: "/victim", boxes: map[uint64]string{}}
+	a := newRequesting(t, 3, 1, 2, 3)
+	r := &rot{path: "/victim", nodes: map[uint64]string{}}
 	a.configure = func(c *Config) {
-		box := c.Box
-		c.apply = func(t *znode.Tree, e *znode.Entry) znode.Outcome { return r.apply(box, t, e) }
+		nodeID := c.NodeID
+		c.apply = func(t *znode.Tree, e *znode.Entry) znode.Outcome { return r.apply(nodeID, t, e) }
 	}
 	a.start(1, 2, 3)
 	a.serving(1, 2, 3)
 	a.createOn(t, 1, "/load", "")
 	_, wrong, right := a.followers(t)
-	standing := func(b *box) (s string) {
-		b.Answer(9, []byte(`{"server":9,"disk":"x"}`), func(answer []byte) { s = string(answer) })
+	state := func(b *node) (s string) {
+		b.HandleRequest(9, []byte(`{"server":9,"disk":"x"}`), func(response []byte) { s = string(response) })
 		a.until("an answer", func() bool { return s != "" })
 		return s
 	}
-	r.boxes[wrong.cfg.Box] = "rotten"
-	a.createOn(t, right.cfg.Box, "/victim", "sound")
+	r.nodes[wrong.cfg.NodeID] = "rotten"
+	a.createOn(t, right.cfg.NodeID, "/victim", "sound")
 	a.hold = true
 	a.writes(t, repair.DigestEvery)
 	a.s.RunFor(2 * time.Second)
 	if !wrong.Status().Differs {
 		t.Fatal("nobody finds out")
 	}
-	if got := standing(right); !strings.Contains(got, string(membership.StandingStranger)) {
+	if got := state(right); !strings.Contains(got, string(membership.StateUnknownServer)) {
 		t.Errorf("the one that is right says %s", got)
 	}
-	if got := standing(wrong); !strings.Contains(got, string(membership.StandingWait)) || strings.Contains(got, "servers") {
+	if got := state(wrong); !strings.Contains(got, string(membership.StateWait)) || strings.Contains(got, "servers") {
 		t.Errorf("the one that is wrong says %s", got)
 	}
 	a.hold = false
 	a.same(t, "sound")
-	if got := standing(wrong); !strings.Contains(got, string(membership.StandingStranger)) {
+	if got := state(wrong); !strings.Contains(got, string(membership.StateUnknownServer)) {
 		t.Errorf("put right, it says %s", got)
 	}
 }
 
-// What another box sends of digests and trees is checked before it is believed.
+// What another node sends of digests and trees is checked before it is believed.
 func TestFramesAboutTrees(t *testing.T) {
 	for _, b := range [][]byte{
-		words(frameDigest, 1), words(frameDiffers, 1, 2, 3), words(frameAsk, 1, 2), words(frameTree, 1, 2), append(words(frameDigest, 1, 2), 0),
+		words(frameDigest, 1), words(frameDiffers, 1, 2, 3), words(frameSnapshotRequest, 1, 2), words(frameTree, 1, 2), append(words(frameDigest, 1, 2), 0),
 	} {
 		if _, err := decodePeer(b); !errors.Is(err, errPeerFrame) {
 			t.Errorf("%x: %v", b, err)
 		}
 	}
-	if f, err := decodePeer(words(frameAsk, 1, 2, 3)); err != nil || f.index != 1 || f.digest != 2 || f.least != 3 {
+	if f, err := decodePeer(words(frameSnapshotRequest, 1, 2, 3)); err != nil || f.index != 1 || f.digest != 2 || f.least != 3 {
 		t.Errorf("%+v, %v", f, err)
 	}
 	net, _ := rotten(t, 1, 3, limits.ZooKeeper{})
@@ -474,8 +474,8 @@ func TestFramesAboutTrees(t *testing.T) {
 	}
 	net.writes(t, 10)
 	net.s.RunFor(time.Second)
-	send := func(from, to *box, b []byte) {
-		if err := to.Receive(from.cfg.Box, b); err != nil {
+	send := func(from, to *node, b []byte) {
+		if err := to.Receive(from.cfg.NodeID, b); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -485,10 +485,10 @@ func TestFramesAboutTrees(t *testing.T) {
 	send(follower, leader, words(frameDigest, repair.DigestEvery+1, 7))
 	send(leader, follower, words(frameDiffers, repair.DigestEvery, own)) // that is what it has
 	for range 3 {
-		send(follower, leader, words(frameAsk, repair.DigestEvery, 7, 1)) // wants another tree than the leader's
+		send(follower, leader, words(frameSnapshotRequest, repair.DigestEvery, 7, 1)) // wants another tree than the leader's
 		net.s.RunFor(2 * time.Second)
 	}
-	for id, b := range net.boxes {
+	for id, b := range net.nodes {
 		if mismatches(b) != 0 || !b.Serving() || b.Failed() != nil {
 			t.Errorf("box %d: %+v", id, b.Status())
 		}
@@ -496,7 +496,7 @@ func TestFramesAboutTrees(t *testing.T) {
 	if leader.Status().Snapshot.Index != 0 || net.snapshots != 0 {
 		t.Error("a snapshot was made for who must not have it")
 	}
-	if err := follower.ReceiveSnapshot(leader.cfg.Box, words(frameTree, 9, 1), 3, strings.NewReader("abc")); !errors.Is(err, errUnwanted) {
+	if err := follower.ReceiveSnapshot(leader.cfg.NodeID, words(frameTree, 9, 1), 3, strings.NewReader("abc")); !errors.Is(err, errUnwanted) {
 		t.Errorf("a tree that was not asked for: %v", err)
 	}
 }
@@ -509,19 +509,19 @@ func TestAnObserverFindsItsLeaderAgain(t *testing.T) {
 		for range 3 {
 			net.cut[4] = true
 			net.s.RunFor(8 * time.Second)
-			if net.boxes[4].Serving() {
+			if net.nodes[4].Serving() {
 				t.Fatal("it serves without a leader: the test shows nothing")
 			}
 			clear(net.cut)
 			net.loss = 40
 			net.s.RunFor(300 * time.Millisecond)
 			net.loss = 0
-			if !net.s.RunUntil(10*time.Second, net.boxes[4].Serving) {
-				t.Fatalf("seed %d: it does not serve: %+v", seed, net.boxes[4].Status())
+			if !net.s.RunUntil(10*time.Second, net.nodes[4].Serving) {
+				t.Fatalf("seed %d: it does not serve: %+v", seed, net.nodes[4].Status())
 			}
 			net.s.RunFor(5 * time.Second)
-			if !net.boxes[4].Serving() {
-				t.Fatalf("seed %d: it serves no more: %+v", seed, net.boxes[4].Status())
+			if !net.nodes[4].Serving() {
+				t.Fatalf("seed %d: it serves no more: %+v", seed, net.nodes[4].Status())
 			}
 		}
 	}

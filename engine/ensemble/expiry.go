@@ -20,16 +20,16 @@ const (
 	reportInterval = 250 * time.Millisecond
 )
 
-func newKeeper(c Config) (*keeper.Keeper, error) {
-	k := keeper.Default()
-	k.Tick, k.SelfBox, k.BoxLease, k.BoxSilence = c.TickTime, c.Box, nodeLease, 2*reportInterval
-	k.BoxAnswers = c.partitionedMax()
+func newReaper(c Config) (*reaper.Reaper, error) {
+	k := reaper.Default()
+	k.Tick, k.SelfID, k.NodeLease, k.NodeSilence = c.TickTime, c.NodeID, nodeLease, 2*reportInterval
+	k.NodeResponsive = c.partitionedMax()
 	k.ContainerCheckInterval, k.ContainersPerMinute = c.ReapInterval, c.ReapPerMinuteMax
 	k.ContainerNeverUsed = c.ContainerNeverUsedMax
 	if err := k.Validate(); err != nil {
 		return nil, err
 	}
-	return keeper.New(k), nil
+	return reaper.New(k), nil
 }
 
 // adaptLease extends nodeLease like the raft timeouts.
@@ -48,9 +48,9 @@ func (s *sessions) excuseSilence(v *elections) {
 	}
 }
 
-// runKeeper passes recent session activity to the session-expiry tracker, and proposes the
+// runReaper passes recent session activity to the session-expiry tracker, and proposes the
 // expirations that are due.
-func (s *sessions) runKeeper() {
+func (s *sessions) runReaper() {
 	s.e.mu.RLock()
 	for id, a := range s.e.attached {
 		if a.local {
@@ -133,8 +133,8 @@ func (s *sessions) reportTouched() {
 			continue
 		}
 		if at := time.Duration(a.touched.Swap(0)); at != 0 {
-			a.told = at
-		} else if !resend || s.now.Mono-a.told > resendMax {
+			a.reported = at
+		} else if !resend || s.now.Mono-a.reported > resendMax {
 			continue
 		}
 		b = binary.BigEndian.AppendUint64(b, uint64(id))

@@ -10,8 +10,8 @@ import (
 )
 
 // recoveredThird returns three stopped nodes, of which the third has been recovered.
-func recoveredThird(t *testing.T, seed uint64) *asking {
-	a := newAsking(t, seed, 1, 2, 3)
+func recoveredThird(t *testing.T, seed uint64) *inFlight {
+	a := newRequesting(t, seed, 1, 2, 3)
 	a.begin(1, 2, 3)
 	a.put("/old")
 	a.has(3, "/old")
@@ -23,18 +23,18 @@ func recoveredThird(t *testing.T, seed uint64) *asking {
 	return a
 }
 
-func (a *asking) mustRestart(ids ...uint64) {
+func (a *inFlight) mustRestart(ids ...uint64) {
 	a.t.Helper()
 	for _, id := range ids {
-		a.until("a restart", func() bool { return errors.Is(a.boxes[id].Failed(), ErrRejoin) })
+		a.until("a restart", func() bool { return errors.Is(a.nodes[id].Failed(), ErrRejoin) })
 	}
 	a.stop(ids...)
 	a.start(ids...)
 }
 
-func (a *asking) survey(id uint64) membership.Survey {
+func (a *inFlight) survey(id uint64) membership.Survey {
 	result := make(chan membership.Survey, 1)
-	a.boxes[id].onLoop(func(o *owner) { o.survey(result) })
+	a.nodes[id].onLoop(func(o *owner) { o.survey(result) })
 	a.until("a survey", func() bool { return len(result) > 0 })
 	return <-result
 }
@@ -45,7 +45,7 @@ func TestOldMajorityThatStartsTogetherRejoins(t *testing.T) {
 		a.begin(3)
 		a.put("/new")
 		a.start(1, 2)
-		if a.run(4*time.Second, func() bool { return a.boxes[1].Status().Leader+a.boxes[2].Status().Leader != 0 }) {
+		if a.run(4*time.Second, func() bool { return a.nodes[1].Status().Leader+a.nodes[2].Status().Leader != 0 }) {
 			t.Fatal("the old ensemble has a leader")
 		}
 		a.mustRestart(1, 2)
@@ -68,7 +68,7 @@ func TestOldMajorityThatHasServedWaitsForAnAdmin(t *testing.T) {
 		a.begin(3)
 		a.s.RunFor(time.Minute)
 		for id := uint64(1); id <= 2; id++ {
-			if c := a.cluster(id); c.Leader != 0 || !strings.Contains(c.Trouble, "fenced") || a.survey(id).CheckRejoin() != nil {
+			if c := a.cluster(id); c.Leader != 0 || !strings.Contains(c.Problem, "fenced") || a.survey(id).CheckRejoin() != nil {
 				t.Fatalf("node %d: %+v", id, c)
 			}
 			a.discard(id)
@@ -79,7 +79,7 @@ func TestOldMajorityThatHasServedWaitsForAnAdmin(t *testing.T) {
 }
 
 func TestRecoveryNeedsTheNewestLogAndNoQuorum(t *testing.T) {
-	a := newAsking(t, 1, 1, 2, 3, 4, 5)
+	a := newRequesting(t, 1, 1, 2, 3, 4, 5)
 	want := func(id uint64, refusal string) {
 		t.Helper()
 		s := a.survey(id)

@@ -24,7 +24,7 @@ type flushes struct {
 	vote      uint64        // the vote in the last appended hard state
 	acked     acknowledged
 	last      uint64 // index of the last appended entry
-	asked     uint64 // index of the last entry that the latest flush request covers
+	requested uint64 // index of the last entry that the latest flush request covers
 	done      flushTimes
 }
 
@@ -80,7 +80,7 @@ func (f *flushes) flush() {
 	if f.appended > 0 {
 		f.e.metrics.flushed.Add(int64(f.appended))
 	}
-	f.appended, f.flushedAt, f.asked = 0, f.now.Mono, f.last
+	f.appended, f.flushedAt, f.requested = 0, f.now.Mono, f.last
 	f.inFlight, f.unflushed = f.unflushed, f.inFlight[:0]
 	inbox := f.e.inbox
 	f.e.deps.Syncer.Submit(syncer.Raft, f.log, func(err error) { inbox.Post(message{kind: msgFlushed, err: err}) })
@@ -99,7 +99,7 @@ func (o *owner) flushed(err error) {
 		o.fail(err)
 		return
 	}
-	o.flushes.done.add(o.flushes.asked, o.now.Mono)
+	o.flushes.done.add(o.flushes.requested, o.now.Mono)
 	responses := o.flushes.inFlight
 	o.flushes.respond(responses)
 	clear(responses)

@@ -10,17 +10,17 @@ import (
 	"cairn/engine/ensemble/jute"
 )
 
-func (b *box) flushes() uint64 {
+func (b *node) flushes() uint64 {
 	return b.deps.Observer.Metrics.Counter("cairn_raftlog_flushes_total").Get()
 }
 
-// A write costs each box one flush: to hear afterwards how far the log is committed costs none.
+// A write costs each node one flush: to hear afterwards how far the log is committed costs none.
 func TestAWriteIsOneFlushOnEachBox(t *testing.T) {
 	net := three(t, 31, smallLimits())
 	leader := net.leader(t)
 	net.s.RunFor(time.Second)
 	var before [4]uint64
-	for id, b := range net.boxes {
+	for id, b := range net.nodes {
 		before[id] = b.flushes()
 	}
 	const writes = 20
@@ -30,7 +30,7 @@ func TestAWriteIsOneFlushOnEachBox(t *testing.T) {
 		}
 		net.s.RunFor(200 * time.Millisecond) // the followers hear of the commit, and the heartbeats go on
 	}
-	for id, b := range net.boxes {
+	for id, b := range net.nodes {
 		if n := b.flushes() - before[id]; n < writes || n > writes+2 {
 			t.Errorf("box %d: %d flushes for %d writes", id, n, writes)
 		}
@@ -46,10 +46,10 @@ func TestAnAcknowledgementIsSaidOnce(t *testing.T) {
 	net := three(t, 32, smallLimits())
 	leader := net.leader(t)
 	net.s.RunFor(time.Second)
-	said := 0
+	reported := 0
 	net.loses = func(from, to uint64, message []byte) bool {
 		if m, err := leader.decodeRaft(from, message[1:]); message[0] == frameRaft && err == nil && m.GetType() == pb.MsgAppResp {
-			said++
+			reported++
 		}
 		return false
 	}
@@ -60,8 +60,8 @@ func TestAnAcknowledgementIsSaidOnce(t *testing.T) {
 		}
 		net.s.RunFor(200 * time.Millisecond)
 	}
-	if said != 2*writes {
-		t.Errorf("%d acknowledgements of two followers for %d writes", said, writes)
+	if reported != 2*writes {
+		t.Errorf("%d acknowledgements of two followers for %d writes", reported, writes)
 	}
 }
 
@@ -73,8 +73,8 @@ func TestAnAcknowledgementThatWasLostIsSaidAgain(t *testing.T) {
 	net.s.RunFor(time.Second)
 	var applied bool
 	for round := range 10 {
-		for id := range net.boxes {
-			net.deaf[[2]uint64{id, leader.cfg.Box}] = true
+		for id := range net.nodes {
+			net.deaf[[2]uint64{id, leader.cfg.NodeID}] = true
 		}
 		applied = false
 		leader.Propose(Write{Entry: op(0, create(fmt.Sprintf("/f%d", round), "", jute.Persistent))}, func(_ Applied, err error) { applied = err == nil })
@@ -94,10 +94,10 @@ func TestAnAcknowledgementThatWasLostIsSaidAgain(t *testing.T) {
 func TestAReadIndexIsAnsweredWhenTheDoorsAreOpen(t *testing.T) {
 	s := scheduler(3)
 	b := openOn(t, s, seeded(3), Config{Dir: tempDir(t)})
-	var told, served bool
-	b.ReadIndex(func(_ uint64, err error) { told, served = true, err == nil && b.Serving() })
-	if !s.RunUntil(10*time.Second, func() bool { return told }) || !served {
-		t.Fatalf("told %v, served %v", told, served)
+	var reported, served bool
+	b.ReadIndex(func(_ uint64, err error) { reported, served = true, err == nil && b.Serving() })
+	if !s.RunUntil(10*time.Second, func() bool { return reported }) || !served {
+		t.Fatalf("told %v, served %v", reported, served)
 	}
 	b.close()
 }
@@ -125,7 +125,7 @@ func TestWhenNoFlushStarts(t *testing.T) {
 		f := flushes{loop: &loop{disk: &storage{}}, unsynced: true, last: 1}
 		change(&f)
 		f.flush()
-		if f.asked != 0 {
+		if f.requested != 0 {
 			t.Errorf("%s: a flush has started", name)
 		}
 	}

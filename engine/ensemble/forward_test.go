@@ -15,18 +15,18 @@ import (
 	"cairn/engine/ensemble/znode"
 )
 
-// three opens three boxes and waits until all of them serve.
+// three opens three nodes and waits until all of them serve.
 func three(t *testing.T, seed uint64, limits limits.ZooKeeper) *network {
 	t.Helper()
 	cryptotest.SetGlobalRandom(t, seed)
 	net := newNetwork(scheduler(seed), 1, 2, 3)
 	net.limits = limits
 	for _, id := range net.voters {
-		net.boxes[id] = net.open(t, id, tempDir(t))
+		net.nodes[id] = net.open(t, id, tempDir(t))
 	}
 	net.served(t)
 	t.Cleanup(func() {
-		for _, b := range net.boxes {
+		for _, b := range net.nodes {
 			b.close()
 		}
 	})
@@ -35,25 +35,25 @@ func three(t *testing.T, seed uint64, limits limits.ZooKeeper) *network {
 
 func (n *network) served(t *testing.T) {
 	t.Helper()
-	if !n.s.RunUntil(30*time.Second, func() bool { return n.boxes[1].Serving() && n.boxes[2].Serving() && n.boxes[3].Serving() }) {
-		t.Fatalf("not served: %+v, %+v, %+v", n.boxes[1].Status(), n.boxes[2].Status(), n.boxes[3].Status())
+	if !n.s.RunUntil(30*time.Second, func() bool { return n.nodes[1].Serving() && n.nodes[2].Serving() && n.nodes[3].Serving() }) {
+		t.Fatalf("not served: %+v, %+v, %+v", n.nodes[1].Status(), n.nodes[2].Status(), n.nodes[3].Status())
 	}
 }
 
-// followers are the boxes that do not lead.
-func (n *network) followers(t *testing.T) (leader, a, b *box) {
+// followers are the nodes that do not lead.
+func (n *network) followers(t *testing.T) (leader, a, b *node) {
 	t.Helper()
 	leader = n.leader(t)
-	var others []*box
+	var others []*node
 	for _, id := range n.voters {
-		if n.boxes[id] != leader {
-			others = append(others, n.boxes[id])
+		if n.nodes[id] != leader {
+			others = append(others, n.nodes[id])
 		}
 	}
 	return leader, others[0], others[1]
 }
 
-// until runs the boxes until a completion has come.
+// until runs the nodes until a completion has come.
 func (n *network) until(t *testing.T, what string, done *bool) {
 	t.Helper()
 	if !n.s.RunUntil(60*time.Second, func() bool { return *done }) {
@@ -61,7 +61,7 @@ func (n *network) until(t *testing.T, what string, done *bool) {
 	}
 }
 
-func (n *network) openSession(t *testing.T, b *box, out Outbox) (grant Grant) {
+func (n *network) openSession(t *testing.T, b *node, out Outbox) (grant Grant) {
 	t.Helper()
 	done := false
 	for range 100 {
@@ -78,7 +78,7 @@ func (n *network) openSession(t *testing.T, b *box, out Outbox) (grant Grant) {
 	return grant
 }
 
-func (n *network) moveSession(t *testing.T, b *box, g Grant, out Outbox) (err error) {
+func (n *network) moveSession(t *testing.T, b *node, g Grant, out Outbox) (err error) {
 	t.Helper()
 	done := false
 	b.Reattach(g.Session, g.Password[:], 4000, out, func(_ Grant, e error) { err, done = e, true })
@@ -86,7 +86,7 @@ func (n *network) moveSession(t *testing.T, b *box, g Grant, out Outbox) (err er
 	return err
 }
 
-func (n *network) write(t *testing.T, b *box, e znode.Entry, from Outbox) (out znode.Outcome, err error) {
+func (n *network) write(t *testing.T, b *node, e znode.Entry, from Outbox) (out znode.Outcome, err error) {
 	t.Helper()
 	done := false
 	b.Propose(Write{Entry: e, From: from}, func(o Applied, e error) { out, err, done = o.Outcome, e, true })
@@ -136,7 +136,7 @@ func TestALostReportIsRepeated(t *testing.T) {
 	g := net.openSession(t, follower, o)
 	reports := 0
 	net.loses = func(from, _ uint64, message []byte) bool {
-		if message[0] != frameTouched || from != follower.cfg.Box {
+		if message[0] != frameTouched || from != follower.cfg.NodeID {
 			return false
 		}
 		reports++
@@ -151,7 +151,7 @@ func TestALostReportIsRepeated(t *testing.T) {
 	}
 	others := 0
 	net.loses = func(from, _ uint64, message []byte) bool { // reports arrive now, and something else is lost again and again
-		if from != follower.cfg.Box || message[0] != frameRaft {
+		if from != follower.cfg.NodeID || message[0] != frameRaft {
 			return false
 		}
 		others++
@@ -162,14 +162,14 @@ func TestALostReportIsRepeated(t *testing.T) {
 	}
 }
 
-// A session moves from box to box with its password. The box that had it ends its connection, and
+// A session moves from node to node with its password. The node that had it ends its connection, and
 // takes no more of its writes. semantics 21.
 func TestASessionMovesBetweenBoxes(t *testing.T) {
 	net := three(t, 5, limits.ZooKeeper{})
 	leader, a, b := net.followers(t)
 	outs := []*outbox{{}, {}, {}, {}}
 	g := net.openSession(t, a, outs[0])
-	for i, to := range []*box{b, leader, a} {
+	for i, to := range []*node{b, leader, a} {
 		if err := net.moveSession(t, to, Grant{Session: g.Session}, outs[i+1]); !errors.Is(err, ErrSessionExpired) {
 			t.Fatalf("move %d with a wrong password: %v", i, err)
 		}
@@ -180,7 +180,7 @@ func TestASessionMovesBetweenBoxes(t *testing.T) {
 		if !errors.Is(outs[i].death(), ErrSessionMoved) {
 			t.Fatalf("move %d: the old connection: %v", i, outs[i].death())
 		}
-		old := []*box{a, b, leader}[i]
+		old := []*node{a, b, leader}[i]
 		if out, err := net.write(t, old, op(g.Session, create("/x", "", jute.Persistent)), nil); err != nil || out.Err != jute.SessionMoved {
 			t.Fatalf("move %d: a write through the old box: %v, %v", i, out.Err, err)
 		}
@@ -235,7 +235,7 @@ func TestForwardedWritesKeepTheirOrder(t *testing.T) {
 					}
 				}
 				if round%10 == 9 {
-					net.cut[net.leader(t).cfg.Box] = true
+					net.cut[net.leader(t).cfg.NodeID] = true
 					net.s.RunFor(5 * time.Second)
 					clear(net.cut)
 				}
@@ -281,7 +281,7 @@ func TestForwardedWritesKeepTheirOrder(t *testing.T) {
 	}
 }
 
-// A box that was away for longer than the log in memory goes back is brought a snapshot, while the
+// A node that was away for longer than the log in memory goes back is brought a snapshot, while the
 // others write on; its clients are sent away, its subscribers are told everything anew, and after a
 // restart it is still there.
 func TestALaggingBoxIsBroughtASnapshot(t *testing.T) {
@@ -302,7 +302,7 @@ func TestALaggingBoxIsBroughtASnapshot(t *testing.T) {
 			}
 			o := &outbox{}
 			net.openSession(t, lagging, o)
-			net.cut[lagging.cfg.Box] = true
+			net.cut[lagging.cfg.NodeID] = true
 			big := strings.Repeat("x", 8000)
 			for n := range 300 {
 				if out, err := net.write(t, leader, op(0, create(fmt.Sprintf("/n%d", n), big, jute.Persistent)), nil); err != nil || out.Err != jute.OK {
@@ -329,11 +329,11 @@ func TestALaggingBoxIsBroughtASnapshot(t *testing.T) {
 			}
 			dir := lagging.cfg.Dir
 			lagging.close()
-			net.boxes[lagging.cfg.Box] = net.open(t, lagging.cfg.Box, dir)
+			net.nodes[lagging.cfg.NodeID] = net.open(t, lagging.cfg.NodeID, dir)
 			net.served(t)
 			net.s.RunFor(2 * time.Second)
 			var digests []uint64
-			for _, b := range net.boxes {
+			for _, b := range net.nodes {
 				_ = b.View(func(tr *znode.Tree, _ *Watches) { digests = append(digests, tr.Digest()) })
 			}
 			if len(digests) != 3 || digests[0] != digests[1] || digests[1] != digests[2] {
@@ -343,7 +343,7 @@ func TestALaggingBoxIsBroughtASnapshot(t *testing.T) {
 	}
 }
 
-// A box whose directory was lost says so, instead of voting as if it had never promised anything,
+// A node whose directory was lost says so, instead of voting as if it had never promised anything,
 // and the others go on.
 func TestABoxThatForgotStops(t *testing.T) {
 	net := three(t, 9, limits.ZooKeeper{})
@@ -354,19 +354,19 @@ func TestABoxThatForgotStops(t *testing.T) {
 		}
 	}
 	net.s.RunFor(time.Second)
-	id := forgetful.cfg.Box
+	id := forgetful.cfg.NodeID
 	forgetful.close()
-	net.boxes[id] = net.open(t, id, tempDir(t))
-	if !net.s.RunUntil(20*time.Second, func() bool { return net.boxes[id].Failed() != nil }) || !errors.Is(net.boxes[id].Failed(), ErrForgot) {
-		t.Fatalf("a box that forgot: %v, %+v", net.boxes[id].Failed(), net.boxes[id].Status())
+	net.nodes[id] = net.open(t, id, tempDir(t))
+	if !net.s.RunUntil(20*time.Second, func() bool { return net.nodes[id].Failed() != nil }) || !errors.Is(net.nodes[id].Failed(), ErrForgot) {
+		t.Fatalf("a box that forgot: %v, %+v", net.nodes[id].Failed(), net.nodes[id].Status())
 	}
 	if out, err := net.write(t, net.leader(t), op(0, create("/after", "", jute.Persistent)), nil); err != nil || out.Err != jute.OK {
 		t.Fatal(out.Err, err)
 	}
 }
 
-// A leader that stops hands over first: the writes that came meanwhile, on any box, are applied by
-// the next leader, and no box is without a leader for the length of an election.
+// A leader that stops hands over first: the writes that came meanwhile, on any node, are applied by
+// the next leader, and no node is without a leader for the length of an election.
 func TestALeaderHandsOver(t *testing.T) {
 	for seed := uint64(1); seed <= seedCount(8); seed++ {
 		net := three(t, seed, limits.ZooKeeper{})
@@ -374,7 +374,7 @@ func TestALeaderHandsOver(t *testing.T) {
 		began := net.s.Clock().Now().Mono
 		done, acked := false, 0
 		leader.Resign(func() { done = true })
-		for id, b := range net.boxes {
+		for id, b := range net.nodes {
 			b.Propose(Write{Entry: op(0, create(fmt.Sprintf("/w%d", id), "", jute.Persistent))}, func(out Applied, err error) {
 				if err == nil && out.Err == jute.OK {
 					acked++
@@ -394,9 +394,9 @@ func TestALeaderHandsOver(t *testing.T) {
 		if next == leader {
 			t.Fatalf("seed %d: the same box leads", seed)
 		}
-		if _, _, ok := leader.get(fmt.Sprintf("/w%d", leader.cfg.Box)); !ok {
+		if _, _, ok := leader.get(fmt.Sprintf("/w%d", leader.cfg.NodeID)); !ok {
 			net.s.RunFor(time.Second)
-			if _, _, ok := leader.get(fmt.Sprintf("/w%d", leader.cfg.Box)); !ok {
+			if _, _, ok := leader.get(fmt.Sprintf("/w%d", leader.cfg.NodeID)); !ok {
 				t.Errorf("seed %d: the write that waited on the old leader is lost; %d acknowledged", seed, acked)
 			}
 		}
@@ -407,7 +407,7 @@ func TestALeaderHandsOver(t *testing.T) {
 func TestALeaderWithoutASuccessorLeadsOn(t *testing.T) {
 	net := three(t, 4, limits.ZooKeeper{})
 	leader, a, b := net.followers(t)
-	net.cut[a.cfg.Box], net.cut[b.cfg.Box] = true, true
+	net.cut[a.cfg.NodeID], net.cut[b.cfg.NodeID] = true, true
 	done := false
 	leader.Resign(func() { done = true })
 	net.until(t, "resign", &done)
@@ -429,7 +429,7 @@ func TestASessionMovesToALeaderThatIsBehind(t *testing.T) {
 	for seed := uint64(1); seed <= seedCount(60); seed++ {
 		net := three(t, seed, limits.ZooKeeper{})
 		leader, follower, _ := net.followers(t)
-		net.slowDisk = map[uint64]time.Duration{leader.cfg.Box: 5 * time.Millisecond}
+		net.slowDisk = map[uint64]time.Duration{leader.cfg.NodeID: 5 * time.Millisecond}
 		for n := range 60 {
 			first, second := &outbox{}, &outbox{}
 			grant := net.openSession(t, follower, first)
@@ -448,7 +448,7 @@ func TestASessionMovesToALeaderThatIsBehind(t *testing.T) {
 	}
 }
 
-// A client that comes from a leader that has just gone moves its session through a box that does
+// A client that comes from a leader that has just gone moves its session through a node that does
 // not know yet: the move is lost on the way, and made again; the client is not sent away.
 func TestAMoveThatIsLostIsMadeAgain(t *testing.T) {
 	for seed := uint64(1); seed <= seedCount(10); seed++ {
@@ -457,7 +457,7 @@ func TestAMoveThatIsLostIsMadeAgain(t *testing.T) {
 		grant := net.openSession(t, leader, &outbox{})
 		lost := 0
 		net.loses = func(from, to uint64, message []byte) bool {
-			if from == follower.cfg.Box && message[0] == frameForward && lost < 3 {
+			if from == follower.cfg.NodeID && message[0] == frameForward && lost < 3 {
 				lost++
 				return true
 			}
@@ -476,7 +476,7 @@ func TestAMoveThatIsLostIsMadeAgain(t *testing.T) {
 	}
 }
 
-// What waits for company on a box when its leader is lost was not on its way, and goes to the next
+// What waits for company on a node when its leader is lost was not on its way, and goes to the next
 // one.
 func TestWhatIsNotOnItsWayIsNotLost(t *testing.T) {
 	net, follower, sessions := company(t, 64, false)
@@ -487,26 +487,26 @@ func TestWhatIsNotOnItsWayIsNotLost(t *testing.T) {
 	submit(follower, sessions[0], "/g", &acked)
 	sent := false
 	net.loses = func(from, _ uint64, message []byte) bool {
-		sent = sent || from == follower.cfg.Box && message[0] == frameForward
+		sent = sent || from == follower.cfg.NodeID && message[0] == frameForward
 		return false
 	}
 	net.s.RunFor(ms / 4)
 	if sent {
 		t.Fatal("it did not wait")
 	}
-	follower.Unreachable(net.leader(t).cfg.Box)
+	follower.Unreachable(net.leader(t).cfg.NodeID)
 	if !net.s.RunUntil(time.Second, func() bool { return acked == 3 }) {
 		t.Fatalf("%d writes answered", acked)
 	}
 }
 
-// FuzzPeerFrame: whatever another box sends is a frame within its bounds or an error that says so.
+// FuzzPeerFrame: whatever another node sends is a frame within its bounds or an error that says so.
 func FuzzPeerFrame(f *testing.F) {
 	f.Add(forwardFrame(2))
 	f.Add(words(frameRefused, 1, 2))
 	f.Add(words(framePromises, 1, 2, 3, 4))
 	f.Add([]byte{frameWaiting, 255})
-	f.Add(words(frameAsk, 1, 2, 3))
+	f.Add(words(frameSnapshotRequest, 1, 2, 3))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if len(b) == 0 {
 			return
@@ -556,7 +556,7 @@ func TestManyWritesAreHandedOverAtOnce(t *testing.T) {
 	_, follower, _ := net.followers(t)
 	messages, most := 0, 0
 	net.loses = func(from, _ uint64, message []byte) bool {
-		if from == follower.cfg.Box && message[0] == frameForward {
+		if from == follower.cfg.NodeID && message[0] == frameForward {
 			messages, most = messages+1, max(most, len(message))
 		}
 		return false
@@ -589,10 +589,10 @@ func TestResumingAnUnknownSessionEndsWithTheQuorum(t *testing.T) {
 	net := three(t, 1, limits.ZooKeeper{})
 	_, follower, _ := net.followers(t)
 	var results []error
-	net.cut[follower.cfg.Box] = true
+	net.cut[follower.cfg.NodeID] = true
 	follower.Reattach(12345, nil, 4000, &outbox{}, func(_ Grant, err error) { results = append(results, err) })
 	net.s.RunFor(time.Minute)
-	net.cut[follower.cfg.Box] = false
+	net.cut[follower.cfg.NodeID] = false
 	net.s.RunFor(time.Minute)
 	if len(results) != 1 || !errors.Is(results[0], ErrNoQuorum) {
 		t.Fatalf("the results are %v", results)

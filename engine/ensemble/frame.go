@@ -23,12 +23,12 @@ import (
 //	frameState     term, highest supported rules version (4 bytes), build name
 //	frameDigest    index, digest of the sender's tree
 //	frameDiffers   index, correct digest; sent to a node whose tree has diverged
-//	frameAsk       index and digest from frameDiffers (0 after a restart), lowest usable
+//	frameSnapshotRequest       index and digest from frameDiffers (0 after a restart), lowest usable
 //	               snapshot index
 //	frameWaiting   doublings of the sender's timeouts (1 byte); the response to a pre-vote that
 //	               they make it ignore. Releases that do not know it drop it.
 //
-// A snapshot file is accompanied by frameRaft or, in response to frameAsk, by:
+// A snapshot file is accompanied by frameRaft or, in response to frameSnapshotRequest, by:
 //
 //	frameTree      index, term
 //
@@ -44,7 +44,7 @@ const (
 	frameClaim
 	frameDigest
 	frameDiffers
-	frameAsk
+	frameSnapshotRequest
 	frameTree
 	frameTransfer
 	framePromises
@@ -105,7 +105,7 @@ func decodePeer(b []byte) (*peerFrame, error) {
 		return f, nil
 	case f.kind == frameState:
 		return f, decodeState(f, b)
-	case (f.kind == frameDigest || f.kind == frameDiffers) && len(b) == 2*8, f.kind == frameAsk && len(b) == 3*8:
+	case (f.kind == frameDigest || f.kind == frameDiffers) && len(b) == 2*8, f.kind == frameSnapshotRequest && len(b) == 3*8:
 		f.index, f.digest, f.least = word(), word(), word()
 		return f, nil
 	case f.kind == framePromises && len(b)%16 == 0 && len(b) <= 16*quorum.ServersMax:

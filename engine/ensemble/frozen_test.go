@@ -26,18 +26,18 @@ func TestAClientOutlivesAFrozenLeaderOnABusyMachine(t *testing.T) {
 					follower, other = other, follower
 				}
 				for i := range c.doublings {
-					net.stall(leader.cfg.Box, 400*time.Millisecond<<i)
+					net.stall(leader.cfg.NodeID, 400*time.Millisecond<<i)
 					net.s.RunFor(time.Second)
 				}
 				p := &pipelined{t: t, net: net, b: follower, out: &outbox{}}
 				p.grant = net.openSession(t, follower, p.out)
-				net.slowDisk = map[uint64]time.Duration{follower.cfg.Box: c.flush, other.cfg.Box: c.flush}
+				net.slowDisk = map[uint64]time.Duration{follower.cfg.NodeID: c.flush, other.cfg.NodeID: c.flush}
 				for n := range 10 {
 					p.send()
 					net.s.RunFor(time.Millisecond)
-					net.processes[leader.cfg.Box].Pause(n >= 5)
+					net.processes[leader.cfg.NodeID].Pause(n >= 5)
 				}
-				defer net.processes[leader.cfg.Box].Pause(false)
+				defer net.processes[leader.cfg.NodeID].Pause(false)
 				p.settled()
 			})
 		}
@@ -53,7 +53,7 @@ func TestFollowersWithDifferentTimeoutsOutliveAFrozenLeader(t *testing.T) {
 			fast, slow = slow, fast
 		}
 		for i := range 2 {
-			net.stall(slow.cfg.Box, 400*time.Millisecond<<i)
+			net.stall(slow.cfg.NodeID, 400*time.Millisecond<<i)
 			net.s.RunFor(time.Second)
 		}
 		if fast.TimeoutFactor() != 1 || slow.TimeoutFactor() != 4 {
@@ -61,13 +61,13 @@ func TestFollowersWithDifferentTimeoutsOutliveAFrozenLeader(t *testing.T) {
 		}
 		p := &pipelined{t: t, net: net, b: fast, out: &outbox{}}
 		p.grant = net.openSession(t, fast, p.out)
-		net.processes[leader.cfg.Box].Pause(true)
+		net.processes[leader.cfg.NodeID].Pause(true)
 		p.send()
 		p.settled()
 		if net.s.RunFor(2 * time.Second); fast.TimeoutFactor() != 1 {
 			t.Errorf("seed %d: the adopted factor %d outlasts the election", seed, fast.TimeoutFactor())
 		}
-		net.processes[leader.cfg.Box].Pause(false)
+		net.processes[leader.cfg.NodeID].Pause(false)
 	}
 }
 
@@ -81,11 +81,11 @@ func TestAThawedLeaderDoesNotExtendTheTimeouts(t *testing.T) {
 			leader, a, b := net.followers(t)
 			leader.Propose(Write{Entry: op(0, create("/n", "", jute.PersistentSequential))}, func(Applied, error) {})
 			net.s.RunFor(10 * time.Millisecond)
-			net.processes[leader.cfg.Box].Pause(true)
-			net.cut[leader.cfg.Box] = round%2 == 1 // it then resumes without news of the election
+			net.processes[leader.cfg.NodeID].Pause(true)
+			net.cut[leader.cfg.NodeID] = round%2 == 1 // it then resumes without news of the election
 			net.s.RunUntil(time.Minute, func() bool { return a.Status().Role == "leader" || b.Status().Role == "leader" })
 			net.s.RunFor(800 * time.Millisecond)
-			net.processes[leader.cfg.Box].Pause(false)
+			net.processes[leader.cfg.NodeID].Pause(false)
 			net.s.RunFor(50 * time.Millisecond)
 			clear(net.cut)
 			net.s.RunFor(2 * time.Second)
@@ -106,7 +106,7 @@ func TestAPauseIsNoSlowFlushOrVote(t *testing.T) {
 		},
 		"a vote that the leader did not need": func(v *elections) {
 			v.voted = v.now.Mono - 800*time.Millisecond
-			v.answered(&pb.Message{Type: pb.MsgVoteResp.Enum(), Term: new(v.term)})
+			v.onResponse(&pb.Message{Type: pb.MsgVoteResp.Enum(), Term: new(v.term)})
 		},
 	} {
 		net := three(t, 1, limits.ZooKeeper{})

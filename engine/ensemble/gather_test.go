@@ -100,7 +100,7 @@ func TestManyAreNotKeptWaiting(t *testing.T) {
 	}
 }
 
-// What has waited on the box that hands it over does not wait again, and that is no wait in vain.
+// What has waited on the node that hands it over does not wait again, and that is no wait in vain.
 func TestAWriteWaitsOnce(t *testing.T) {
 	g := gathering{delay: ms}
 	g.put(0, 1, 2)
@@ -160,7 +160,7 @@ func TestWithoutADelayNobodyWaits(t *testing.T) {
 }
 
 // submit proposes without waiting.
-func submit(b *box, session int64, path string, acked *int) {
+func submit(b *node, session int64, path string, acked *int) {
 	b.Propose(Write{Entry: op(session, set(path, ""))}, func(out Applied, err error) {
 		if err != nil || out.Err != jute.OK {
 			b.t.Errorf("write of session 0x%x: %v, %v", session, out.Err, err)
@@ -169,16 +169,16 @@ func submit(b *box, session int64, path string, acked *int) {
 	})
 }
 
-// company is an ensemble with two sessions on its leader, or on another box, that have just
+// company is an ensemble with two sessions on its leader, or on another node, that have just
 // written.
-func company(t *testing.T, seed uint64, leads bool) (net *network, b *box, sessions [2]int64) {
+func company(t *testing.T, seed uint64, leads bool) (net *network, b *node, sessions [2]int64) {
 	net = three(t, seed, limits.ZooKeeper{})
 	b = net.leader(t)
 	if out, err := net.write(t, b, op(0, create("/g", "", jute.Persistent)), nil); err != nil || out.Err != jute.OK {
 		t.Fatal(out.Err, err)
 	}
 	if !leads {
-		b = net.boxes[b.cfg.Box%3+1]
+		b = net.nodes[b.cfg.NodeID%3+1]
 	}
 	for i := range sessions {
 		sessions[i] = net.openSession(t, b, &outbox{}).Session
@@ -190,7 +190,7 @@ func company(t *testing.T, seed uint64, leads bool) (net *network, b *box, sessi
 	if !net.s.RunUntil(time.Second, func() bool { return acked == 2 }) {
 		t.Fatal("no answers")
 	}
-	net.s.RunFor(writerWindow / 4) // what is under way on the slowest box ends
+	net.s.RunFor(writerWindow / 4) // what is under way on the slowest node ends
 	return net, b, sessions
 }
 
@@ -202,7 +202,7 @@ func TestWritesHandedOverShareAMessage(t *testing.T) {
 	net.s.RunFor(3 * ms) // they are on their way
 	messages, writes := 0, 0
 	net.loses = func(from, _ uint64, message []byte) bool {
-		if f, err := decodePeer(message); err == nil && from == follower.cfg.Box && f.kind == frameForward {
+		if f, err := decodePeer(message); err == nil && from == follower.cfg.NodeID && f.kind == frameForward {
 			messages, writes = messages+1, writes+len(f.writes)
 		}
 		return false
@@ -218,25 +218,25 @@ func TestWritesHandedOverShareAMessage(t *testing.T) {
 	}
 }
 
-// What another box hands over has waited there: the leader appends it as it comes, though a session
+// What another node hands over has waited there: the leader appends it as it comes, though a session
 // of its own wrote lately.
 func TestAWriteThatIsHandedOverDoesNotWaitAgain(t *testing.T) {
 	net, leader, _ := company(t, 63, true)
-	follower := net.boxes[leader.cfg.Box%3+1]
+	follower := net.nodes[leader.cfg.NodeID%3+1]
 	session := net.openSession(t, follower, &outbox{}).Session
 	own := net.openSession(t, leader, &outbox{}).Session
 	acked := 0
 	submit(leader, own, "/g", &acked)
 	net.s.RunFor(2 * ms)
 	var came, appended time.Duration
-	net.heard = func(_, to uint64, message []byte) {
-		if to == leader.cfg.Box && message[0] == frameForward {
+	net.received = func(_, to uint64, message []byte) {
+		if to == leader.cfg.NodeID && message[0] == frameForward {
 			came = net.s.Clock().Now().Mono
 		}
 	}
 	net.loses = func(from, to uint64, message []byte) bool {
-		if came > 0 && appended == 0 && from == leader.cfg.Box && message[0] == frameRaft {
-			if m, err := net.boxes[to].decodeRaft(from, message[1:]); err == nil && len(m.GetEntries()) > 0 {
+		if came > 0 && appended == 0 && from == leader.cfg.NodeID && message[0] == frameRaft {
+			if m, err := net.nodes[to].decodeRaft(from, message[1:]); err == nil && len(m.GetEntries()) > 0 {
 				appended = net.s.Clock().Now().Mono
 			}
 		}
@@ -254,7 +254,7 @@ func TestAWriteThatIsHandedOverDoesNotWaitAgain(t *testing.T) {
 func TestWritesShareAFlush(t *testing.T) {
 	net, leader, sessions := company(t, 41, true)
 	var before [4]uint64
-	for id, b := range net.boxes {
+	for id, b := range net.nodes {
 		before[id] = b.flushes()
 	}
 	acked := 0
@@ -265,7 +265,7 @@ func TestWritesShareAFlush(t *testing.T) {
 		t.Fatalf("%d writes answered", acked)
 	}
 	net.s.RunFor(20 * ms)
-	for id, b := range net.boxes {
+	for id, b := range net.nodes {
 		if n := b.flushes() - before[id]; n != 1 {
 			t.Errorf("box %d: %d flushes", id, n)
 		}

@@ -75,7 +75,7 @@ func (w *writes) accept(p *proposal) {
 		w.abandon(p, err)
 		return
 	}
-	p.from.nodeID = w.e.cfg.Box
+	p.from.nodeID = w.e.cfg.NodeID
 	w.park(p)
 }
 
@@ -113,7 +113,7 @@ func (w *writes) resolveHeld() {
 	case w.now.Mono-h.since >= w.e.extend(forwardWaitMax):
 		w.giveUp()
 	case w.raft.Follows() && w.now.Mono >= h.next && w.term == h.term:
-		w.askBarrier()
+		w.sendBarrier()
 	}
 }
 
@@ -163,16 +163,16 @@ func (w *writes) giveUp() {
 	w.again = true
 }
 
-// askBarrier forwards a no-op write to the leader, to find out whether earlier forwarded writes
+// sendBarrier forwards a no-op write to the leader, to find out whether earlier forwarded writes
 // were lost. The leader never proposes those writes after the no-op. So an earlier write that still
 // has no outcome when the no-op is applied was lost.
-func (w *writes) askBarrier() {
+func (w *writes) sendBarrier() {
 	h := &w.held
 	h.next = w.now.Mono + barrierPause
 	generation := h.barrier
 	p := &proposal{
 		write: Write{Entry: znode.Entry{Kind: znode.KindNoop, Flags: znode.FlagInternal}},
-		from:  origin{w.e.cfg.Box, w.incarnation, w.nextRequest},
+		from:  origin{w.e.cfg.NodeID, w.incarnation, w.nextRequest},
 		done: func(_ Applied, err error) {
 			w.held.over = w.held.over || err == nil && generation == w.held.barrier
 		},
@@ -189,7 +189,7 @@ func (w *writes) askBarrier() {
 func (w *writes) holdProposed() {
 	mine := make([]origin, 0, len(w.pending))
 	for from := range w.pending {
-		if from.nodeID == w.e.cfg.Box {
+		if from.nodeID == w.e.cfg.NodeID {
 			mine = append(mine, from)
 		} else {
 			w.removePending(from)

@@ -13,11 +13,11 @@ import (
 	"cairn/engine/ensemble/znode"
 )
 
-// pipelined is a client on a box that sends one write after the other and waits for none.
+// pipelined is a client on a node that sends one write after the other and waits for none.
 type pipelined struct {
 	t       *testing.T
 	net     *network
-	b       *box
+	b       *node
 	out     *outbox
 	grant   Grant
 	sent    int
@@ -59,7 +59,7 @@ func (p *pipelined) settled() {
 	})
 }
 
-// The leader falls silent while a client of another box has writes in flight: another leads soon,
+// The leader falls silent while a client of another node has writes in flight: another leads soon,
 // and the client notices nothing but the pause. The old leader comes back at any time.
 func TestWritesInFlightOutliveTheirLeader(t *testing.T) {
 	for seed := uint64(1); seed <= seedCount(60); seed++ {
@@ -70,15 +70,15 @@ func TestWritesInFlightOutliveTheirLeader(t *testing.T) {
 			p.grant = net.openSession(t, follower, p.out)
 			cutAt, back := net.s.Rand().IntN(30), net.s.Rand().IntN(90)
 			heal := func() {
-				delete(net.cut, leader.cfg.Box)
-				follower.Unreachable(leader.cfg.Box) // the link tells that something was lost
+				delete(net.cut, leader.cfg.NodeID)
+				follower.Unreachable(leader.cfg.NodeID) // the link tells that something was lost
 			}
 			for n := range 100 {
 				p.send()
 				if n == cutAt {
-					net.cut[leader.cfg.Box] = true
-					follower.Unreachable(leader.cfg.Box)
-					follower.Gone(leader.cfg.Box)
+					net.cut[leader.cfg.NodeID] = true
+					follower.Unreachable(leader.cfg.NodeID)
+					follower.Gone(leader.cfg.NodeID)
 				}
 				if n == cutAt+back {
 					heal()
@@ -102,7 +102,7 @@ func TestWritesInFlightOutliveTheirConnection(t *testing.T) {
 			p := &pipelined{t: t, net: net, b: follower, out: &outbox{}}
 			p.grant = net.openSession(t, follower, p.out)
 			net.loses = func(from, _ uint64, message []byte) bool {
-				if from != follower.cfg.Box || message[0] != frameForward || net.s.Rand().IntN(10) > 0 {
+				if from != follower.cfg.NodeID || message[0] != frameForward || net.s.Rand().IntN(10) > 0 {
 					return false
 				}
 				lost++
@@ -111,7 +111,7 @@ func TestWritesInFlightOutliveTheirConnection(t *testing.T) {
 			for range 100 {
 				p.send()
 				if net.s.Rand().IntN(10) == 0 {
-					follower.Unreachable(leader.cfg.Box) // though what is on its way arrives
+					follower.Unreachable(leader.cfg.NodeID) // though what is on its way arrives
 				}
 				net.s.RunFor(time.Duration(net.s.Rand().IntN(3)) * time.Millisecond)
 			}
@@ -140,10 +140,10 @@ func TestWritesInFlightOutliveTheLeadership(t *testing.T) {
 				case n == at && seed%2 == 0:
 					leader.Resign(func() {})
 				case n == at:
-					net.cut[leader.cfg.Box] = true
-					for _, b := range net.boxes {
+					net.cut[leader.cfg.NodeID] = true
+					for _, b := range net.nodes {
 						if b != leader {
-							b.Gone(leader.cfg.Box)
+							b.Gone(leader.cfg.NodeID)
 						}
 					}
 				case n == at+60:
@@ -167,9 +167,9 @@ func TestHeldWritesOutliveSlowDisks(t *testing.T) {
 	p := &pipelined{t: t, net: net, b: follower, out: &outbox{}}
 	p.grant = net.openSession(t, follower, p.out)
 	const flush = 2 * barrierPause
-	net.slowDisk = map[uint64]time.Duration{leader.cfg.Box: flush, follower.cfg.Box: flush, other.cfg.Box: flush}
+	net.slowDisk = map[uint64]time.Duration{leader.cfg.NodeID: flush, follower.cfg.NodeID: flush, other.cfg.NodeID: flush}
 	net.loses = func(from, _ uint64, message []byte) bool {
-		return from == follower.cfg.Box && message[0] == frameForward
+		return from == follower.cfg.NodeID && message[0] == frameForward
 	}
 	for range 10 {
 		p.send()
@@ -179,7 +179,7 @@ func TestHeldWritesOutliveSlowDisks(t *testing.T) {
 	p.settled()
 }
 
-// The leader hands over to a box in the moment at which that one's first client writes: it does not
+// The leader hands over to a node in the moment at which that one's first client writes: it does not
 // wait for itself.
 func TestAWriteMeetsTheHandOver(t *testing.T) {
 	for seed := uint64(1); seed <= seedCount(20); seed++ {
@@ -189,20 +189,20 @@ func TestAWriteMeetsTheHandOver(t *testing.T) {
 			p := &pipelined{t: t, net: net, b: follower, out: &outbox{}}
 			p.grant = net.openSession(t, follower, p.out)
 			net.s.RunFor(time.Second)
-			follower.Unreachable(leader.cfg.Box) // its stream ends, and the next write begins another
+			follower.Unreachable(leader.cfg.NodeID) // its stream ends, and the next write begins another
 			net.s.RunFor(100 * time.Millisecond)
 			met := false
-			net.heard = func(_, to uint64, message []byte) {
-				if to != follower.cfg.Box || message[0] != frameRaft || met {
+			net.received = func(_, to uint64, message []byte) {
+				if to != follower.cfg.NodeID || message[0] != frameRaft || met {
 					return
 				}
-				if m, err := follower.decodeRaft(leader.cfg.Box, message[1:]); err == nil && m.GetType() == pb.MsgTimeoutNow {
+				if m, err := follower.decodeRaft(leader.cfg.NodeID, message[1:]); err == nil && m.GetType() == pb.MsgTimeoutNow {
 					met = true
-					_ = follower.Receive(leader.cfg.Box, message)
+					_ = follower.Receive(leader.cfg.NodeID, message)
 					p.send()
 				}
 			}
-			leader.Transfer(follower.cfg.Box, func(error) {})
+			leader.Transfer(follower.cfg.NodeID, func(error) {})
 			if !net.s.RunUntil(2*time.Second, func() bool { return met && len(p.numbers) == 1 }) {
 				t.Fatalf("met %v, and %d writes are answered", met, len(p.numbers))
 			}
@@ -218,24 +218,24 @@ func TestHeldWritesAskWithPauses(t *testing.T) {
 	_, follower, _ := net.followers(t)
 	p := &pipelined{t: t, net: net, b: follower, out: &outbox{}}
 	p.grant = net.openSession(t, follower, p.out)
-	asked := 0
+	requested := 0
 	net.loses = func(from, _ uint64, message []byte) bool {
-		lost := from == follower.cfg.Box && message[0] == frameForward
+		lost := from == follower.cfg.NodeID && message[0] == frameForward
 		if lost {
-			asked++
+			requested++
 		}
 		return lost
 	}
 	p.send()
 	net.s.RunFor(2 * time.Second)
-	if most := int(2*time.Second/barrierPause) + 2; asked > most {
-		t.Errorf("%d messages in 2 s, at most %d are of use", asked, most)
+	if most := int(2*time.Second/barrierPause) + 2; requested > most {
+		t.Errorf("%d messages in 2 s, at most %d are of use", requested, most)
 	}
 	net.loses = nil
 	p.settled()
 }
 
-// A box is brought a snapshot that holds what it has handed over: nobody can tell it from what was
+// A node is brought a snapshot that holds what it has handed over: nobody can tell it from what was
 // lost, and it is not proposed again. A local session is still there afterwards.
 func TestASnapshotEndsWhatIsHeld(t *testing.T) {
 	l := smallLimits()
@@ -250,21 +250,21 @@ func TestASnapshotEndsWhatIsHeld(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		way := [2]uint64{leader.cfg.Box, follower.cfg.Box}
+		way := [2]uint64{leader.cfg.NodeID, follower.cfg.NodeID}
 		net.deaf[way] = true
 		e := op(0, create("/s-", "", jute.PersistentSequential))
 		e.Flags = znode.FlagLocal
-		answered := false
-		follower.Propose(Write{Entry: e, From: out, Local: g.Session}, func(Applied, error) { answered = true })
+		responded := false
+		follower.Propose(Write{Entry: e, From: out, Local: g.Session}, func(Applied, error) { responded = true })
 		brought := net.snapshots
 		write := net.writer(t, leader)
 		write(1, "")
-		follower.Unreachable(leader.cfg.Box)
+		follower.Unreachable(leader.cfg.NodeID)
 		for range 20 {
 			write(100, "0123456789")
 		}
 		delete(net.deaf, way)
-		if !net.s.RunUntil(10*time.Second, func() bool { return answered }) {
+		if !net.s.RunUntil(10*time.Second, func() bool { return responded }) {
 			t.Fatal("no answer")
 		}
 		net.s.RunFor(10 * time.Second)
@@ -286,7 +286,7 @@ func TestASnapshotEndsWhatIsHeld(t *testing.T) {
 	}
 }
 
-// A client gives its connection up while a write of it is held, and comes back to the same box,
+// A client gives its connection up while a write of it is held, and comes back to the same node,
 // which has not noticed the end of the old connection yet. What the client finds then stays true:
 // the write came to pass before, or never does.
 func TestAHeldWriteDoesNotComeAfterItsClientIsBack(t *testing.T) {
@@ -296,12 +296,12 @@ func TestAHeldWriteDoesNotComeAfterItsClientIsBack(t *testing.T) {
 		leader, follower, _ := net.followers(t)
 		old := &outbox{}
 		g := net.openSession(t, follower, old)
-		net.cut[leader.cfg.Box] = true
+		net.cut[leader.cfg.NodeID] = true
 		follower.Propose(Write{Entry: op(g.Session, create("/w", "", jute.Persistent)), From: old}, func(Applied, error) {})
 		net.s.RunFor(time.Millisecond)
-		for _, b := range net.boxes {
-			b.Unreachable(leader.cfg.Box)
-			b.Gone(leader.cfg.Box)
+		for _, b := range net.nodes {
+			b.Unreachable(leader.cfg.NodeID)
+			b.Gone(leader.cfg.NodeID)
 		}
 		net.s.RunFor(time.Duration(net.s.Rand().IntN(200_000)) * time.Microsecond)
 		back, found := false, false

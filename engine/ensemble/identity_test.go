@@ -13,8 +13,8 @@ import (
 	"cairn/engine/ensemble/membership"
 )
 
-// logOf is what a box's directory holds of its log.
-func (a *asking) logOf(id uint64) []byte {
+// logOf is what a node's directory holds of its log.
+func (a *inFlight) logOf(id uint64) []byte {
 	a.t.Helper()
 	files, err := filepath.Glob(filepath.Join(a.dirs[id], "wal", "*"))
 	if err != nil || len(files) == 0 {
@@ -31,18 +31,18 @@ func (a *asking) logOf(id uint64) []byte {
 	return all
 }
 
-func (a *asking) cluster(id uint64) Cluster {
+func (a *inFlight) cluster(id uint64) Cluster {
 	a.t.Helper()
 	got := make(chan Cluster, 1)
-	a.boxes[id].Cluster(func(c Cluster, _ error) { got <- c })
+	a.nodes[id].Cluster(func(c Cluster, _ error) { got <- c })
 	a.s.RunFor(time.Second)
 	return <-got
 }
 
-// stranger checks that a box with data of its own serves nothing, has touched nothing and says why.
-func (a *asking) stranger(id uint64, path string) {
+// unauthenticated checks that a node with data of its own serves nothing, has touched nothing and says why.
+func (a *inFlight) unauthenticated(id uint64, path string) {
 	a.t.Helper()
-	b := a.boxes[id]
+	b := a.nodes[id]
 	if b.Serving() || b.Failed() != nil {
 		a.t.Fatalf("a stranger: serving %v, failed: %v", b.Serving(), b.Failed())
 	}
@@ -52,17 +52,17 @@ func (a *asking) stranger(id uint64, path string) {
 	if _, err := os.Stat(filepath.Join(a.dirs[id], membership.AsideDir)); err == nil {
 		a.t.Fatal("its log was set aside")
 	}
-	if trouble := a.cluster(id).Trouble; !strings.Contains(trouble, "belongs to ensemble") {
-		a.t.Fatalf("it does not say what is wrong: %q", trouble)
+	if problem := a.cluster(id).Problem; !strings.Contains(problem, "belongs to ensemble") {
+		a.t.Fatalf("it does not say what is wrong: %q", problem)
 	}
 }
 
-// Two of three disks are replaced, and the third box starts late: the two found a new ensemble, and
+// Two of three disks are replaced, and the third node starts late: the two found a new ensemble, and
 // what the third holds is the last whole copy of the old one.
 func TestAThirdThatComesLateKeepsItsData(t *testing.T) {
 	for _, unnamed := range []bool{false, true} {
 		t.Run(fmt.Sprint("data without an id: ", unnamed), func(t *testing.T) {
-			a := newAsking(t, 5, 1, 2, 3)
+			a := newRequesting(t, 5, 1, 2, 3)
 			a.configure = func(c *Config) { c.unnamed = unnamed }
 			a.begin(1, 2, 3)
 			a.put("/old")
@@ -77,32 +77,32 @@ func TestAThirdThatComesLateKeepsItsData(t *testing.T) {
 			a.put("/new")
 			a.start(1)
 			a.s.RunFor(10 * time.Second)
-			for n := range 1100 { // beyond what the boxes compare their trees after
+			for n := range 1100 { // beyond what the nodes compare their trees after
 				a.put(fmt.Sprintf("/n%d", n))
 			}
 			a.s.RunFor(30 * time.Second)
-			a.stranger(1, "/old")
+			a.unauthenticated(1, "/old")
 			a.has(2, "/n1099")
 			a.has(3, "/n1099")
 			a.stop(1)
 			a.start(1) // once more: it stays what it is
 			a.s.RunFor(10 * time.Second)
-			a.stranger(1, "/old")
+			a.unauthenticated(1, "/old")
 		})
 	}
 }
 
-// Two clusters with the same numbers: box 3 of the first comes to be reached where box 3 of the
+// Two clusters with the same numbers: node 3 of the first comes to be reached where node 3 of the
 // second was.
 func TestABoxOfAnotherClusterIsAStranger(t *testing.T) {
-	x := newAsking(t, 5, 1, 2, 3)
+	x := newRequesting(t, 5, 1, 2, 3)
 	x.begin(1, 2, 3)
 	x.put("/x")
 	x.has(3, "/x")
 	x.s.RunFor(3 * time.Second)
 	dir := x.dirs[3]
 	x.stop(1, 2, 3)
-	y := newAsking(t, 6, 1, 2, 3)
+	y := newRequesting(t, 6, 1, 2, 3)
 	y.begin(1, 2, 3)
 	y.put("/y")
 	y.has(3, "/y")
@@ -114,7 +114,7 @@ func TestABoxOfAnotherClusterIsAStranger(t *testing.T) {
 	y.s.RunFor(20 * time.Second)
 	y.put("/later")
 	y.s.RunFor(5 * time.Second)
-	y.stranger(3, "/x")
+	y.unauthenticated(3, "/x")
 	y.stop(3)
 	y.dirs[3] = own
 	y.begin(3)
@@ -125,14 +125,14 @@ func TestABoxOfAnotherClusterIsAStranger(t *testing.T) {
 // A server is down, and another one's disk is from elsewhere: the last server that is left is no
 // stranger, and nobody is told to discard what it holds.
 func TestAServerAmongStrangersIsNoStranger(t *testing.T) {
-	x := newAsking(t, 5, 1, 2, 3)
+	x := newRequesting(t, 5, 1, 2, 3)
 	x.begin(1, 2, 3)
 	x.put("/x")
 	x.has(3, "/x")
 	x.s.RunFor(3 * time.Second)
 	dir := x.dirs[3]
 	x.stop(1, 2, 3)
-	y := newAsking(t, 6, 1, 2, 3)
+	y := newRequesting(t, 6, 1, 2, 3)
 	y.begin(1, 2, 3)
 	y.put("/y")
 	y.has(1, "/y")
@@ -141,27 +141,27 @@ func TestAServerAmongStrangersIsNoStranger(t *testing.T) {
 	y.dirs[3] = dir
 	y.start(3)
 	y.s.RunFor(10 * time.Second)
-	if trouble := y.cluster(3).Trouble; !strings.Contains(trouble, "rejoin") {
-		t.Errorf("the stranger is told %q", trouble)
+	if problem := y.cluster(3).Problem; !strings.Contains(problem, "rejoin") {
+		t.Errorf("the stranger is told %q", problem)
 	}
 	y.stop(2)
 	y.s.RunFor(10 * time.Second)
-	trouble := y.cluster(1).Trouble
-	if strings.Contains(trouble, "rejoin") || !strings.Contains(trouble, "the disk of server 3 belongs to ensemble") {
-		t.Errorf("the last server of the ensemble is told %q", trouble)
+	problem := y.cluster(1).Problem
+	if strings.Contains(problem, "rejoin") || !strings.Contains(problem, "the disk of server 3 belongs to ensemble") {
+		t.Errorf("the last server of the ensemble is told %q", problem)
 	}
 	y.begin(2)
 	y.serving(1, 2)
 	y.s.RunFor(10 * time.Second)
-	if trouble := y.cluster(3).Trouble; !strings.Contains(trouble, "rejoin") {
-		t.Errorf("the stranger is told %q once the others serve again", trouble)
+	if failure := y.cluster(3).Problem; !strings.Contains(failure, "rejoin") {
+		t.Errorf("the stranger is told %q once the others serve again", failure)
 	}
 }
 
-// An ensemble that was founded by a build without ids gets one while it runs. A box that was away
+// An ensemble that was founded by a build without ids gets one while it runs. A node that was away
 // meanwhile, and one that has lost its disk, find back to it.
 func TestAnEnsembleGetsItsID(t *testing.T) {
-	a := newAsking(t, 7, 1, 2, 3, 4, 5)
+	a := newRequesting(t, 7, 1, 2, 3, 4, 5)
 	a.configure = func(c *Config) { c.unnamed = true }
 	a.begin(1, 2, 3, 4, 5)
 	a.put("/a")
@@ -188,7 +188,7 @@ func TestAnEnsembleGetsItsID(t *testing.T) {
 	a.lose(2)
 	a.begin(2)
 	a.has(2, "/b")
-	for id := range a.boxes {
+	for id := range a.nodes {
 		if got := a.cluster(id).Ensemble; got != name {
 			t.Errorf("box %d is in ensemble %q, the first in %q", id, got, name)
 		}
@@ -199,15 +199,15 @@ func TestAnEnsembleGetsItsID(t *testing.T) {
 	if got := a.cluster(3).Ensemble; got != name {
 		t.Errorf("after a start it is ensemble %q, not %q", got, name)
 	}
-	if members := a.boxes[1].Status().Voters; len(members) != 5 || slices.Contains(members, 0) {
+	if members := a.nodes[1].Status().Voters; len(members) != 5 || slices.Contains(members, 0) {
 		t.Errorf("voters %v", members)
 	}
 }
 
-// A box hears its leader's heartbeats on a connection from before there was an id, and nothing
+// A node hears its leader's heartbeats on a connection from before there was an id, and nothing
 // else: what would tell it the id is refused because it does not know it.
 func TestABoxThatMissedTheIDAsksForIt(t *testing.T) {
-	a := newAsking(t, 8, 1, 2, 3)
+	a := newRequesting(t, 8, 1, 2, 3)
 	a.configure = func(c *Config) { c.unnamed = true }
 	a.begin(1, 2, 3)
 	a.put("/a")
@@ -217,7 +217,7 @@ func TestABoxThatMissedTheIDAsksForIt(t *testing.T) {
 	a.mute = 3
 	a.start(1, 2, 3)
 	if !a.s.RunUntil(10*time.Second, func() bool { return a.names[3] != "" }) {
-		t.Fatalf("it does not learn that this is ensemble %s: %+v", a.names[1], a.boxes[3].Status())
+		t.Fatalf("it does not learn that this is ensemble %s: %+v", a.names[1], a.nodes[3].Status())
 	}
 	a.mute = 0
 	a.serving(3)
@@ -228,7 +228,7 @@ func TestABoxThatMissedTheIDAsksForIt(t *testing.T) {
 // A build that wrote the founding leader's clientPort into the configuration has founded the
 // ensemble: the line loses it, and the configuration counts as unchanged.
 func TestAStaticClientPortIsTakenBack(t *testing.T) {
-	a := newAsking(t, 9, 1, 2, 3)
+	a := newRequesting(t, 9, 1, 2, 3)
 	a.configure = func(c *Config) {
 		for i := range c.Servers.Servers {
 			if s := &c.Servers.Servers[i]; s.ID == 1 {
@@ -239,7 +239,7 @@ func TestAStaticClientPortIsTakenBack(t *testing.T) {
 	a.begin(1, 2, 3)
 	a.put("/a")
 	shown := func() string {
-		text, _, _ := a.boxes[1].get("/zookeeper/config")
+		text, _, _ := a.nodes[1].get("/zookeeper/config")
 		return text
 	}
 	if !strings.Contains(shown(), ";0.0.0.0:2181") {
@@ -248,5 +248,5 @@ func TestAStaticClientPortIsTakenBack(t *testing.T) {
 	a.stop(1, 2, 3)
 	a.configure = nil
 	a.begin(1, 2, 3)
-	a.until("the configuration names no client port", func() bool { return a.boxes[1].Serving() && !strings.Contains(shown(), "2181") })
+	a.until("the configuration names no client port", func() bool { return a.nodes[1].Serving() && !strings.Contains(shown(), "2181") })
 }

@@ -27,7 +27,7 @@ func (o *owner) deferTicks() time.Duration {
 	tick := o.elections.beatInterval()
 	switch {
 	case o.raft.Follows():
-		return min(o.elections.leaderHeard+3*tick, o.sessions.nextTouch+o.e.cfg.SessionTimeoutMin/8)
+		return min(o.elections.leaderContact+3*tick, o.sessions.nextTouch+o.e.cfg.SessionTimeoutMin/8)
 	case o.raft.Ready && o.nextTick != 0 && o.elections.doublings() == 0 && o.now.Mono >= o.appendedAt+idleTicks*tick:
 		return o.nextTick + tick
 	}

@@ -55,7 +55,7 @@ func (o *owner) snapshotReceived(m *message) {
 	if o.members.Limbo() {
 		return
 	}
-	o.heard(m.nodeID)
+	o.noteContact(m.nodeID)
 	if m.raft == nil {
 		o.trees.Came(m.incoming)
 		return

@@ -15,32 +15,32 @@ import (
 	"cairn/engine/ensemble/quorum"
 )
 
-// A change that removes the leader is answered by the box that was asked, though the next leader's
+// A change that removes the leader is answered by the node that was asked, though the next leader's
 // word is quicker than that of what was decided.
 func TestTheLeaderIsRemovedThroughAnother(t *testing.T) {
-	a := newAsking(t, 9, 1, 2, 3)
+	a := newRequesting(t, 9, 1, 2, 3)
 	a.begin(1, 2, 3)
 	a.put("/a")
 	a.s.RunFor(3 * time.Second)
 	leader, follower, _ := a.followers(t)
 	a.slowBulk = 20 * time.Millisecond
 	var fault error
-	answered := false
-	follower.Reconfigure(jute.ReconfigRequest{Leaving: fmt.Sprint(leader.cfg.Box), CurConfigID: -1}, func(out Applied, err error) {
-		if fault, answered = err, true; err == nil && out.Err != jute.OK {
+	responded := false
+	follower.Reconfigure(jute.ReconfigRequest{Leaving: fmt.Sprint(leader.cfg.NodeID), CurConfigID: -1}, func(out Applied, err error) {
+		if fault, responded = err, true; err == nil && out.Err != jute.OK {
 			fault = out.Err
 		}
 	})
-	a.until("the change is answered", func() bool { return answered })
+	a.until("the change is answered", func() bool { return responded })
 	if fault != nil {
 		t.Fatal(fault)
 	}
-	a.until("another leads", func() bool { return follower.Status().Leader != leader.cfg.Box && follower.Status().Leader != 0 })
+	a.until("another leads", func() bool { return follower.Status().Leader != leader.cfg.NodeID && follower.Status().Leader != 0 })
 }
 
 // A server that was away while another one moved knows no better than that one where it is.
 func TestAnOldConfigurationTellsNobodyWhereToGo(t *testing.T) {
-	a := newAsking(t, 11, 1, 2, 3)
+	a := newRequesting(t, 11, 1, 2, 3)
 	a.begin(1, 2, 3)
 	a.put("/a")
 	a.s.RunFor(3 * time.Second)
@@ -71,43 +71,43 @@ func TestAnOldConfigurationTellsNobodyWhereToGo(t *testing.T) {
 }
 
 // place says whether a server is to observe or to vote.
-func (a *asking) place(id uint64, observer bool) {
+func (a *inFlight) place(id uint64, observer bool) {
 	a.t.Helper()
 	line := serverLine(id)
 	line.Observer = observer
 	a.reconfig(fmt.Sprintf("server.%d=%s", id, line.Text()), "")
 }
 
-// voters waits until a box sees that these servers vote, and no others.
-func (a *asking) voting(id uint64, want ...uint64) {
+// voters waits until a node sees that these servers vote, and no others.
+func (a *inFlight) voting(id uint64, want ...uint64) {
 	a.t.Helper()
 	a.until(fmt.Sprint("voters are ", want), func() bool {
-		got := slices.Clone(a.boxes[id].Status().Voters)
+		got := slices.Clone(a.nodes[id].Status().Voters)
 		slices.Sort(got)
 		return slices.Equal(got, want)
 	})
 }
 
-// Boxes that are all empty begin together; one that comes late, and was not there at the founding,
+// Nodes that are all empty begin together; one that comes late, and was not there at the founding,
 // is given a place.
 func TestTheFounding(t *testing.T) {
-	a := newAsking(t, 3, 1, 2, 3)
+	a := newRequesting(t, 3, 1, 2, 3)
 	a.start(1)
 	a.s.RunFor(20 * time.Second)
-	if a.boxes[1].Serving() || a.boxes[1].Status().Term != 0 {
-		t.Fatalf("one of three began alone: %+v", a.boxes[1].Status())
+	if a.nodes[1].Serving() || a.nodes[1].Status().Term != 0 {
+		t.Fatalf("one of three began alone: %+v", a.nodes[1].Status())
 	}
 	a.start(2)
 	a.serving(1, 2)
 	a.put("/a")
-	if id := a.boxes[1].RaftID(); id != 1 {
+	if id := a.nodes[1].RaftID(); id != 1 {
 		t.Fatalf("a founder has raft id %x", id)
 	}
 	a.start(3)
 	a.serving(3)
 	a.voting(3, 1, 2, 3)
 	a.has(3, "/a")
-	if id := a.boxes[3].RaftID(); quorum.IncarnationOf(id) == 0 {
+	if id := a.nodes[3].RaftID(); quorum.IncarnationOf(id) == 0 {
 		t.Fatalf("a box that was not there at the founding has raft id %x", id)
 	}
 	a.stop(1)
@@ -115,17 +115,17 @@ func TestTheFounding(t *testing.T) {
 	a.has(3, "/b")
 }
 
-// Boxes that begin in one moment know different ones of the others as founders. Whom the leader has
+// Nodes that begin in one moment know different ones of the others as founders. Whom the leader has
 // not met another may have told to begin: its place is not given away in that moment.
 func TestNoFounderIsSentAway(t *testing.T) {
 	for seed := range seedCount(40) {
-		a := newAsking(t, 2300+seed, 1, 2, 3, 4, 5)
+		a := newRequesting(t, 2300+seed, 1, 2, 3, 4, 5)
 		for id := range uint64(5) {
 			a.start((id+seed)%5 + 1)
 			a.s.RunFor(time.Duration(a.s.Rand().IntN(4)) * time.Millisecond)
 		}
 		a.s.RunFor(5 * time.Second)
-		for id, b := range a.boxes {
+		for id, b := range a.nodes {
 			if !b.Serving() || b.Failed() != nil {
 				t.Fatalf("seed %d: box %d has raft id %x: %+v", 2300+seed, id, b.RaftID(), b.Status())
 			}
@@ -137,7 +137,7 @@ func TestNoFounderIsSentAway(t *testing.T) {
 // Founders that answered each other are founders, whatever stops them before they have begun.
 func TestAFounderThatStopsBeforeItBegins(t *testing.T) {
 	for ms := 0; ms < 300; ms += 25 {
-		a := newAsking(t, 40+uint64(ms), 1, 2, 3)
+		a := newRequesting(t, 40+uint64(ms), 1, 2, 3)
 		a.start(1, 2, 3)
 		a.s.RunFor(time.Duration(ms) * time.Millisecond)
 		a.stop(3)
@@ -154,7 +154,7 @@ func TestAFounderThatStopsBeforeItBegins(t *testing.T) {
 // While a majority of empty disks could begin anew, one server with data is enough to keep them
 // from it.
 func TestEmptyDisksDoNotBeginBesideAnEnsemble(t *testing.T) {
-	a := newAsking(t, 5, 1, 2, 3)
+	a := newRequesting(t, 5, 1, 2, 3)
 	a.begin(1, 2, 3)
 	a.put("/a")
 	a.has(1, "/a")
@@ -164,25 +164,25 @@ func TestEmptyDisksDoNotBeginBesideAnEnsemble(t *testing.T) {
 	a.lose(3)
 	a.start(1, 2, 3)
 	a.s.RunFor(30 * time.Second)
-	for id, b := range a.boxes {
+	for id, b := range a.nodes {
 		if st := b.Status(); b.Serving() || st.Role == "leader" {
 			t.Fatalf("box %d serves from an ensemble that lost most of its disks: %+v", id, st)
 		}
 	}
 	got := make(chan Cluster, 1)
-	a.boxes[2].Cluster(func(c Cluster, err error) { got <- c })
+	a.nodes[2].Cluster(func(c Cluster, err error) { got <- c })
 	a.s.RunFor(time.Second)
-	if c := <-got; c.Trouble == "" {
+	if c := <-got; c.Problem == "" {
 		t.Fatalf("no trouble is seen: %+v", c)
 	}
 }
 
 // A wiped voter does not help to elect a leader that lacks what it had acknowledged.
 func TestAWipedVoterDoesNotVote(t *testing.T) {
-	a := newAsking(t, 6, 1, 2, 3)
+	a := newRequesting(t, 6, 1, 2, 3)
 	a.begin(1, 2, 3)
 	a.s.RunFor(3 * time.Second)
-	leader := a.leader(t).cfg.Box
+	leader := a.leader(t).cfg.NodeID
 	behind := leader%3 + 1
 	third := behind%3 + 1
 	a.stop(behind)
@@ -191,7 +191,7 @@ func TestAWipedVoterDoesNotVote(t *testing.T) {
 	a.lose(third)
 	a.start(behind, third) // neither has it: they must not lead without the old leader
 	a.s.RunFor(30 * time.Second)
-	if a.boxes[behind].Serving() || a.boxes[third].Serving() {
+	if a.nodes[behind].Serving() || a.nodes[third].Serving() {
 		t.Fatal("an acknowledged write was lost")
 	}
 	a.start(leader)
@@ -201,33 +201,33 @@ func TestAWipedVoterDoesNotVote(t *testing.T) {
 	a.voting(leader, 1, 2, 3)
 }
 
-// A number that another box has, which is alive, is not given to a second one.
+// A number that another node has, which is alive, is not given to a second one.
 func TestTwoBoxesWithOneNumber(t *testing.T) {
-	a := newAsking(t, 7, 1, 2, 3)
+	a := newRequesting(t, 7, 1, 2, 3)
 	a.begin(1, 2, 3)
 	a.s.RunFor(3 * time.Second)
-	id := a.leader(t).cfg.Box%3 + 1
-	before := a.boxes[id].RaftID()
+	id := a.leader(t).cfg.NodeID%3 + 1
+	before := a.nodes[id].RaftID()
 	name := a.names[id]
 	twin := a.open(t, id, tempDir(t)) // asks as the same server, which goes on
 	a.names[id] = name
 	a.s.RunFor(20 * time.Second)
 	a.put("/a")
 	a.has(id, "/a")
-	if twin.Serving() || !a.boxes[id].Serving() || a.boxes[id].RaftID() != before {
-		t.Fatalf("the twin: %+v; the first: %+v", twin.Status(), a.boxes[id].Status())
+	if twin.Serving() || !a.nodes[id].Serving() || a.nodes[id].RaftID() != before {
+		t.Fatalf("the twin: %+v; the first: %+v", twin.Status(), a.nodes[id].Status())
 	}
 	twin.close()
 }
 
 // An observer that does not hear the leader any more sends its clients away, though it never votes.
 func TestAnObserverThatIsCutOff(t *testing.T) {
-	a := newAsking(t, 11, 1, 2, 3)
+	a := newRequesting(t, 11, 1, 2, 3)
 	a.begin(1, 2, 3)
 	a.observe(4)
 	a.serving(4)
 	a.cut[4] = true
-	a.until("it stops serving", func() bool { return !a.boxes[4].Serving() })
+	a.until("it stops serving", func() bool { return !a.nodes[4].Serving() })
 	a.put("/meanwhile")
 	clear(a.cut)
 	a.serving(4)
@@ -236,13 +236,13 @@ func TestAnObserverThatIsCutOff(t *testing.T) {
 }
 
 // A directory that was copied back from an older state is noticed when the leader speaks, and its
-// box joins anew.
+// node joins anew.
 func TestADirectoryThatWasSetBack(t *testing.T) {
-	a := newAsking(t, 8, 1, 2, 3)
+	a := newRequesting(t, 8, 1, 2, 3)
 	a.begin(1, 2, 3)
 	a.put("/a")
 	a.s.RunFor(3 * time.Second)
-	id := a.leader(t).cfg.Box%3 + 1
+	id := a.leader(t).cfg.NodeID%3 + 1
 	a.stop(id)
 	old := tempDir(t)
 	if err := os.CopyFS(filepath.Join(old, "copy"), os.DirFS(a.dirs[id])); err != nil {
@@ -254,12 +254,12 @@ func TestADirectoryThatWasSetBack(t *testing.T) {
 		a.put(fmt.Sprint("/n", n))
 	}
 	a.has(id, "/n19")
-	before := a.boxes[id].RaftID()
+	before := a.nodes[id].RaftID()
 	a.stop(id)
 	a.dirs[id] = filepath.Join(old, "copy")
 	a.start(id)
-	a.until("it notices", func() bool { return a.boxes[id].Failed() != nil })
-	if err := a.boxes[id].Failed(); !errors.Is(err, ErrRejoin) || !errors.Is(err, ErrForgot) {
+	a.until("it notices", func() bool { return a.nodes[id].Failed() != nil })
+	if err := a.nodes[id].Failed(); !errors.Is(err, ErrRejoin) || !errors.Is(err, ErrForgot) {
 		t.Fatal(err)
 	}
 	a.stop(id)
@@ -267,7 +267,7 @@ func TestADirectoryThatWasSetBack(t *testing.T) {
 	a.serving(id)
 	a.voting(id, 1, 2, 3)
 	a.has(id, "/n19")
-	if after := a.boxes[id].RaftID(); after == before {
+	if after := a.nodes[id].RaftID(); after == before {
 		t.Fatalf("raft id %x again", after)
 	}
 	if _, err := os.Stat(filepath.Join(a.dirs[id], membership.AsideDir, "wal")); err != nil {
@@ -279,13 +279,13 @@ func TestADirectoryThatWasSetBack(t *testing.T) {
 // back, and one more. The one that was set back must not make a leader of the two that lack the
 // write.
 func TestAVoterThatWasSetBackDoesNotVote(t *testing.T) {
-	told := 0
+	reported := 0
 	for seed := uint64(20); seed < 32; seed++ {
-		a := newAsking(t, seed, 1, 2, 3, 4, 5)
+		a := newRequesting(t, seed, 1, 2, 3, 4, 5)
 		a.start(1, 2, 3, 4, 5)
 		a.serving(1, 2, 3, 4, 5)
 		a.s.RunFor(3 * time.Second)
-		leader := a.leader(t).cfg.Box
+		leader := a.leader(t).cfg.NodeID
 		next := func(id uint64) uint64 { return id%5 + 1 }
 		back := next(leader)
 		knows := next(back)
@@ -308,33 +308,33 @@ func TestAVoterThatWasSetBackDoesNotVote(t *testing.T) {
 		a.start(lack1, lack2)
 		a.s.RunFor(3 * time.Second) // two of five: they stand for election again and again
 		clear(a.cut)
-		a.slow = seed%2 == 0 // as long as a box waits at most, or not at all
+		a.slow = seed%2 == 0 // as long as a node waits at most, or not at all
 		a.start(back)
 		a.s.RunFor(membership.PromiseWait - 50*time.Millisecond)
 		a.slow = false
-		for _, answer := range a.answers {
-			answer()
+		for _, respond := range a.responses {
+			respond()
 		}
-		a.answers = nil
+		a.responses = nil
 		a.serveWithin(30 * time.Second)
 		a.has(lack1, "/acknowledged")
 		a.has(back, "/acknowledged")
 		a.s.RunFor(time.Second)
-		told += len(a.incidents(knows, quorum.IncidentRolledBack))
+		reported += len(a.incidents(knows, quorum.IncidentRolledBack))
 	}
-	if told == 0 {
+	if reported == 0 {
 		t.Error("no box was told: the test shows less")
 	}
 }
 
-// An answer may come late and tell of what the box has acknowledged since it asked: that is no more
+// An answer may come late and tell of what the node has acknowledged since it asked: that is no more
 // than it has.
 func TestAnAnswerThatComesLate(t *testing.T) {
-	a := newAsking(t, 12, 1, 2, 3)
+	a := newRequesting(t, 12, 1, 2, 3)
 	a.begin(1, 2, 3)
 	a.put("/a")
 	a.s.RunFor(3 * time.Second)
-	id := a.leader(t).cfg.Box%3 + 1
+	id := a.leader(t).cfg.NodeID%3 + 1
 	a.stop(id)
 	a.slow = true
 	a.start(id)
@@ -342,48 +342,48 @@ func TestAnAnswerThatComesLate(t *testing.T) {
 	a.put("/b")
 	a.has(id, "/b")
 	a.s.RunFor(3 * time.Second) // the leader tells of it
-	if len(a.answers) == 0 {
+	if len(a.responses) == 0 {
 		t.Fatal("nobody was asked: the test shows nothing")
 	}
 	a.slow = false
-	for n := range a.answers { // as if it was given now
-		a.answers[n]()
+	for n := range a.responses { // as if it was given now
+		a.responses[n]()
 	}
 	a.late(id)
 	a.s.RunFor(time.Second)
-	if err := a.boxes[id].Failed(); err != nil {
+	if err := a.nodes[id].Failed(); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// late puts the question of a box that starts once more to the others, and gives it their answers.
-func (a *asking) late(id uint64) {
-	b := a.boxes[id]
-	question, err := json.Marshal(membership.Question{Server: id, Disk: "same", Raft: b.RaftID()})
+// late puts the question of a node that starts once more to the others, and gives it their answers.
+func (a *inFlight) late(id uint64) {
+	b := a.nodes[id]
+	request, err := json.Marshal(membership.Request{Server: id, Disk: "same", Raft: b.RaftID()})
 	if err != nil {
 		a.t.Fatal(err)
 	}
-	for other, from := range a.boxes {
+	for other, from := range a.nodes {
 		if other != id {
-			from.Answer(id, question, func(answer []byte) {
-				b.inbox.Post(message{kind: msgAnswer, nodeID: other, extras: &extras{answer: answer, purpose: membership.ForPromises}})
+			from.HandleRequest(id, request, func(response []byte) {
+				b.inbox.Post(message{kind: msgResponse, nodeID: other, extras: &extras{response: response, purpose: membership.ForPromises}})
 			})
 		}
 	}
 }
 
 // What a leader has in its own log, and nobody else, is no promise: the next leader's log may be
-// shorter and take its place. A box that restarts with that has forgotten nothing.
+// shorter and take its place. A node that restarts with that has forgotten nothing.
 func TestALogThatWasOverwrittenIsNotForgotten(t *testing.T) {
-	a := newAsking(t, 9, 1, 2, 3)
+	a := newRequesting(t, 9, 1, 2, 3)
 	a.begin(1, 2, 3)
-	leader := a.leader(t).cfg.Box
+	leader := a.leader(t).cfg.NodeID
 	a.talks = leader
 	for n := range 20 {
-		a.boxes[leader].Propose(Write{Entry: op(0, create(fmt.Sprint("/alone", n), "", jute.Persistent))}, func(Applied, error) {})
+		a.nodes[leader].Propose(Write{Entry: op(0, create(fmt.Sprint("/alone", n), "", jute.Persistent))}, func(Applied, error) {})
 	}
 	a.s.RunFor(3 * time.Second) // it tells of its log several times
-	if _, _, ok := a.boxes[leader].get("/alone0"); ok {
+	if _, _, ok := a.nodes[leader].get("/alone0"); ok {
 		t.Fatal("a write is committed that nobody else has")
 	}
 	a.stop(leader)
@@ -394,8 +394,8 @@ func TestALogThatWasOverwrittenIsNotForgotten(t *testing.T) {
 	a.has(leader, "/after")
 	a.stop(leader)
 	a.start(leader)
-	a.until("the box serves again, or says why it does not", func() bool { return a.boxes[leader].Serving() || a.boxes[leader].Failed() != nil })
-	if err := a.boxes[leader].Failed(); err != nil {
+	a.until("the box serves again, or says why it does not", func() bool { return a.nodes[leader].Serving() || a.nodes[leader].Failed() != nil })
+	if err := a.nodes[leader].Failed(); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -403,7 +403,7 @@ func TestALogThatWasOverwrittenIsNotForgotten(t *testing.T) {
 // A configuration grows from one voter to three and to five, each by one change, under writes, and
 // shrinks again; the raft ids of those who left are not used when they come back.
 func TestOneBecomesThreeBecomesFive(t *testing.T) {
-	a := newAsking(t, 9, 1)
+	a := newRequesting(t, 9, 1)
 	a.limits = smallLimits()
 	a.limits.CatchUpEntries, a.limits.SnapshotEntries, a.limits.SnapshotLogBytes = 20, 200, 16<<10
 	a.start(1)
@@ -414,7 +414,7 @@ func TestOneBecomesThreeBecomesFive(t *testing.T) {
 	a.voters = []uint64{1, 2, 3, 4, 5}
 	a.start(2, 3, 4, 5)
 	a.s.RunFor(2 * time.Second)
-	if a.boxes[1].Status().Snapshot.Index == 0 {
+	if a.nodes[1].Status().Snapshot.Index == 0 {
 		t.Fatal("there is no snapshot: the test shows less")
 	}
 	a.put("/alone")
@@ -435,10 +435,10 @@ func TestOneBecomesThreeBecomesFive(t *testing.T) {
 	a.s.RunFor(membership.LeaveGrace + 5*time.Second)
 	for _, id := range []uint64{1, 4, 5} {
 		a.has(id, "/two-away")
-		old[a.boxes[id].RaftID()] = true
+		old[a.nodes[id].RaftID()] = true
 	}
 	a.start(2) // it has its old log, and no place
-	a.until("it is told so", func() bool { return errors.Is(a.boxes[2].Failed(), ErrRemoved) })
+	a.until("it is told so", func() bool { return errors.Is(a.nodes[2].Failed(), ErrRemoved) })
 	a.stop(2)
 	a.start(2)
 	a.s.RunFor(2 * time.Second)
@@ -446,7 +446,7 @@ func TestOneBecomesThreeBecomesFive(t *testing.T) {
 	a.serving(2)
 	a.voting(2, 1, 2, 4, 5)
 	a.has(2, "/two-away")
-	if id := a.boxes[2].RaftID(); old[id] || quorum.IncarnationOf(id) < 3 {
+	if id := a.nodes[2].RaftID(); old[id] || quorum.IncarnationOf(id) < 3 {
 		t.Fatalf("raft id %x", id)
 	}
 }

@@ -4,10 +4,10 @@ import "time"
 
 // silence returns the time since the last message from a leader, or 0 if there never was one.
 func (v *elections) silence() time.Duration {
-	if v.leaderHeard == 0 {
+	if v.leaderContact == 0 {
 		return 0
 	}
-	return v.now.Mono - v.leaderHeard
+	return v.now.Mono - v.leaderContact
 }
 
 // forgetSilentLeader makes an observer forget an unreachable leader. Raft's election timeout

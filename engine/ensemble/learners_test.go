@@ -11,7 +11,7 @@ import (
 // What the leader sees of the others, as they keep up, fall silent and come: a voter, and an
 // observer once it is one.
 func TestLearners(t *testing.T) {
-	a := newAsking(t, 12, 1, 2, 3)
+	a := newRequesting(t, 12, 1, 2, 3)
 	a.begin(1, 2, 3)
 	leader := a.leader(t)
 	sees := func(want ...Learner) {
@@ -19,11 +19,11 @@ func TestLearners(t *testing.T) {
 		slices.SortFunc(want, func(x, y Learner) int { return int(x.Server) - int(y.Server) })
 		a.until(fmt.Sprintf("the leader sees %+v", want), func() bool { return slices.Equal(leader.Learners(), want) })
 	}
-	second := leader.cfg.Box%3 + 1
+	second := leader.cfg.NodeID%3 + 1
 	third := second%3 + 1
-	well := func(id uint64) Learner { return Learner{Server: id, Votes: true, Heard: true, Synced: true} }
+	well := func(id uint64) Learner { return Learner{Server: id, Votes: true, Active: true, Synced: true} }
 	sees(well(second), well(third))
-	if got := a.boxes[second].Learners(); got != nil {
+	if got := a.nodes[second].Learners(); got != nil {
 		t.Errorf("a follower sees %+v", got)
 	}
 	a.cut[third] = true
@@ -32,7 +32,7 @@ func TestLearners(t *testing.T) {
 	sees(well(second), well(third))
 
 	a.observe(4)
-	sees(well(second), well(third), Learner{Server: 4, Observer: true, Heard: true, Synced: true})
+	sees(well(second), well(third), Learner{Server: 4, Observer: true, Active: true, Synced: true})
 	a.cut[4] = true
 	sees(well(second), well(third), Learner{Server: 4, Observer: true})
 	a.s.RunFor(3 * time.Second)
@@ -40,23 +40,23 @@ func TestLearners(t *testing.T) {
 	sees(well(second), well(third), Learner{Server: 4}) // it is to vote, and does not yet
 	clear(a.cut)
 	sees(well(second), well(third), well(4))
-	if since := leader.Status().LeadsSince; since == 0 || a.boxes[second].Status().LeadsSince != 0 {
-		t.Errorf("it leads since %v, and a follower since %v", since, a.boxes[second].Status().LeadsSince)
+	if since := leader.Status().LeadsSince; since == 0 || a.nodes[second].Status().LeadsSince != 0 {
+		t.Errorf("it leads since %v, and a follower since %v", since, a.nodes[second].Status().LeadsSince)
 	}
 
 	leader.Transfer(second, func(error) {})
-	a.until("another leads", func() bool { return a.boxes[second].Status().LeadsSince != 0 && leader.Status().LeadsSince == 0 })
+	a.until("another leads", func() bool { return a.nodes[second].Status().LeadsSince != 0 && leader.Status().LeadsSince == 0 })
 	a.until("the old leader sees nobody", func() bool { return leader.Learners() == nil })
 }
 
 // Who looks for a leader counts it, and how long that took; who is served the log counts what came.
 func TestCountsOfAnElection(t *testing.T) {
-	a := newAsking(t, 13, 1, 2, 3)
+	a := newRequesting(t, 13, 1, 2, 3)
 	a.begin(1, 2, 3)
 	leader := a.leader(t)
-	second := leader.cfg.Box%3 + 1
+	second := leader.cfg.NodeID%3 + 1
 	third := second%3 + 1
-	m := a.boxes[third].metrics
+	m := a.nodes[third].metrics
 	received, learned, synced := m.received.Get(), m.learned.Get(), m.followSyncs.Span().Count
 	if synced != 1 || leader.metrics.followSyncs.Span().Count != 0 {
 		t.Errorf("a follower synced %d times before it served, the leader %d times", synced, leader.metrics.followSyncs.Span().Count)
@@ -77,10 +77,10 @@ func TestCountsOfAnElection(t *testing.T) {
 	}
 
 	looked, elections := m.looking.Get(), m.elections.Span()
-	a.cut[leader.cfg.Box] = true
+	a.cut[leader.cfg.NodeID] = true
 	a.until("another leads", func() bool {
-		lead := a.boxes[third].Status().Leader
-		return lead != 0 && lead != leader.cfg.Box && a.boxes[lead].Status().LeadsSince != 0
+		lead := a.nodes[third].Status().Leader
+		return lead != 0 && lead != leader.cfg.NodeID && a.nodes[lead].Status().LeadsSince != 0
 	})
 	took := m.elections.Span()
 	if m.looking.Get() <= looked || took.Count <= elections.Count || took.Sum <= elections.Sum || took.Max > 5000 {
@@ -88,22 +88,22 @@ func TestCountsOfAnElection(t *testing.T) {
 	}
 }
 
-// A box whose build is too old for the tree is told so where it asks to join: it is given no place,
+// A node whose build is too old for the tree is told so where it asks to join: it is given no place,
 // and says what to do.
 func TestAnOlderBuildIsRefusedWhereItAsks(t *testing.T) {
-	a := newAsking(t, 14, 1, 2, 3)
+	a := newRequesting(t, 14, 1, 2, 3)
 	rules := uint32(2)
 	a.configure = func(c *Config) { c.Rules, c.Build = rules, fmt.Sprintf("build-%d", rules) }
 	a.begin(1, 2, 3)
 	a.until("the rules rise", func() bool { return a.leader(t).Status().Rules == 2 })
 	a.s.RunFor(3 * time.Second)
 	leader := a.leader(t)
-	old := leader.cfg.Box%3 + 1
-	cluster := func(b *box) (got Cluster) {
+	old := leader.cfg.NodeID%3 + 1
+	cluster := func(b *node) (got Cluster) {
 		t.Helper()
-		answered := false
-		b.Cluster(func(c Cluster, err error) { got, answered = c, err == nil })
-		a.until("the ensemble is shown", func() bool { return answered })
+		responded := false
+		b.Cluster(func(c Cluster, err error) { got, responded = c, err == nil })
+		a.until("the ensemble is shown", func() bool { return responded })
 		return got
 	}
 	for _, m := range cluster(leader).Members {
@@ -118,11 +118,11 @@ func TestAnOlderBuildIsRefusedWhereItAsks(t *testing.T) {
 	a.start(old)
 	a.s.RunFor(20 * time.Second)
 	after := cluster(leader).Members
-	if b := a.boxes[old]; b.Serving() || b.Failed() != nil || after[old-1].RaftID != before[old-1].RaftID {
+	if b := a.nodes[old]; b.Serving() || b.Failed() != nil || after[old-1].RaftID != before[old-1].RaftID {
 		t.Fatalf("it serves: %v, failed: %v; it was %+v and is %+v", b.Serving(), b.Failed(), before[old-1], after[old-1])
 	}
 	want := "the tree has rules version 2, and this build (build-1) supports up to version 1: start the build that server"
-	if got := cluster(a.boxes[old]).Trouble; !strings.Contains(got, want) || !strings.Contains(got, "build-2") {
+	if got := cluster(a.nodes[old]).Problem; !strings.Contains(got, want) || !strings.Contains(got, "build-2") {
 		t.Errorf("it says %q", got)
 	}
 	a.stop(old)

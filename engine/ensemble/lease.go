@@ -49,7 +49,7 @@ func (e *Ensemble) endServing() (served bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	served = e.serving.Swap(false)
-	if served && !slices.Equal(e.status.Load().Voters, []uint64{e.cfg.Box}) {
+	if served && !slices.Equal(e.status.Load().Voters, []uint64{e.cfg.NodeID}) {
 		renewed := l.renewed
 		time.AfterFunc(e.extend(leaseTime), func() { l.expire(renewed) })
 	}

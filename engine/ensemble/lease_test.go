@@ -19,7 +19,7 @@ func TestLeaseOutlastsOnlyShortOutages(t *testing.T) {
 		{[]uint64{1}, time.Hour, []bool{true}},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			e := &Ensemble{cfg: Config{Box: 1}}
+			e := &Ensemble{cfg: Config{NodeID: 1}}
 			e.status.Store(&Status{Voters: c.voters})
 			var changes []bool
 			e.OnLease(func(held bool) { changes = append(changes, held) })

@@ -9,7 +9,7 @@ import (
 	"cairn/engine/ensemble/jute"
 )
 
-// On a network that loses messages, whatever a box has missed: what it shows when a read index is
+// On a network that loses messages, whatever a node has missed: what it shows when a read index is
 // answered is no older than what was acknowledged when the read index was asked for. What it shows
 // without one is older at times: otherwise the test shows nothing. semantics 29: a sync is such a
 // read index.
@@ -18,11 +18,11 @@ func TestAReadIndexIsNeverStale(t *testing.T) {
 	for seed := uint64(1); seed <= seedCount(10); seed++ {
 		net := three(t, seed, limits.ZooKeeper{})
 		_, follower, _ := net.followers(t)
-		asked, answered := 0, 0
+		requested, responded := 0, 0
 		for n := 1; n <= 40; n++ {
 			switch n % 10 {
 			case 3:
-				net.cut[follower.cfg.Box] = true
+				net.cut[follower.cfg.NodeID] = true
 			case 7:
 				clear(net.cut)
 			}
@@ -35,9 +35,9 @@ func TestAReadIndexIsNeverStale(t *testing.T) {
 			if _, _, ok := follower.get(path); !ok {
 				stale++
 			}
-			asked++
+			requested++
 			follower.ReadIndex(func(_ uint64, err error) {
-				answered++
+				responded++
 				if err != nil {
 					t.Errorf("seed %d: %v", seed, err)
 					return
@@ -50,8 +50,8 @@ func TestAReadIndexIsNeverStale(t *testing.T) {
 		}
 		net.loss = 0
 		clear(net.cut)
-		if !net.s.RunUntil(60*time.Second, func() bool { return answered == asked }) {
-			t.Fatalf("seed %d: %d of %d read indexes were answered", seed, answered, asked)
+		if !net.s.RunUntil(60*time.Second, func() bool { return responded == requested }) {
+			t.Fatalf("seed %d: %d of %d read indexes were answered", seed, responded, requested)
 		}
 	}
 	if stale == 0 {

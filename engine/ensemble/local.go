@@ -41,7 +41,7 @@ func (e *Ensemble) createLocal(timeoutMs int32, out Outbox) (Grant, error) {
 	if e.locals >= e.cfg.Limits.SessionsMax {
 		return Grant{}, fmt.Errorf("local session limit reached (%d open): %w", e.locals, ErrFull)
 	}
-	id := int64(e.cfg.Box&0x7f)<<56 | localBit | int64(e.nextLocalID&(localBit-1))
+	id := int64(e.cfg.NodeID&0x7f)<<56 | localBit | int64(e.nextLocalID&(localBit-1))
 	e.nextLocalID++
 	e.attach(id, out, timeoutMs)
 	e.attached[id].local = true
@@ -89,8 +89,8 @@ func (s *sessions) expireLocals() {
 	}
 	for _, id := range slices.Sorted(maps.Keys(s.e.attached)) {
 		a := s.e.attached[id]
-		heard := time.Duration(a.touched.Load())
-		if !a.local || s.now.Mono-heard < time.Duration(a.timeoutMs)*time.Millisecond {
+		lastActive := time.Duration(a.touched.Load())
+		if !a.local || s.now.Mono-lastActive < time.Duration(a.timeoutMs)*time.Millisecond {
 			continue
 		}
 		s.e.forgetLocal(id)

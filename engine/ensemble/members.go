@@ -23,7 +23,7 @@ var (
 	// ErrRejoin means that the caller must close the ensemble and call Open again. The node then
 	// moves its log out of the way, and rejoins with an empty log as a new raft member.
 	ErrRejoin = membership.ErrRejoin
-	// ErrSuperseded is an error of Deps.Ask.
+	// ErrSuperseded is an error of Deps.Request.
 	ErrSuperseded = membership.ErrSuperseded
 	// ErrRemoved means that this node was removed from the ensemble.
 	ErrRemoved = membership.ErrRemoved
@@ -54,10 +54,10 @@ func Discard(cfg Config, deps Deps) error {
 func (o *owner) newMembers(disk membership.Disk) *membership.Members {
 	cfg, deps := &o.e.cfg, &o.e.deps
 	d := membership.Deps{Log: deps.Observer.Log, Random: deps.Random, Named: deps.Named, Peers: deps.Peers}
-	if deps.Ask != nil {
-		d.Ask = func(server uint64, purpose membership.Purpose, question []byte) {
-			deps.Ask(server, question, func(b []byte, err error) {
-				o.e.inbox.Post(message{kind: msgAnswer, nodeID: server, err: err, extras: &extras{answer: b, purpose: purpose}})
+	if deps.Request != nil {
+		d.Request = func(server uint64, purpose membership.Purpose, request []byte) {
+			deps.Request(server, request, func(b []byte, err error) {
+				o.e.inbox.Post(message{kind: msgResponse, nodeID: server, err: err, extras: &extras{response: b, purpose: purpose}})
 			})
 		}
 	}
@@ -71,7 +71,7 @@ func (o *owner) newMembers(disk membership.Disk) *membership.Members {
 		d.Duty = func(server int64) quorum.Duty { return deps.Duty(o.e.tree, server) }
 	}
 	return membership.New(membership.Config{
-		Server: cfg.Box, Dir: cfg.Dir, Voters: cfg.Voters, Learners: cfg.Learners, Servers: cfg.Servers, Admit: cfg.Admit, AwayMax: cfg.VoterAwayMax,
+		Server: cfg.NodeID, Dir: cfg.Dir, Voters: cfg.Voters, Learners: cfg.Learners, Servers: cfg.Servers, Admit: cfg.Admit, AwayMax: cfg.VoterAwayMax,
 		VotersMin: cfg.VotersMin, Rules: cfg.Rules, Build: cfg.Build, Heartbeat: cfg.HeartbeatInterval, Beat: cfg.stateInterval(), Unnamed: cfg.unnamed,
 		Salvaging: o.e.salvaging, HTTPData: cfg.HTTPData, NoBroker: cfg.NoBroker, VoterWait: cfg.VoterWait,
 	}, d, &o.raft, disk)
@@ -170,7 +170,7 @@ func (l logs) Last() uint64 {
 
 func (l logs) Each(f func(membership.Progress)) {
 	l.node.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
-		f(membership.Progress{ID: id, Match: pr.Match, Heard: l.active(id, &pr), Streams: pr.State == tracker.StateReplicate})
+		f(membership.Progress{ID: id, Match: pr.Match, Active: l.active(id, &pr), Streams: pr.State == tracker.StateReplicate})
 	})
 }
 
@@ -214,24 +214,24 @@ func (o *owner) change(s quorum.Step) {
 	}
 }
 
-// Answer handles another node's membership request (a membership.Question). The done callback is
+// HandleRequest handles another node's membership request (a membership.Request). The done callback is
 // called once, on the ensemble's goroutine or the caller's, and must not block. Its argument is the
 // encoded response, or nil if there is no response.
-func (e *Ensemble) Answer(from uint64, question []byte, done func([]byte)) {
-	var q membership.Question
-	if err := json.Unmarshal(question, &q); err != nil || q.Server != from || len(q.Disk) == 0 || len(q.Disk) > 64 {
+func (e *Ensemble) HandleRequest(from uint64, request []byte, done func([]byte)) {
+	var q membership.Request
+	if err := json.Unmarshal(request, &q); err != nil || q.Server != from || len(q.Disk) == 0 || len(q.Disk) > 64 {
 		done(nil)
 		return
 	}
-	if err := e.send(message{kind: msgAsk, nodeID: from, extras: &extras{question: q, reply: done}}); err != nil {
+	if err := e.send(message{kind: msgRequest, nodeID: from, extras: &extras{request: q, reply: done}}); err != nil {
 		done(nil)
 	}
 }
 
 // respond replies to another server's membership request. If that server asked for log entries to
 // repair its corrupt log, the reply includes them.
-func (o *owner) respond(q *membership.Question, reply func([]byte)) {
-	response := o.answer(q)
+func (o *owner) respond(q *membership.Request, reply func([]byte)) {
+	response := o.membershipResponse(q)
 	if q.Entries != nil && !q.Cluster && o.members.MaySupply(q) {
 		o.e.supply(*q.Entries, response, reply)
 		return
@@ -239,8 +239,8 @@ func (o *owner) respond(q *membership.Question, reply func([]byte)) {
 	reply(response)
 }
 
-// answer builds the response to a request for the cluster's status or the requester's membership.
-func (o *owner) answer(q *membership.Question) []byte {
+// membershipResponse builds the response to a request for the cluster's status or the requester's membership.
+func (o *owner) membershipResponse(q *membership.Request) []byte {
 	if q.Cluster {
 		b, err := json.Marshal(o.describeCluster())
 		if err != nil {
@@ -248,7 +248,7 @@ func (o *owner) answer(q *membership.Question) []byte {
 		}
 		return b
 	}
-	b, a := o.members.Answer(q, membership.Tree{Rules: o.e.tree.Rules(), Serving: o.e.serving.Load(), Wrong: o.diverged(), Isolated: o.isolated()})
+	b, a := o.members.HandleRequest(q, membership.Tree{Rules: o.e.tree.Rules(), Serving: o.e.serving.Load(), Wrong: o.diverged(), Isolated: o.isolated()})
 	o.do(a)
 	return b
 }

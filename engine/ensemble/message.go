@@ -35,8 +35,8 @@ const (
 	msgDistrusted
 	msgTrusted
 	msgDeadlines
-	msgAsk
-	msgAnswer
+	msgRequest
+	msgResponse
 	msgCluster
 	msgTransfer
 	msgCall
@@ -68,9 +68,9 @@ type extras struct {
 	register   *registering
 	resigned   func()
 	deadlines  func([]time.Time, [][]int64)
-	question   membership.Question
+	request    membership.Request
 	reply      func([]byte)
-	answer     []byte
+	response   []byte
 	purpose    membership.Purpose
 	cluster    func(Cluster, error)
 	fault      func(error)
@@ -101,7 +101,7 @@ func (o *owner) take(m *message) {
 	case msgReceive:
 		o.takeRaft(m)
 	case msgPeer:
-		o.heard(m.nodeID)
+		o.noteContact(m.nodeID)
 		o.takePeer(m.nodeID, m.peer)
 	case msgUnreachable:
 		o.unreachable(m.nodeID)
@@ -131,10 +131,10 @@ func (o *owner) take(m *message) {
 		o.trusted(m.trusted, m.err)
 	case msgDeadlines:
 		o.sessions.deadlines(m.deadlines)
-	case msgAsk:
-		o.respond(&m.question, m.reply)
-	case msgAnswer:
-		o.do(o.members.Answered(m.nodeID, m.purpose, m.answer, m.err))
+	case msgRequest:
+		o.respond(&m.request, m.reply)
+	case msgResponse:
+		o.do(o.members.HandleResponse(m.nodeID, m.purpose, m.response, m.err))
 		o.again = o.again || o.members.DiskDue()
 	case msgCluster:
 		o.cluster(m.cluster)
@@ -163,7 +163,7 @@ func (o *owner) refuse(m *message) {
 		m.deadlines(nil, nil)
 	case msgResign:
 		m.resigned()
-	case msgAsk:
+	case msgRequest:
 		m.reply(nil)
 	case msgBackup, msgBackupWritten:
 		o.snap.backedUp(m.backup, err)

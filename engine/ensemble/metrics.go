@@ -78,8 +78,8 @@ func (m *metricSet) proposalSize(n int) {
 	m.last, m.max = n, max(m.max, n)
 }
 
-// told records how many connections were notified of a change.
-func (m *metricSet) told(kind jute.EventType, connections int) {
+// notified records how many connections were notified of a change.
+func (m *metricSet) notified(kind jute.EventType, connections int) {
 	if s := m.fired[kind]; s != nil && connections > 0 {
 		s.Add(int64(connections))
 	}

@@ -39,7 +39,7 @@ func Open(cfg Config, deps Deps) (*Ensemble, error) {
 	}
 	e.verifier.files = smallfile.NewDir(deps.FS, cfg.Dir, deps.Observer.Log)
 	var disk membership.Disk
-	if deps.Ask != nil {
+	if deps.Request != nil {
 		var err error
 		in := directory(cfg, deps)
 		in.Files = e.verifier.files
@@ -64,7 +64,7 @@ func Open(cfg Config, deps Deps) (*Ensemble, error) {
 	if err != nil {
 		return nil, errors.Join(err, log.Close())
 	}
-	deps.Observer.Log.Info("ensemble opened", "box", cfg.Box, "snapshot", recovered.Snapshot.Index,
+	deps.Observer.Log.Info("ensemble opened", "box", cfg.NodeID, "snapshot", recovered.Snapshot.Index,
 		"entries", len(recovered.Entries), "commit", recovered.HardState.Commit)
 	if c := recovered.Cut; c.File != "" {
 		deps.Observer.Log.Info("truncated a torn write at the end of the raft log", "file", c.File, "at", c.At, "bytes", c.Bytes, "reason", c.Reason)
@@ -118,7 +118,7 @@ func (e *Ensemble) start(log *raftlog.Log, r *raftlog.Recovered, disk membership
 	if _, err := io.ReadFull(e.deps.Random, nonce[:]); err != nil {
 		return nil, fmt.Errorf("generate the process incarnation: %w", err)
 	}
-	keep, err := newKeeper(e.cfg)
+	keep, err := newReaper(e.cfg)
 	if err != nil {
 		return nil, err
 	}
@@ -148,15 +148,15 @@ func (e *Ensemble) start(log *raftlog.Log, r *raftlog.Recovered, disk membership
 }
 
 // initialRaftID returns this node's raft id. A new log is initialized with the configured
-// membership, unless the node must first contact the other servers (Deps.Ask). In that case the log
+// membership, unless the node must first contact the other servers (Deps.Request). In that case the log
 // stays empty and has no voters yet.
 func (e *Ensemble) initialRaftID(log *raftlog.Log, r *raftlog.Recovered, disk *membership.Disk) (uint64, error) {
-	id := quorum.RaftID(e.cfg.Box, 0)
+	id := quorum.RaftID(e.cfg.NodeID, 0)
 	if e.salvaging {
 		return id, nil
 	}
-	if e.deps.Ask != nil {
-		begun, err := disk.Recall(e.cfg.Box, r.Fresh)
+	if e.deps.Request != nil {
+		begun, err := disk.Recall(e.cfg.NodeID, r.Fresh)
 		if err != nil || !begun {
 			return id, err
 		}

@@ -12,8 +12,8 @@ const overQuotaEvery = time.Second
 
 // overQuota holds the leader's state for rate-limited logging of exceeded quotas.
 type overQuota struct {
-	last *znode.OverQuota // the violation to log, or nil
-	said time.Duration    // time of the last log message
+	last     *znode.OverQuota // the violation to log, or nil
+	loggedAt time.Duration    // time of the last log message
 }
 
 // noteOverQuota counts a quota violation. The caller holds the write lock, so logging is left to
@@ -33,9 +33,9 @@ func (o *owner) noteOverQuota(over *znode.OverQuota) {
 // logOverQuota logs the latest quota violation, at most once per overQuotaEvery.
 func (o *owner) logOverQuota() {
 	over := o.quotas.last
-	if o.quotas.last = nil; over == nil || o.quotas.said != 0 && o.now.Mono-o.quotas.said < overQuotaEvery {
+	if o.quotas.last = nil; over == nil || o.quotas.loggedAt != 0 && o.now.Mono-o.quotas.loggedAt < overQuotaEvery {
 		return
 	}
-	o.quotas.said = o.now.Mono
+	o.quotas.loggedAt = o.now.Mono
 	o.e.deps.Observer.Log.Warn("quota exceeded", "path", over.Path, "limit", over.Limit, "most", over.Most, "wanted", over.Want, "refused", over.Hard)
 }

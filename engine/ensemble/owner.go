@@ -49,7 +49,7 @@ type owner struct {
 
 // newOwner creates and connects the components of the raft loop. The caller must still set the
 // members field and call startRaft.
-func newOwner(e *Ensemble, log *raftlog.Log, r *raftlog.Recovered, keep *keeper.Keeper) *owner {
+func newOwner(e *Ensemble, log *raftlog.Log, r *raftlog.Recovered, keep *reaper.Reaper) *owner {
 	l := &loop{e: e, log: log, applied: r.Snapshot.Index, term: r.HardState.Term}
 	o := &owner{loop: l, reads: reads{loop: l}, flushes: &flushes{loop: l, vote: r.HardState.Vote}}
 	gathering := gathering{delay: max(e.cfg.FlushDelay, 0)}
@@ -58,7 +58,7 @@ func newOwner(e *Ensemble, log *raftlog.Log, r *raftlog.Recovered, keep *keeper.
 	o.sessions = &sessions{loop: l, writes: o.writes, reads: &o.reads, keep: keep}
 	o.conflicts = &conflicts{loop: l, elections: o.elections, reads: &o.reads, stopServing: o.stopServing}
 	o.history = &history{loop: l, writes: o.writes}
-	o.trees = repair.NewTrees(e.cfg.Box, &l.raft)
+	o.trees = repair.NewTrees(e.cfg.NodeID, &l.raft)
 	o.snap = &snapshots{loop: l, reads: &o.reads, flushes: o.flushes, repair: memoryRepair{loop: l, flushes: o.flushes}}
 	return o
 }
@@ -159,13 +159,13 @@ func (o *owner) tick() {
 	mute := o.members.Mute()
 	o.history.skipTerms()
 	o.elections.forgetSilentLeader()
-	o.do(o.members.Ask())
+	o.do(o.members.Poll())
 	if o.salvager != nil {
-		o.salvager.ask()
+		o.salvager.poll()
 	}
 	o.enforceContact()
 	o.awaitLeader()
-	o.writes.answerSettled(false)
+	o.writes.respondToSettled(false)
 	if mute {
 		o.elections.campaignAt = 0 // a time in the past would keep waking the loop
 	} else {
@@ -240,7 +240,7 @@ func (o *owner) wake() time.Duration {
 // proposals, which are validated again when they are applied.
 func (o *owner) maintain() {
 	o.stayWithdrawn()
-	o.reads.ask()
+	o.reads.request()
 	if o.writes.resolveHeld(); !o.writes.holding() {
 		o.writes.unpark()
 	}
@@ -267,7 +267,7 @@ func (o *owner) maintain() {
 		o.raiseRules()
 		if o.now.Mono >= o.sessions.nextKeep {
 			o.sessions.excuseSilence(o.elections)
-			o.sessions.runKeeper()
+			o.sessions.runReaper()
 		}
 	}
 	o.serve()

@@ -151,15 +151,15 @@ func (v *elections) measureSilence(nodeID uint64) {
 	case nodeID == v.raft.Leader():
 		v.pace.waited(v.now.Mono, silence)
 	}
-	// A leader that cannot hear a majority steps down within two election timeouts.
+	// A leader that cannot reach a majority steps down within two election timeouts.
 	if v.pace.terms > 0 && v.raft.Leader() != 0 && v.now.Mono-v.foundAt > 2*electionTicks*v.tickInterval() {
 		v.pace.terms = 0
 	}
 }
 
-// answered measures how long a vote response took, counted from when this candidate voted for
+// onResponse measures how long a vote response took, counted from when this candidate voted for
 // itself. It also counts rejections. A leader ignores the votes that it did not need.
-func (v *elections) answered(m *pb.Message) {
+func (v *elections) onResponse(m *pb.Message) {
 	if m.GetType() == pb.MsgVoteResp && !v.raft.Leads() && m.GetTerm() == v.node.BasicStatus().HardState.GetTerm() {
 		v.pace.waited(v.now.Mono, v.now.Mono-v.voted)
 		if m.GetReject() && v.role == raft.StateCandidate {

@@ -7,7 +7,7 @@ import (
 	"cairn/engine/base/limits"
 )
 
-// stall holds a box still, as a busy processor does.
+// stall holds a node still, as a busy processor does.
 func (n *network) stall(id uint64, during time.Duration) {
 	n.processes[id].Pause(true)
 	n.s.RunFor(during)
@@ -15,13 +15,13 @@ func (n *network) stall(id uint64, during time.Duration) {
 	n.s.RunFor(50 * time.Millisecond)
 }
 
-// stalls holds a box still for up to a second again and again, and lets it run as long.
+// stalls holds a node still for up to a second again and again, and lets it run as long.
 func (n *network) stalls(id uint64, holds bool) {
 	n.processes[id].Pause(holds)
 	n.s.After(time.Duration(n.s.Rand().Int64N(int64(time.Second))), "stall", func() { n.stalls(id, !holds) })
 }
 
-// Boxes on busy processors do not take each other for dead again and again.
+// Nodes on busy processors do not take each other for dead again and again.
 func TestSlowBoxesKeepTheirLeader(t *testing.T) {
 	changes := 0
 	for seed := uint64(1); seed <= seedCount(6); seed++ {
@@ -32,7 +32,7 @@ func TestSlowBoxesKeepTheirLeader(t *testing.T) {
 		}
 		for range 600 {
 			net.s.RunFor(100 * time.Millisecond)
-			for _, b := range net.boxes {
+			for _, b := range net.nodes {
 				if b != leader && b.Status().Role == "leader" && b.Status().Term > leader.Status().Term {
 					leader = b
 					changes++
@@ -40,7 +40,7 @@ func TestSlowBoxesKeepTheirLeader(t *testing.T) {
 			}
 		}
 	}
-	if changes > 6 { // 80 if boxes are never patient
+	if changes > 6 { // 80 if nodes are never patient
 		t.Errorf("in 6 minutes another box led %d times", changes)
 	}
 }
@@ -51,12 +51,12 @@ func TestLateVotesCount(t *testing.T) {
 	for seed := uint64(1); seed <= seedCount(6); seed++ {
 		net := three(t, seed, limits.ZooKeeper{})
 		net.late = func() time.Duration { return time.Duration(net.s.Rand().IntN(800)) * time.Millisecond }
-		net.cut[net.leader(t).cfg.Box] = true
+		net.cut[net.leader(t).cfg.NodeID] = true
 		net.s.RunFor(5 * time.Second)
 		clear(net.cut)
 		for range 60 {
 			net.s.RunFor(time.Second)
-			if net.boxes[1].Status().Leader == 0 && net.boxes[2].Status().Leader == 0 {
+			if net.nodes[1].Status().Leader == 0 && net.nodes[2].Status().Leader == 0 {
 				missing++
 			}
 		}
@@ -66,7 +66,7 @@ func TestLateVotesCount(t *testing.T) {
 	}
 }
 
-// A box that was slow is waited for; once none was for a while, a silent leader is replaced as soon
+// A node that was slow is waited for; once none was for a while, a silent leader is replaced as soon
 // as ever.
 func TestPatienceEnds(t *testing.T) {
 	for _, c := range []struct{ calm, least, most time.Duration }{
@@ -75,30 +75,30 @@ func TestPatienceEnds(t *testing.T) {
 	} {
 		net := three(t, 5, limits.ZooKeeper{})
 		leader, a, _ := net.followers(t)
-		net.stall(leader.cfg.Box, 450*time.Millisecond)
+		net.stall(leader.cfg.NodeID, 450*time.Millisecond)
 		net.s.RunFor(c.calm)
 		if now := leader.Status(); now.Role != "leader" {
 			t.Fatalf("it does not lead any more: %+v", now)
 		}
-		net.cut[leader.cfg.Box] = true
+		net.cut[leader.cfg.NodeID] = true
 		if took := net.resumed(t, a, "/after"); took < c.least || took > c.most {
 			t.Errorf("%v after the leader was slow and silent: a write was acknowledged after %v, want %v to %v", c.calm, took, c.least, c.most)
 		}
 	}
 }
 
-// However patient, a box that is cut off sends its clients away before the others end its sessions.
+// However patient, a node that is cut off sends its clients away before the others end its sessions.
 func TestThePatientSendTheirClientsAwayInTime(t *testing.T) {
 	for seed := uint64(1); seed <= seedCount(20); seed++ {
 		net := three(t, seed, limits.ZooKeeper{})
 		leader, follower, _ := net.followers(t)
-		net.stall(leader.cfg.Box, 450*time.Millisecond)
+		net.stall(leader.cfg.NodeID, 450*time.Millisecond)
 		net.s.RunFor(time.Duration(seed) * 37 * time.Millisecond)
-		for _, b := range []*box{leader, follower} {
+		for _, b := range []*node{leader, follower} {
 			if !b.Serving() {
-				t.Fatalf("seed %d: box %d does not serve: %+v", seed, b.cfg.Box, b.Status())
+				t.Fatalf("seed %d: box %d does not serve: %+v", seed, b.cfg.NodeID, b.Status())
 			}
-			net.cut[b.cfg.Box] = true
+			net.cut[b.cfg.NodeID] = true
 		}
 		most := leader.cfg.silenceMax() + leader.cfg.LeaderlessMax + 2*leader.cfg.HeartbeatInterval
 		if !net.s.RunUntil(most, func() bool { return !leader.Serving() && !follower.Serving() }) {

@@ -17,7 +17,7 @@ func (o *owner) takePeer(nodeID uint64, f *peerFrame) {
 	case frameForward:
 		o.writes.takeForward(f)
 	case frameRefused:
-		f.from.nodeID = o.e.cfg.Box
+		f.from.nodeID = o.e.cfg.NodeID
 		o.writes.refused(f.from, f.reason)
 	case framePromises:
 		if nodeID == o.raft.Leader() {
@@ -43,15 +43,15 @@ func (o *owner) takePeer(nodeID uint64, f *peerFrame) {
 	case frameState:
 		o.takeState(nodeID, f)
 	case frameDigest:
-		o.trees.Said(nodeID, f.index, f.digest, o.applied)
+		o.trees.ReportDigest(nodeID, f.index, f.digest, o.applied)
 	case frameDiffers:
-		if o.trees.Told(nodeID, f.index, f.digest) {
+		if o.trees.AcceptsDivergence(nodeID, f.index, f.digest) {
 			o.markDiverged(f.index, f.digest)
 		}
 	case frameWaiting:
 		o.elections.waitAlong(f.doublings)
-	case frameAsk:
-		o.takeAsk(nodeID, f)
+	case frameSnapshotRequest:
+		o.onSnapshotRequest(nodeID, f)
 	}
 }
 
@@ -61,7 +61,7 @@ func (o *owner) takeRaft(m *message) {
 	if o.members.Limbo() || o.members.Fenced() {
 		return
 	}
-	o.heard(m.nodeID)
+	o.noteContact(m.nodeID)
 	if raft.IsResponseMsg(m.raft.GetType()) {
 		o.renewSession(m.nodeID)
 	}
@@ -71,32 +71,32 @@ func (o *owner) takeRaft(m *message) {
 	}
 	o.elections.deposed(m.raft)
 	o.elections.announceWait(m.raft)
-	o.elections.answered(m.raft)
+	o.elections.onResponse(m.raft)
 	_ = o.node.Step(m.raft)
 }
 
-// heard is called for every message from another node, and notes that the node is alive.
-func (o *owner) heard(nodeID uint64) {
+// noteContact is called for every message from another node, and notes that the node is alive.
+func (o *owner) noteContact(nodeID uint64) {
 	o.elections.measureSilence(nodeID)
 	if o.raft.Ready && o.members.Silence(nodeID) >= slowTicks*o.e.cfg.HeartbeatInterval {
 		o.sessions.excuseSilence(o.elections)
 	}
-	o.members.Hear(nodeID)
+	o.members.NoteContact(nodeID)
 	delete(o.elections.ended, nodeID)
 	if nodeID == o.raft.Leader() {
 		if o.elections.silence() >= o.e.cfg.silenceMax() {
 			o.reads.send() // a request that was sent during the silence may be lost
 		}
-		o.elections.leaderHeard = o.now.Mono
+		o.elections.leaderContact = o.now.Mono
 	}
 }
 
-// renewSession is called for the messages which show that a node hears this leader. Vote requests do
+// renewSession is called for the messages which show that this leader reaches a node. Vote requests do
 // not count, or a node that can only send would keep its partitions after it has lost its lease.
 func (o *owner) renewSession(nodeID uint64) {
 	if o.raft.Ready {
 		o.sessions.adaptLease(o.elections)
-		o.sessions.keep.Heard(o.now, nodeID)
+		o.sessions.keep.Renew(o.now, nodeID)
 	}
 }
 
@@ -152,7 +152,7 @@ func (o *owner) takeState(nodeID uint64, f *peerFrame) {
 	if !o.raft.Leads() || f.term != o.node.BasicStatus().HardState.GetTerm() || !o.raft.Has(nodeID) {
 		return
 	}
-	if o.members.Say(nodeID, f.rules, f.build) {
+	if o.members.ReportBuild(nodeID, f.rules, f.build) {
 		o.e.deps.Observer.Log.Info("member reported its build", "box", nodeID, "build", f.build, "rules", f.rules, "tree_rules", o.e.tree.Rules())
 	}
 	o.again = true
@@ -161,16 +161,16 @@ func (o *owner) takeState(nodeID uint64, f *peerFrame) {
 // sendPromises runs on the leader. It sends all members a table of the highest committed index that
 // each member has acknowledged, so that they can later detect a member whose log was rolled back.
 func (o *owner) sendPromises() {
-	told := o.members.Promises()
-	if told == nil {
+	reported := o.members.Promises()
+	if reported == nil {
 		return
 	}
 	b := []byte{framePromises}
-	for _, id := range slices.Sorted(maps.Keys(told)) {
-		b = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(b, id), told[id])
+	for _, id := range slices.Sorted(maps.Keys(reported)) {
+		b = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(b, id), reported[id])
 	}
 	for _, server := range o.raft.Members() {
-		if server != o.e.cfg.Box {
+		if server != o.e.cfg.NodeID {
 			o.e.deps.Transport.Send(server, b, false)
 		}
 	}

@@ -16,57 +16,57 @@ import (
 	"cairn/platform/mailbox"
 )
 
-// network delivers messages between boxes under one scheduler, in the order of each pair, and loses
+// network delivers messages between nodes under one scheduler, in the order of each pair, and loses
 // some.
 type network struct {
 	kept map[uint64]chan struct{} // Deps.UpdateKept of each node
 
 	s      *mailbox.Scheduler
-	boxes  map[uint64]*box
+	nodes  map[uint64]*node
 	voters []uint64
 	limits limits.ZooKeeper
 	loss   int             // of a hundred
-	cut    map[uint64]bool // boxes that are not reached
-	mute   uint64          // a box that only urgent messages and snapshots reach
-	// talks is a box of which others hear what is urgent, and promises, and nothing else.
+	cut    map[uint64]bool // nodes that are not reached
+	mute   uint64          // a node that only urgent messages and snapshots reach
+	// talks is a node of which others hear what is urgent, and promises, and nothing else.
 	talks uint64
 	deaf  map[[2]uint64]bool // from and to: what is sent on this way is lost
 	lines map[[2]uint64][][]byte
 	// loses, if any, says which messages are lost; the sender is told.
 	loses func(from, to uint64, message []byte) bool
-	// heard, if any, is called when a message arrives.
-	heard    func(from, to uint64, message []byte)
+	// received, if any, is called when a message arrives.
+	received func(from, to uint64, message []byte)
 	slowBulk time.Duration // for which what is not urgent is on its way
 	// late, if any, is how long a message is on its way, behind those before it.
 	late    func() time.Duration
 	arrival map[[2]uint64]time.Duration // of the last message of each line that was late
-	// configure, if any, has the last word about a box's Config.
+	// configure, if any, has the last word about a node's Config.
 	configure func(*Config)
-	// rack and paused, if any, are every box's.
+	// rack and paused, if any, are every node's.
 	rack     func(*znode.Tree, int64) (string, bool)
 	paused   func(*znode.Tree) bool
 	slowDisk map[uint64]time.Duration
-	// processes are the boxes', which can be held still.
+	// processes are the nodes', which can be held still.
 	processes map[uint64]*mailbox.Group
 	slowTree  time.Duration // how long a snapshot is written
-	asks      bool          // boxes ask the others before they begin
-	opened    uint64        // boxes that were, with asks
+	requests  bool          // nodes ask the others before they begin
+	opened    uint64        // nodes that were, with asks
 	salt      uint64        // tells what is drawn from what another network draws
 	slow      bool          // answers are kept
-	answers   []func()
-	// snapshots counts those that were brought to a box; with hold set none is.
+	responses []func()
+	// snapshots counts those that were brought to a node; with hold set none is.
 	hold      bool
 	snapshots int
-	// arrived, if any, is called when a snapshot was brought to a box.
+	// arrived, if any, is called when a snapshot was brought to a node.
 	arrived func(to uint64)
-	// names are the ensembles that boxes belong to, and met the pairs that are connected.
+	// names are the ensembles that nodes belong to, and met the pairs that are connected.
 	names map[uint64]string
 	met   map[[2]uint64]bool
-	// places are where each box was told last that the servers are.
+	// places are where each node was told last that the servers are.
 	places map[uint64]quorum.Config
 }
 
-// meets tells whether two boxes are connected, or connects them, as Deps.Named asks for.
+// meets tells whether two nodes are connected, or connects them, as Deps.Named asks for.
 func (n *network) meets(a, b uint64) bool {
 	pair := [2]uint64{min(a, b), max(a, b)}
 	same := n.names[a] == n.names[b]
@@ -75,12 +75,12 @@ func (n *network) meets(a, b uint64) bool {
 }
 
 func newNetwork(s *mailbox.Scheduler, voters ...uint64) *network {
-	return &network{s: s, boxes: map[uint64]*box{}, voters: voters, cut: map[uint64]bool{}, deaf: map[[2]uint64]bool{}, lines: map[[2]uint64][][]byte{}, arrival: map[[2]uint64]time.Duration{},
+	return &network{s: s, nodes: map[uint64]*node{}, voters: voters, cut: map[uint64]bool{}, deaf: map[[2]uint64]bool{}, lines: map[[2]uint64][][]byte{}, arrival: map[[2]uint64]time.Duration{},
 		names: map[uint64]string{}, met: map[[2]uint64]bool{}, places: map[uint64]quorum.Config{},
 		processes: map[uint64]*mailbox.Group{}}
 }
 
-// port is one box's Transport.
+// port is one node's Transport.
 type port struct {
 	net  *network
 	from uint64
@@ -95,7 +95,7 @@ func (p port) Send(to uint64, message []byte, urgent bool) {
 		return
 	}
 	if n.loses != nil && n.loses(p.from, to, message) {
-		n.s.Spawn("lost", func() {}, func() { n.boxes[p.from].Unreachable(to) })
+		n.s.Spawn("lost", func() {}, func() { n.nodes[p.from].Unreachable(to) })
 		return
 	}
 	if n.slowBulk > 0 && !urgent {
@@ -118,9 +118,9 @@ func (p port) Send(to uint64, message []byte, urgent bool) {
 }
 
 func (n *network) arrive(from, to uint64, message []byte) {
-	if b := n.boxes[to]; b != nil && !n.cut[to] && n.meets(from, to) {
-		if n.heard != nil {
-			n.heard(from, to, message)
+	if b := n.nodes[to]; b != nil && !n.cut[to] && n.meets(from, to) {
+		if n.received != nil {
+			n.received(from, to, message)
 		}
 		if err := b.Receive(from, message); err != nil && !errors.Is(err, ErrFull) && !errors.Is(err, ErrClosed) && !errors.Is(err, ErrFailed) {
 			b.t.Errorf("box %d: %v", to, err)
@@ -131,7 +131,7 @@ func (n *network) arrive(from, to uint64, message []byte) {
 func (p port) SendSnapshot(to uint64, index uint64, message []byte) {
 	n := p.net
 	n.s.Spawn("snapshot", func() {}, func() {
-		from, b := n.boxes[p.from], n.boxes[to]
+		from, b := n.nodes[p.from], n.nodes[to]
 		ok := false
 		if !n.cut[p.from] && !n.cut[to] && b != nil && !n.hold && n.meets(p.from, to) {
 			ok = from.carry(b, index, message)
@@ -146,8 +146,8 @@ func (p port) SendSnapshot(to uint64, index uint64, message []byte) {
 	})
 }
 
-// carry brings a snapshot's file to another box.
-func (b *box) carry(to *box, index uint64, message []byte) bool {
+// carry brings a snapshot's file to another node.
+func (b *node) carry(to *node, index uint64, message []byte) bool {
 	src, err := b.OpenSnapshot(index)
 	if err != nil {
 		if !errors.Is(err, raftlog.ErrCorrupt) {
@@ -156,7 +156,7 @@ func (b *box) carry(to *box, index uint64, message []byte) bool {
 		return false
 	}
 	defer src.Close()
-	if err := to.ReceiveSnapshot(b.cfg.Box, message, src.Size, src); err != nil {
+	if err := to.ReceiveSnapshot(b.cfg.NodeID, message, src.Size, src); err != nil {
 		if !errors.Is(err, errUnwanted) {
 			b.t.Error(err)
 		}
@@ -165,7 +165,7 @@ func (b *box) carry(to *box, index uint64, message []byte) bool {
 	return true
 }
 
-// Three boxes elect a leader, replicate, lose it, elect another and agree; what was acknowledged
+// Three nodes elect a leader, replicate, lose it, elect another and agree; what was acknowledged
 // stays.
 func TestThreeVotersAgree(t *testing.T) {
 	cryptotest.SetGlobalRandom(t, 7)
@@ -173,7 +173,7 @@ func TestThreeVotersAgree(t *testing.T) {
 	net := newNetwork(s, 1, 2, 3)
 	net.loss = 3
 	for id := uint64(1); id <= 3; id++ {
-		net.boxes[id] = net.open(t, id, tempDir(t))
+		net.nodes[id] = net.open(t, id, tempDir(t))
 	}
 	acked := map[string]bool{}
 	for round := range 4 {
@@ -195,7 +195,7 @@ func TestThreeVotersAgree(t *testing.T) {
 		}
 		// The leader is cut off: it must stop serving, and the others go on.
 		clear(net.cut)
-		net.cut[leader.cfg.Box] = true
+		net.cut[leader.cfg.NodeID] = true
 		if !s.RunUntil(20*time.Second, func() bool { return !leader.Serving() }) {
 			t.Fatalf("round %d: a leader without a quorum serves on", round)
 		}
@@ -206,7 +206,7 @@ func TestThreeVotersAgree(t *testing.T) {
 	s.RunFor(5 * time.Second)
 	var digests []uint64
 	for id := uint64(1); id <= 3; id++ {
-		b := net.boxes[id]
+		b := net.nodes[id]
 		if !b.Serving() {
 			t.Fatalf("box %d does not serve: %+v", id, b.Status())
 		}
@@ -221,11 +221,11 @@ func TestThreeVotersAgree(t *testing.T) {
 		t.Fatalf("digests %x", digests)
 	}
 	for id := uint64(1); id <= 3; id++ {
-		net.boxes[id].close()
+		net.nodes[id].close()
 	}
 }
 
-// runtime is a box's: its disk takes as long as slowDisk says.
+// runtime is a node's: its disk takes as long as slowDisk says.
 func (n *network) runtime(id uint64) mailbox.Runtime {
 	g := n.s.Group(n.s.Clock())
 	n.processes[id] = g
@@ -241,13 +241,13 @@ func (n *network) runtime(id uint64) mailbox.Runtime {
 	return g
 }
 
-func (n *network) open(t *testing.T, id uint64, dir string) *box {
-	cfg := Config{Dir: dir, Box: id, Voters: n.voters, Limits: n.limits}
+func (n *network) open(t *testing.T, id uint64, dir string) *node {
+	cfg := Config{Dir: dir, NodeID: id, Voters: n.voters, Limits: n.limits}
 	deps := Deps{Runtime: n.runtime(id), Random: seeded(id), Transport: port{n, id}, Rack: n.rack, Paused: n.paused, UpdateKept: n.kept[id]}
-	if n.asks {
+	if n.requests {
 		n.opened++
 		deps.Random = seeded(id + 100*n.opened + n.salt<<16) // each directory has a name of its own
-		deps.Ask = port{n, id}.ask
+		deps.Request = port{n, id}.request
 		deps.Named = func(ensemble string) { n.names[id] = ensemble }
 		deps.Peers = func(c quorum.Config, _ bool) { n.places[id] = c }
 		delete(n.names, id)
@@ -262,13 +262,13 @@ func (n *network) open(t *testing.T, id uint64, dir string) *box {
 	return openDeps(t, cfg, deps)
 }
 
-// leader waits for a box that leads and is reached.
-func (n *network) leader(t *testing.T) *box {
+// leader waits for a node that leads and is reached.
+func (n *network) leader(t *testing.T) *node {
 	t.Helper()
-	var found *box
+	var found *node
 	ok := n.s.RunUntil(30*time.Second, func() bool {
 		for id := uint64(1); id <= 3; id++ {
-			if b := n.boxes[id]; !n.cut[id] && b.Serving() && b.Status().Role == "leader" {
+			if b := n.nodes[id]; !n.cut[id] && b.Serving() && b.Status().Role == "leader" {
 				found = b
 				return true
 			}
@@ -276,7 +276,7 @@ func (n *network) leader(t *testing.T) *box {
 		return false
 	})
 	if !ok {
-		t.Fatalf("no leader: %+v, %+v, %+v", n.boxes[1].Status(), n.boxes[2].Status(), n.boxes[3].Status())
+		t.Fatalf("no leader: %+v, %+v, %+v", n.nodes[1].Status(), n.nodes[2].Status(), n.nodes[3].Status())
 	}
 	return found
 }

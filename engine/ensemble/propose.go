@@ -105,7 +105,7 @@ func (w *writes) propose(p *proposal) {
 		w.abandon(p, err)
 		return
 	}
-	p.from = origin{w.e.cfg.Box, w.incarnation, w.nextRequest}
+	p.from = origin{w.e.cfg.NodeID, w.incarnation, w.nextRequest}
 	w.nextRequest++
 	switch w.route() {
 	case routeLead:
@@ -166,7 +166,7 @@ func (w *writes) unpark() {
 	w.parked = nil
 	for _, p := range parked {
 		w.pendingBytes -= p.bytes
-		if p.from.nodeID == w.e.cfg.Box {
+		if p.from.nodeID == w.e.cfg.NodeID {
 			w.propose(p)
 		} else if err := w.offer(p); err != nil {
 			w.refuseForward(p.from, err)
@@ -178,7 +178,7 @@ func (w *writes) unpark() {
 // longer propose them.
 func (w *writes) dropParkedForwards() {
 	w.parked = slices.DeleteFunc(w.parked, func(p *proposal) bool {
-		if p.from.nodeID == w.e.cfg.Box {
+		if p.from.nodeID == w.e.cfg.NodeID {
 			return false
 		}
 		w.pendingBytes -= p.bytes
@@ -213,7 +213,7 @@ func (w *writes) offer(p *proposal) error {
 	w.keepPending(p, len(data))
 	w.gathered = append(w.gathered, &pb.Entry{Data: data})
 	waited := time.Duration(0)
-	if p.from.nodeID != w.e.cfg.Box {
+	if p.from.nodeID != w.e.cfg.NodeID {
 		waited = w.gathering.delay
 	}
 	w.gathering.add(w.now.Mono, waited, p.write.Entry.Session, len(data))
@@ -297,7 +297,7 @@ func (w *writes) holds(write *Write) error {
 	w.e.mu.RLock()
 	defer w.e.mu.RUnlock()
 	if a := w.e.attached[session]; a != nil && a.out == from && !a.refused {
-		a.asked = w.nextRequest
+		a.requested = w.nextRequest
 		return nil
 	}
 	if _, open := w.e.tree.Session(session); !open && write.Local == 0 {
@@ -313,8 +313,8 @@ func (w *writes) stamp(p *proposal) {
 	if e.Kind != znode.KindSetRules {
 		e.Rules = w.e.tree.Rules()
 	}
-	if e.Kind != znode.KindExpireSession && e.Kind != znode.KindExpireBox {
-		e.Box = p.from.nodeID
+	if e.Kind != znode.KindExpireSession && e.Kind != znode.KindExpireNode {
+		e.NodeID = p.from.nodeID
 	}
 	e.Flags |= w.e.cfg.Flags
 }

@@ -15,19 +15,19 @@ type reads struct {
 	// stopped serving. The node serves clients only while fresh is true.
 	fresh bool
 
-	next    []func(uint64, error) // callers waiting for the next request
-	asked   []func(uint64, error) // callers that share the outstanding request
-	context uint64                // id of the outstanding request, or 0
-	count   uint64
-	waited  int    // ticks since the request was last sent
-	index   uint64 // the read index from raft; valid if known is set
-	known   bool
+	next        []func(uint64, error) // callers waiting for the next request
+	outstanding []func(uint64, error) // callers that share the outstanding request
+	context     uint64                // id of the outstanding request, or 0
+	count       uint64
+	waited      int    // ticks since the request was last sent
+	index       uint64 // the read index from raft; valid if known is set
+	known       bool
 
 	promotion promotionWait
 }
 
 // waiting returns the number of waiting callers.
-func (r *reads) waiting() int { return len(r.next) + len(r.asked) }
+func (r *reads) waiting() int { return len(r.next) + len(r.outstanding) }
 
 // add queues a caller for the next read index request.
 func (r *reads) add(done func(uint64, error)) {
@@ -38,10 +38,10 @@ func (r *reads) add(done func(uint64, error)) {
 	r.next = append(r.next, done)
 }
 
-// ask issues a read index request if a request is needed and a leader is known. A leader first
+// request issues a read index request if a request is needed and a leader is known. A leader first
 // waits until it has applied an entry of its own term. Without that wait, raft would answer a sole
 // voter immediately, with a commit index that may be stale after a restart.
-func (r *reads) ask() {
+func (r *reads) request() {
 	if r.context != 0 || len(r.next) == 0 && r.fresh || r.promotion.running(r.loop) {
 		return
 	}
@@ -51,7 +51,7 @@ func (r *reads) ask() {
 	}
 	r.count++
 	r.context, r.known = r.count, false
-	r.asked, r.next = r.next, nil
+	r.outstanding, r.next = r.next, nil
 	r.send()
 }
 
@@ -82,8 +82,8 @@ func (r *reads) again() {
 
 // requeue drops the outstanding request. Its callers wait for the next one.
 func (r *reads) requeue() {
-	r.next = append(r.asked, r.next...)
-	r.asked, r.context = nil, 0
+	r.next = append(r.outstanding, r.next...)
+	r.outstanding, r.context = nil, 0
 }
 
 // confirmed records the read index returned by raft.
@@ -101,7 +101,7 @@ func (r *reads) confirmed(context []byte, index uint64) {
 //     to wait until the node serves clients, and the node cannot serve sessions without that
 //     secret.
 //   - This node is not waiting for its promotion, and has not withdrawn.
-func (r *reads) due() (asked []func(uint64, error), ok bool) {
+func (r *reads) due() (requested []func(uint64, error), ok bool) {
 	if r.context == 0 || !r.known || r.applied < r.index || !r.e.tree.HasSecret() || r.e.withdrawal.active() {
 		return nil, false
 	}
@@ -109,32 +109,32 @@ func (r *reads) due() (asked []func(uint64, error), ok bool) {
 		r.requeue() // the read index would be stale after the wait
 		return nil, false
 	}
-	asked = r.asked
-	r.asked, r.context = nil, 0
+	requested = r.outstanding
+	r.outstanding, r.context = nil, 0
 	r.fresh, r.promotion.over = true, true
 	r.members.Comparison.CaughtUp()
-	return asked, true
+	return requested, true
 }
 
-// answerReads completes the ReadIndex calls whose index has been applied. It starts serving clients
+// completeReads completes the ReadIndex calls whose index has been applied. It starts serving clients
 // before it runs the callbacks, because callers use ReadIndex to wait until the node is serving.
-func (o *owner) answerReads() {
-	asked, ok := o.reads.due()
+func (o *owner) completeReads() {
+	requested, ok := o.reads.due()
 	if !ok {
 		return
 	}
 	index := o.reads.index
 	o.again = true
 	o.serve()
-	for _, done := range asked {
+	for _, done := range requested {
 		done(index, nil)
 	}
 }
 
 // fail fails all waiting reads with err.
 func (r *reads) fail(err error) {
-	waiting := append(r.asked, r.next...)
-	r.asked, r.next, r.context = nil, nil, 0
+	waiting := append(r.outstanding, r.next...)
+	r.outstanding, r.next, r.context = nil, nil, 0
 	for _, done := range waiting {
 		done(0, err)
 	}

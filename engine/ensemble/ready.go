@@ -34,7 +34,7 @@ func (o *owner) drain() {
 				}
 			}
 		}
-		o.answerReads()
+		o.completeReads()
 	}
 	o.flushes.flush()
 }

@@ -22,7 +22,7 @@ const catchUpZxid = -1
 func (w *Watches) Rearm(t *znode.Tree, out Outbox, r *jute.SetWatches2Request) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	tell := func(kind jute.EventType, path string) {
+	notify := func(kind jute.EventType, path string) {
 		w.deliver(out, Event{Type: kind, Path: path, Zxid: catchUpZxid}, t.NodeACL(path))
 	}
 	// A hidden znode counts as unchanged. Otherwise checkWatches would reveal whether it exists.
@@ -37,9 +37,9 @@ func (w *Watches) Rearm(t *znode.Tree, out Outbox, r *jute.SetWatches2Request) e
 		stat, ok := peek(path, true)
 		switch {
 		case !ok:
-			tell(jute.EventNodeDeleted, path)
+			notify(jute.EventNodeDeleted, path)
 		case stat.Mzxid > r.RelativeZxid:
-			tell(jute.EventNodeDataChanged, path)
+			notify(jute.EventNodeDataChanged, path)
 		default:
 			if err := w.add(out, path, WatchData); err != nil {
 				return err
@@ -48,7 +48,7 @@ func (w *Watches) Rearm(t *znode.Tree, out Outbox, r *jute.SetWatches2Request) e
 	}
 	for _, path := range r.Exist {
 		if _, ok := peek(path, false); ok {
-			tell(jute.EventNodeCreated, path)
+			notify(jute.EventNodeCreated, path)
 		} else if err := w.add(out, path, WatchData); err != nil {
 			return err
 		}
@@ -57,9 +57,9 @@ func (w *Watches) Rearm(t *znode.Tree, out Outbox, r *jute.SetWatches2Request) e
 		stat, ok := peek(path, true)
 		switch {
 		case !ok:
-			tell(jute.EventNodeDeleted, path)
+			notify(jute.EventNodeDeleted, path)
 		case stat.Pzxid > r.RelativeZxid:
-			tell(jute.EventNodeChildrenChanged, path)
+			notify(jute.EventNodeChildrenChanged, path)
 		default:
 			if err := w.add(out, path, WatchChildren); err != nil {
 				return err

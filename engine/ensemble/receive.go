@@ -54,8 +54,8 @@ func (e *Ensemble) decodeRaft(from uint64, b []byte) (*pb.Message, error) {
 	if err := proto.Unmarshal(b, m); err != nil {
 		return nil, fmt.Errorf("decode a raft message of length %d: %w", len(b), err)
 	}
-	if quorum.ServerOf(m.GetTo()) != e.cfg.Box || quorum.ServerOf(m.GetFrom()) != from || from == e.cfg.Box || from == raft.None {
-		return nil, fmt.Errorf("raft message is addressed from raft id %d to raft id %d, but was sent by node %d to node %d", m.GetFrom(), m.GetTo(), from, e.cfg.Box)
+	if quorum.ServerOf(m.GetTo()) != e.cfg.NodeID || quorum.ServerOf(m.GetFrom()) != from || from == e.cfg.NodeID || from == raft.None {
+		return nil, fmt.Errorf("raft message is addressed from raft id %d to raft id %d, but was sent by node %d to node %d", m.GetFrom(), m.GetTo(), from, e.cfg.NodeID)
 	}
 	if raft.IsLocalMsg(m.GetType()) || m.GetType() == pb.MsgProp {
 		return nil, fmt.Errorf("raft message type %v is not allowed from another node (raft id %d)", m.GetType(), m.GetFrom())

@@ -43,7 +43,7 @@ func Recover(cfg Config, deps Deps) (Recovery, error) {
 		return Recovery{}, err
 	}
 	survivor := repair.Survivor{
-		Server: cfg.Box, Disk: &disk, Log: log, Found: found, Tree: tree, Random: deps.Random, ChunkBytes: snapshotChunkBytes, Advance: deps.Advance,
+		Server: cfg.NodeID, Disk: &disk, Log: log, Found: found, Tree: tree, Random: deps.Random, ChunkBytes: snapshotChunkBytes, Advance: deps.Advance,
 		Replay: func(e *raftlog.Entry) error {
 			if err := cfg.replay(tree, pb.EntryType(e.Type), e.Data); err != nil {
 				return err
@@ -65,7 +65,7 @@ func Recover(cfg Config, deps Deps) (Recovery, error) {
 
 // Survey asks the other servers for the state of their logs. It needs no quorum.
 func (e *Ensemble) Survey(ctx context.Context) (membership.Survey, error) {
-	if e.deps.Ask == nil {
+	if e.deps.Request == nil {
 		return membership.Survey{}, ErrAlone
 	}
 	result := make(chan membership.Survey, 1)
@@ -84,12 +84,12 @@ func (o *owner) survey(result chan<- membership.Survey) {
 		result <- s
 	}
 	for _, server := range slices.Sorted(maps.Keys(requests)) {
-		o.e.deps.Ask(server, requests[server], func(response []byte, err error) {
+		o.e.deps.Request(server, requests[server], func(response []byte, err error) {
 			o.e.onLoop(func(*owner) {
-				if a := new(membership.Answer); err == nil && json.Unmarshal(response, a) == nil {
+				if a := new(membership.Response); err == nil && json.Unmarshal(response, a) == nil {
 					s.Others[server] = a
 				} else if errors.Is(err, ErrSuperseded) {
-					s.Others[server] = &membership.Answer{Standing: membership.StandingRemoved, Led: true}
+					s.Others[server] = &membership.Response{State: membership.StateRemoved, Led: true}
 				}
 				delete(requests, server)
 				if len(requests) == 0 {

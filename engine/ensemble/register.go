@@ -64,7 +64,7 @@ func (s *sessions) register(r *registering) {
 		// process's registration may still be uncommitted, and have the same number. So choose again
 		// for as long as the session cannot be this process's.
 		s.nodeIncarnation = uint64(s.e.tree.Zxid()) + 1
-		if old, ok := s.e.tree.BoxSession(s.e.cfg.Box); ok {
+		if old, ok := s.e.tree.NodeSession(s.e.cfg.NodeID); ok {
 			s.nodeIncarnation = max(s.nodeIncarnation, old.Incarnation+1)
 		}
 	}
@@ -74,13 +74,13 @@ func (s *sessions) register(r *registering) {
 	}
 	s.nodeClaims.open++
 	s.writes.internal(entry, func(out Applied, err error) {
-		opened := err == nil && out.Err == jute.OK && out.Session == znode.SessionIDOf(out.Zxid, s.e.cfg.Box)
+		opened := err == nil && out.Err == jute.OK && out.Session == znode.SessionIDOf(out.Zxid, s.e.cfg.NodeID)
 		s.nodeClaims.end(opened, out.Err, err)
 		if err == nil && out.Err != jute.OK {
 			err = out.Err
 		}
 		if err != nil {
-			r.done(Registered{}, fmt.Errorf("register node %d: %w", s.e.cfg.Box, err))
+			r.done(Registered{}, fmt.Errorf("register node %d: %w", s.e.cfg.NodeID, err))
 			return
 		}
 		r.done(Registered{Session: out.Session, Epoch: out.Zxid, Results: out.Results}, nil)

@@ -10,11 +10,11 @@ import (
 	"cairn/engine/ensemble/znode"
 )
 
-// registered registers every box and waits until all show all.
+// registered registers every node and waits until all show all.
 func (n *network) registered(t *testing.T) {
 	t.Helper()
-	for id, b := range n.boxes {
-		ops := []jute.Op{{Type: znode.OpEnsure, Path: "/cairn/boxes"}, create(boxPath(id), "", jute.Ephemeral)}
+	for id, b := range n.nodes {
+		ops := []jute.Op{{Type: znode.OpEnsure, Path: "/cairn/boxes"}, create(nodePath(id), "", jute.Ephemeral)}
 		b.Register(Registration{Ops: ops}, func(_ Registered, err error) {
 			if err != nil {
 				t.Errorf("box %d: %v", id, err)
@@ -22,9 +22,9 @@ func (n *network) registered(t *testing.T) {
 		})
 	}
 	if !n.s.RunUntil(20*time.Second, func() bool {
-		for _, b := range n.boxes {
-			for id := range n.boxes {
-				if _, _, ok := b.get(boxPath(id)); !ok {
+		for _, b := range n.nodes {
+			for id := range n.nodes {
+				if _, _, ok := b.get(nodePath(id)); !ok {
 					return false
 				}
 			}
@@ -35,14 +35,14 @@ func (n *network) registered(t *testing.T) {
 	}
 }
 
-func boxPath(id uint64) string { return fmt.Sprint("/cairn/boxes/", id) }
+func nodePath(id uint64) string { return fmt.Sprint("/cairn/boxes/", id) }
 
-// goes is how long a box's registration stays, as another box sees it.
-func (n *network) goes(t *testing.T, seen *box, id uint64) time.Duration {
+// goes is how long a node's registration stays, as another node sees it.
+func (n *network) goes(t *testing.T, seen *node, id uint64) time.Duration {
 	t.Helper()
 	began := n.s.Clock().Now().Mono
 	if !n.s.RunUntil(20*time.Second, func() bool {
-		_, _, ok := seen.get(boxPath(id))
+		_, _, ok := seen.get(nodePath(id))
 		return !ok
 	}) {
 		t.Fatalf("the registration of box %d stays", id)
@@ -50,7 +50,7 @@ func (n *network) goes(t *testing.T, seen *box, id uint64) time.Duration {
 	return n.s.Clock().Now().Mono - began
 }
 
-// A box that falls silent is registered for the length of its lease, one whose connection ends for
+// A node that falls silent is registered for the length of its lease, one whose connection ends for
 // a moment, and one that is silent for less stays. The leader's own registration ends with its
 // silence, which its successor counts.
 func TestABoxIsRegisteredWhileItIsHeard(t *testing.T) {
@@ -73,27 +73,27 @@ func TestABoxIsRegisteredWhileItIsHeard(t *testing.T) {
 			if test.leader {
 				gone = leader
 			}
-			id := gone.cfg.Box
+			id := gone.cfg.NodeID
 			net.cut[id] = true
 			net.s.RunFor(nodeLease / 3)
-			if _, _, ok := other.get(boxPath(id)); !ok {
+			if _, _, ok := other.get(nodePath(id)); !ok {
 				t.Fatal("a silence of a third of the lease ended the registration")
 			}
 			clear(net.cut)
 			net.s.RunFor(3 * nodeLease)
 			leader = net.leader(t)
-			if _, _, ok := other.get(boxPath(id)); !ok {
+			if _, _, ok := other.get(nodePath(id)); !ok {
 				t.Fatal("a box that is heard lost its registration")
 			}
 			if test.leader {
-				gone, id = leader, leader.cfg.Box
+				gone, id = leader, leader.cfg.NodeID
 				if other == leader {
 					other = follower
 				}
 			}
 			net.cut[id] = true
 			if test.gone {
-				for _, b := range net.boxes {
+				for _, b := range net.nodes {
 					b.Gone(id)
 				}
 			}
@@ -109,8 +109,8 @@ func TestANodeThatCanOnlySendLosesItsRegistration(t *testing.T) {
 		n := three(t, seed, limits.ZooKeeper{})
 		n.registered(t)
 		leader, follower, other := n.followers(t)
-		id := []*box{leader, follower}[seed%2].cfg.Box
-		for from := range n.boxes {
+		id := []*node{leader, follower}[seed%2].cfg.NodeID
+		for from := range n.nodes {
 			n.deaf[[2]uint64{from, id}] = true
 		}
 		if took := n.goes(t, other, id); took > leaseTime {

@@ -7,13 +7,13 @@ import (
 	"cairn/platform/vfs"
 )
 
-// offline is the outside for what is done to a box's directory while it does not run.
-func (a *asking) offline(id uint64) (Config, Deps) {
-	return Config{Dir: a.dirs[id], Box: id, Voters: a.voters, Limits: a.limits}, Deps{Runtime: a.runtime(id), FS: vfs.OS(), Random: seeded(1000 + id)}
+// offline is the outside for what is done to a node's directory while it does not run.
+func (a *inFlight) offline(id uint64) (Config, Deps) {
+	return Config{Dir: a.dirs[id], NodeID: id, Voters: a.voters, Limits: a.limits}, Deps{Runtime: a.runtime(id), FS: vfs.OS(), Random: seeded(1000 + id)}
 }
 
-// discard has a box discard what it holds.
-func (a *asking) discard(id uint64) {
+// discard has a node discard what it holds.
+func (a *inFlight) discard(id uint64) {
 	a.t.Helper()
 	a.stop(id)
 	a.s.RunFor(5 * time.Second) // an operator is not quicker
@@ -27,7 +27,7 @@ func (a *asking) discard(id uint64) {
 // what they hold, one by one, and join it: not each other, though most of them are still there.
 func TestWhoDiscardsAnEnsembleDoesNotComeBackToIt(t *testing.T) {
 	for seed := uint64(1); seed <= seedCount(5); seed++ {
-		a := newAsking(t, seed, 1, 2, 3, 4, 5)
+		a := newRequesting(t, seed, 1, 2, 3, 4, 5)
 		a.begin(1, 2, 3, 4, 5)
 		a.put("/old")
 		a.has(5, "/old")
@@ -50,7 +50,7 @@ func TestWhoDiscardsAnEnsembleDoesNotComeBackToIt(t *testing.T) {
 		a.discard(2) // there is no other ensemble now
 		a.has(2, "/old")
 		a.has(5, "/old")
-		for id := range a.boxes {
+		for id := range a.nodes {
 			a.stop(id)
 		}
 	}

@@ -14,7 +14,7 @@ func (o *owner) changeRole(s *raft.SoftState) {
 	leads := o.raft.Leads()
 	o.e.deps.Observer.Log.Info("raft role or leader changed", "role", s.RaftState.String(), "leader", quorum.ServerOf(s.Lead))
 	if led && !leads {
-		o.raft.Ready, o.elections.leaderHeard = false, o.now.Mono-o.elections.quorumSilence()
+		o.raft.Ready, o.elections.leaderContact = false, o.now.Mono-o.elections.quorumSilence()
 		o.writes.dropParkedForwards()
 		o.sessions.keep.Follow()
 		o.members.Deposed()
@@ -30,7 +30,7 @@ func (o *owner) changeRole(s *raft.SoftState) {
 		if !leads {
 			// A follower learns of a leader only from that leader's messages, so this node has just
 			// heard from the leader.
-			o.elections.leaderHeard = o.now.Mono
+			o.elections.leaderContact = o.now.Mono
 		}
 	case o.raft.Leaderless == 0:
 		o.elections.beginLeaderless()
@@ -69,7 +69,7 @@ func (o *owner) awaitLeader() {
 	}
 	if v := o.elections; o.now.Mono-o.raft.Leaderless >= o.e.cfg.LeaderlessMax<<v.doublings() || v.silence() >= v.contactMax() {
 		if o.e.serving.Load() {
-			o.e.deps.Observer.Log.Error("no leader; disconnecting clients", "reason", o.trouble())
+			o.e.deps.Observer.Log.Error("no leader; disconnecting clients", "reason", o.problem())
 		}
 		if !o.e.readOnly.Load() {
 			o.stopServing(ErrNoQuorum)
@@ -81,7 +81,7 @@ func (o *owner) awaitLeader() {
 }
 
 func (o *owner) leadership() Leadership {
-	return Leadership{Leader: o.raft.Ready, Term: o.node.BasicStatus().HardState.GetTerm(), Box: o.raft.Leader()}
+	return Leadership{Leader: o.raft.Ready, Term: o.node.BasicStatus().HardState.GetTerm(), NodeID: o.raft.Leader()}
 }
 
 func (o *owner) notifyRole() {

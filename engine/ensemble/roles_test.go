@@ -12,16 +12,16 @@ import (
 
 // admitting is a network that takes servers in by itself. The first founded it, as many as
 // founders.
-func admitting(t *testing.T, seed uint64, founders int) *asking {
+func admitting(t *testing.T, seed uint64, founders int) *inFlight {
 	t.Helper()
 	var voters []uint64
 	for id := 1; id <= founders; id++ {
 		voters = append(voters, uint64(id))
 	}
-	a := newAsking(t, seed, voters...)
+	a := newRequesting(t, seed, voters...)
 	a.configure = func(c *Config) {
 		c.Admit, c.Voters = true, voters
-		if id := c.Box; id > uint64(founders) {
+		if id := c.NodeID; id > uint64(founders) {
 			line := serverLine(id)
 			line.Observer = true
 			c.Learners, c.Servers.Servers = []uint64{id}, append(c.Servers.Servers, line)
@@ -31,15 +31,15 @@ func admitting(t *testing.T, seed uint64, founders int) *asking {
 }
 
 // roles are the servers by what they are to the leader: it votes, observes, or is missing.
-func (a *asking) roles() string {
+func (a *inFlight) roles() string {
 	var all []string
-	for _, m := range a.cluster(a.leader(a.t).cfg.Box).Members {
+	for _, m := range a.cluster(a.leader(a.t).cfg.NodeID).Members {
 		all = append(all, fmt.Sprint(m.Server, m.Role[:1]))
 	}
 	return strings.Join(all, " ")
 }
 
-func (a *asking) become(want string) {
+func (a *inFlight) become(want string) {
 	a.t.Helper()
 	deadline := a.s.Clock().Now().Mono + 20*time.Second
 	for got := ""; got != want; a.s.RunFor(100 * time.Millisecond) {
@@ -51,14 +51,14 @@ func (a *asking) become(want string) {
 
 // withVoterAway starts three voters and the observer 4, and stops a voter. It returns ten seconds
 // before that voter is due to be replaced.
-func withVoterAway(t *testing.T, seed uint64) (a *asking, leader *box, lost uint64) {
+func withVoterAway(t *testing.T, seed uint64) (a *inFlight, leader *node, lost uint64) {
 	t.Helper()
 	a = admitting(t, seed, 3)
 	a.begin(1, 2, 3)
 	a.begin(4)
 	a.become("1p 2p 3p 4o")
 	leader = a.leader(t)
-	lost = leader.cfg.Box%3 + 1
+	lost = leader.cfg.NodeID%3 + 1
 	a.stop(lost)
 	a.s.RunFor(leader.cfg.VoterAwayMax - 10*time.Second)
 	return a, leader, lost
@@ -74,14 +74,14 @@ func TestAVoterThatStaysAwayIsReplaced(t *testing.T) {
 	a.s.RunFor(20 * time.Second)
 	want := strings.Replace("1p 2p 3p 4p", fmt.Sprint(lost, "p"), fmt.Sprint(lost, "o"), 1)
 	a.become(want)
-	acts := a.cluster(leader.cfg.Box).Acts
+	acts := a.cluster(leader.cfg.NodeID).Acts
 	if n := len(acts); n == 0 || !strings.Contains(acts[n-1].What, fmt.Sprintf("server 4 votes instead of unreachable server %d", lost)) || leader.metrics.acts.Get() == 0 {
 		t.Errorf("the leader says that it has done %+v", acts)
 	}
 	a.begin(lost)
 	a.s.RunFor(time.Minute)
 	a.become(want)
-	a.stop(leader.cfg.Box)
+	a.stop(leader.cfg.NodeID)
 	a.put("/without-the-leader")
 	a.has(lost, "/without-the-leader")
 }
@@ -143,7 +143,7 @@ func TestVotersGrowByOneChange(t *testing.T) {
 		a.begin(1)
 		var numbers []int
 		look := func() bool {
-			if n := len(a.boxes[1].Status().Voters); !slices.Contains(numbers, n) {
+			if n := len(a.nodes[1].Status().Voters); !slices.Contains(numbers, n) {
 				numbers = append(numbers, n)
 			}
 			return numbers[len(numbers)-1] == 5

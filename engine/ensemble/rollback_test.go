@@ -19,7 +19,7 @@ import (
 // site is an ensemble of three in which only two nodes have the writes below /acknowledged, and one
 // of those two has an older copy of its files.
 type site struct {
-	*asking
+	*inFlight
 	older, intact, lagging uint64
 	copied                 string // the older copy
 	writes                 int
@@ -28,13 +28,13 @@ type site struct {
 // newSite copies the directory of the leader or of a follower, stops a third node, and then writes.
 func newSite(t *testing.T, seed uint64, olderLeads bool, writes int) *site {
 	t.Helper()
-	s := &site{asking: newAsking(t, seed, 1, 2, 3), writes: writes}
+	s := &site{inFlight: newRequesting(t, seed, 1, 2, 3), writes: writes}
 	s.limits = smallLimits()
 	s.limits.BallastBytes = 0
 	s.begin(1, 2, 3)
 	s.put("/before")
 	s.s.RunFor(3 * time.Second)
-	s.older = s.leader(t).cfg.Box
+	s.older = s.leader(t).cfg.NodeID
 	s.intact, s.lagging = s.older%3+1, (s.older+1)%3+1
 	if !olderLeads {
 		s.older, s.intact = s.intact, s.older
@@ -47,7 +47,7 @@ func newSite(t *testing.T, seed uint64, olderLeads bool, writes int) *site {
 	return s
 }
 
-func (a *asking) copyOf(id uint64) string {
+func (a *inFlight) copyOf(id uint64) string {
 	a.t.Helper()
 	to := filepath.Join(tempDir(a.t), "copy")
 	if err := os.CopyFS(to, os.DirFS(a.dirs[id])); err != nil {
@@ -75,11 +75,11 @@ func (s *site) powerCut() {
 }
 
 // run advances the time until f holds, and reopens the nodes that ask for it.
-func (a *asking) run(limit time.Duration, f func() bool) bool {
+func (a *inFlight) run(limit time.Duration, f func() bool) bool {
 	a.t.Helper()
 	for end := a.s.Clock().Now().Mono + limit; a.s.Clock().Now().Mono < end; a.s.RunFor(50 * time.Millisecond) {
-		for _, id := range slices.Sorted(maps.Keys(a.boxes)) {
-			if err := a.boxes[id].Failed(); errors.Is(err, ErrRejoin) {
+		for _, id := range slices.Sorted(maps.Keys(a.nodes)) {
+			if err := a.nodes[id].Failed(); errors.Is(err, ErrRejoin) {
 				a.stop(id)
 				a.start(id)
 			} else if err != nil {
@@ -94,15 +94,15 @@ func (a *asking) run(limit time.Duration, f func() bool) bool {
 }
 
 // serveWithin requires all running nodes to serve within the limit.
-func (a *asking) serveWithin(limit time.Duration) {
+func (a *inFlight) serveWithin(limit time.Duration) {
 	a.t.Helper()
 	all := func() bool {
-		return !slices.ContainsFunc(slices.Collect(maps.Values(a.boxes)), func(b *box) bool { return !b.Serving() })
+		return !slices.ContainsFunc(slices.Collect(maps.Values(a.nodes)), func(b *node) bool { return !b.Serving() })
 	}
 	if a.run(limit, all) {
 		return
 	}
-	for id, b := range a.boxes {
+	for id, b := range a.nodes {
 		a.t.Logf("node %d: %+v", id, b.Status())
 	}
 	a.t.Fatalf("not all nodes serve within %v", limit)
@@ -110,9 +110,9 @@ func (a *asking) serveWithin(limit time.Duration) {
 
 func (s *site) nothingIsLost() {
 	s.t.Helper()
-	for id := range s.boxes {
+	for id := range s.nodes {
 		for n := range s.writes {
-			if _, _, ok := s.boxes[id].get(fmt.Sprint("/acknowledged", n)); !ok {
+			if _, _, ok := s.nodes[id].get(fmt.Sprint("/acknowledged", n)); !ok {
 				s.t.Fatalf("node %d has lost write %d of %d", id, n, s.writes)
 			}
 		}
@@ -120,8 +120,8 @@ func (s *site) nothingIsLost() {
 }
 
 // incidents returns the incidents of a kind that a node's tree has.
-func (a *asking) incidents(id uint64, kind quorum.IncidentKind) (all quorum.Incidents) {
-	_ = a.boxes[id].View(func(t *znode.Tree, _ *Watches) {
+func (a *inFlight) incidents(id uint64, kind quorum.IncidentKind) (all quorum.Incidents) {
+	_ = a.nodes[id].View(func(t *znode.Tree, _ *Watches) {
 		data, _, _ := t.Peek(quorum.PathIncidents)
 		all = quorum.ParseIncidents(data)
 	})
@@ -168,7 +168,7 @@ func TestWaitingVotersReachEachOther(t *testing.T) {
 	s.s.RunFor(membership.DefaultVoterWait / 2)
 	for _, id := range []uint64{s.lagging, s.intact} {
 		var got Cluster
-		s.boxes[id].Cluster(func(c Cluster, _ error) { got = c })
+		s.nodes[id].Cluster(func(c Cluster, _ error) { got = c })
 		s.s.RunFor(100 * time.Millisecond)
 		if got.Leader != 0 || len(got.Members) != 3 {
 			t.Fatalf("node %d is not waiting: %+v", id, got)
@@ -204,8 +204,8 @@ func TestAVoterThatSawTheOthersEndShortensTheWait(t *testing.T) {
 		s.begin(s.lagging)
 		s.s.RunFor(5 * time.Second)
 		s.stop(s.lagging, s.intact)
-		s.boxes[s.older].Gone(s.lagging)
-		s.boxes[s.older].Gone(s.intact)
+		s.nodes[s.older].Gone(s.lagging)
+		s.nodes[s.older].Gone(s.intact)
 		s.s.RunFor(10 * time.Second)
 		s.start(s.lagging)
 		s.serveWithin(5 * time.Second)
@@ -220,7 +220,7 @@ func TestAComparingNodeDoesNotSpinOnItsCampaign(t *testing.T) {
 	s.start(s.lagging)
 	s.s.RunFor(time.Second)
 	began := s.s.Clock().Now().Mono
-	s.boxes[s.lagging].onLoop(func(o *owner) { o.elections.campaignAt = began })
+	s.nodes[s.lagging].onLoop(func(o *owner) { o.elections.campaignAt = began })
 	for range 100 {
 		s.s.Step()
 	}
@@ -242,11 +242,11 @@ func TestHealthyRestartsDoNotWait(t *testing.T) {
 	s.stop(s.older, s.intact)
 	s.start(1, 2, 3)
 	s.serveWithin(2 * time.Second)
-	s.stop(s.leader(t).cfg.Box) // directly after the restart
+	s.stop(s.leader(t).cfg.NodeID) // directly after the restart
 	s.s.RunFor(1500 * time.Millisecond)
 	s.serveWithin(time.Second)
 	s.nothingIsLost()
-	for id, b := range s.boxes {
+	for id, b := range s.nodes {
 		if _, _, ok := b.get(quorum.PathIncidents); ok || b.Status().Term >= forkTerms {
 			t.Fatalf("node %d reports an incident or a fork: %+v", id, b.Status())
 		}
@@ -258,18 +258,18 @@ func TestTwoHealthyNodesServeWithoutTheThird(t *testing.T) {
 	s.stop(s.older, s.intact)
 	s.start(s.older, s.lagging)
 	s.s.RunFor(5 * time.Second)
-	var trouble string
-	s.boxes[s.older].Cluster(func(c Cluster, _ error) { trouble = c.Trouble })
+	var problem string
+	s.nodes[s.older].Cluster(func(c Cluster, _ error) { problem = c.Problem })
 	s.s.RunFor(time.Second)
-	if want := fmt.Sprintf("compare its log with servers [%d]", s.intact); !strings.Contains(trouble, want) {
-		t.Fatalf("the wait is explained as %q", trouble)
+	if want := fmt.Sprintf("compare its log with servers [%d]", s.intact); !strings.Contains(problem, want) {
+		t.Fatalf("the wait is explained as %q", problem)
 	}
 	s.serveWithin(17 * time.Second)
 	s.start(s.intact)
 	s.serveWithin(2 * time.Second)
 	s.nothingIsLost()
 	s.s.RunFor(2 * time.Second)
-	if data, _, ok := s.boxes[s.intact].get(quorum.PathIncidents); ok {
+	if data, _, ok := s.nodes[s.intact].get(quorum.PathIncidents); ok {
 		t.Fatalf("a late node causes the incidents %s", data)
 	}
 }
@@ -302,7 +302,7 @@ func TestAKnownLossDoesNotTimeOut(t *testing.T) {
 	s.s.RunFor(time.Second)
 	s.stop(s.intact)
 	s.start(s.lagging)
-	if s.run(3*membership.DefaultVoterWait, s.boxes[s.lagging].Serving) {
+	if s.run(3*membership.DefaultVoterWait, s.nodes[s.lagging].Serving) {
 		t.Fatal("a leader was elected without the acknowledged writes")
 	}
 	s.start(s.intact)
@@ -314,14 +314,14 @@ func TestAKnownLossDoesNotTimeOut(t *testing.T) {
 // quorum without it, and could never readmit it if it gave up its log.
 func TestARolledBackNodeThatTheQuorumNeedsKeepsItsLog(t *testing.T) {
 	s := newSite(t, 7, false, 5)
-	id := s.boxes[s.older].RaftID()
+	id := s.nodes[s.older].RaftID()
 	s.stop(s.older)
 	s.dirs[s.older] = s.copied
 	s.start(s.older)
 	s.serveWithin(30 * time.Second)
 	s.s.RunFor(5 * time.Second)
 	s.nothingIsLost()
-	if got := s.incidents(s.intact, quorum.IncidentRolledBack); len(got) != 1 || s.boxes[s.older].RaftID() != id {
-		t.Fatalf("raft id %x has become %x, and the incidents are %+v", id, s.boxes[s.older].RaftID(), got)
+	if got := s.incidents(s.intact, quorum.IncidentRolledBack); len(got) != 1 || s.nodes[s.older].RaftID() != id {
+		t.Fatalf("raft id %x has become %x, and the incidents are %+v", id, s.nodes[s.older].RaftID(), got)
 	}
 }

@@ -15,7 +15,7 @@ import (
 	"cairn/engine/ensemble/znode"
 )
 
-// upperCase is a build whose rules version 2 keeps data in capitals: a box that goes on with
+// upperCase is a build whose rules version 2 keeps data in capitals: a node that goes on with
 // version 1 has another tree.
 func upperCase(t *znode.Tree, e *znode.Entry) znode.Outcome {
 	if t.Rules() >= 2 {
@@ -26,23 +26,23 @@ func upperCase(t *znode.Tree, e *znode.Entry) znode.Outcome {
 	return t.Apply(e)
 }
 
-// mixed is an ensemble of builds: rules[id] is what box id can run. Box 4 is an observer.
+// mixed is an ensemble of builds: rules[id] is what node id can run. Node 4 is an observer.
 func mixed(t *testing.T, seed uint64, rules map[uint64]uint32) *network {
 	t.Helper()
 	cryptotest.SetGlobalRandom(t, seed)
 	net := newNetwork(scheduler(seed), 1, 2, 3)
 	net.configure = func(c *Config) {
 		c.Learners = []uint64{4}
-		if c.Rules = rules[c.Box]; c.Rules >= 2 {
+		if c.Rules = rules[c.NodeID]; c.Rules >= 2 {
 			c.apply = upperCase
 		}
 		c.Build = fmt.Sprintf("build-%d", c.Rules)
 	}
 	for id := range uint64(4) {
-		net.boxes[id+1] = net.open(t, id+1, tempDir(t))
+		net.nodes[id+1] = net.open(t, id+1, tempDir(t))
 	}
 	t.Cleanup(func() {
-		for _, b := range net.boxes {
+		for _, b := range net.nodes {
 			b.close()
 		}
 	})
@@ -53,34 +53,34 @@ func mixed(t *testing.T, seed uint64, rules map[uint64]uint32) *network {
 func (n *network) allServe(t *testing.T) {
 	t.Helper()
 	if !n.s.RunUntil(60*time.Second, func() bool {
-		for _, b := range n.boxes {
+		for _, b := range n.nodes {
 			if !b.Serving() {
 				return false
 			}
 		}
 		return true
 	}) {
-		for _, b := range n.boxes {
+		for _, b := range n.nodes {
 			t.Errorf("%+v", b.Status())
 		}
 		t.Fatal("not served")
 	}
 }
 
-// replace ends a box and starts another build on its directory.
+// replace ends a node and starts another build on its directory.
 func (n *network) replace(t *testing.T, id uint64) {
 	t.Helper()
-	dir := n.boxes[id].cfg.Dir
-	n.boxes[id].close()
-	n.boxes[id] = n.open(t, id, dir)
+	dir := n.nodes[id].cfg.Dir
+	n.nodes[id].close()
+	n.nodes[id] = n.open(t, id, dir)
 }
 
-// agree waits until all boxes have applied the same and compares their trees.
+// agree waits until all nodes have applied the same and compares their trees.
 func (n *network) agree(t *testing.T, rules uint32) {
 	t.Helper()
 	same := func() bool {
 		var zxids []int64
-		for _, b := range n.boxes {
+		for _, b := range n.nodes {
 			zxids = append(zxids, b.Status().Zxid)
 		}
 		slices.Sort(zxids)
@@ -90,7 +90,7 @@ func (n *network) agree(t *testing.T, rules uint32) {
 		t.Fatal("the boxes do not apply the same")
 	}
 	digests := map[uint64]uint64{}
-	for id, b := range n.boxes {
+	for id, b := range n.nodes {
 		if got := b.Status().Rules; got != rules || b.Failed() != nil {
 			t.Fatalf("box %d: rules %d, want %d; failed: %v", id, got, rules, b.Failed())
 		}
@@ -107,13 +107,13 @@ func (n *network) agree(t *testing.T, rules uint32) {
 
 func (n *network) createOn(t *testing.T, id uint64, path, data string) {
 	t.Helper()
-	if out, err := n.write(t, n.boxes[id], op(0, create(path, data, jute.Persistent)), nil); err != nil || out.Err != jute.OK {
+	if out, err := n.write(t, n.nodes[id], op(0, create(path, data, jute.Persistent)), nil); err != nil || out.Err != jute.OK {
 		t.Fatalf("%s on box %d: %v, %v", path, id, out.Err, err)
 	}
 }
 
-// While one box, voter or observer, runs an older build, the rules stay; all trees are the same.
-// When it is replaced they rise, and what the new rules do happens on every box.
+// While one node, voter or observer, runs an older build, the rules stay; all trees are the same.
+// When it is replaced they rise, and what the new rules do happens on every node.
 func TestRulesRiseWhenEveryMemberCanRunThem(t *testing.T) {
 	for _, old := range []uint64{2, 4} {
 		for seed := uint64(1); seed <= seedCount(3); seed++ {
@@ -121,7 +121,7 @@ func TestRulesRiseWhenEveryMemberCanRunThem(t *testing.T) {
 				rules := map[uint64]uint32{1: 2, 2: 2, 3: 2, 4: 2}
 				rules[old] = 1
 				net := mixed(t, seed, rules)
-				for id := range net.boxes {
+				for id := range net.nodes {
 					net.createOn(t, id, fmt.Sprintf("/a%d", id), "data")
 				}
 				net.s.RunFor(20 * time.Second)
@@ -130,7 +130,7 @@ func TestRulesRiseWhenEveryMemberCanRunThem(t *testing.T) {
 
 				// Another leader asks anew.
 				gone := net.leader(t)
-				net.cut[gone.cfg.Box] = true
+				net.cut[gone.cfg.NodeID] = true
 				net.s.RunFor(5 * time.Second)
 				clear(net.cut)
 				net.allServe(t)
@@ -149,14 +149,14 @@ func TestRulesRiseWhenEveryMemberCanRunThem(t *testing.T) {
 				rules[old] = 3
 				net.replace(t, old)
 				net.allServe(t)
-				if !net.s.RunUntil(20*time.Second, func() bool { return net.boxes[old].Status().Rules == 2 }) {
+				if !net.s.RunUntil(20*time.Second, func() bool { return net.nodes[old].Status().Rules == 2 }) {
 					t.Fatalf("the rules stay: %+v", net.leader(t).Status())
 				}
-				for id := range net.boxes {
+				for id := range net.nodes {
 					net.createOn(t, id, fmt.Sprintf("/c%d", id), "data")
 				}
 				net.agree(t, 2)
-				if data, _, _ := net.boxes[old].get("/c1"); data != "DATA" {
+				if data, _, _ := net.nodes[old].get("/c1"); data != "DATA" {
 					t.Errorf("the new rules do not show: %q", data)
 				}
 			})
@@ -164,7 +164,7 @@ func TestRulesRiseWhenEveryMemberCanRunThem(t *testing.T) {
 	}
 }
 
-// A box that comes back as an older build, after the rules rose, stops with a word that says what
+// A node that comes back as an older build, after the rules rose, stops with a word that says what
 // to do: from its log, from its snapshot, and from the leader's snapshot. The others go on.
 func TestAnOlderBuildStops(t *testing.T) {
 	l := smallLimits()
@@ -180,15 +180,15 @@ func TestAnOlderBuildStops(t *testing.T) {
 	}
 	net.allServe(t)
 	net.agree(t, 1)
-	// Box 4 has said that it can run them; it is cut off just before they rise, and comes back as
+	// Node 4 has said that it can run them; it is cut off just before they rise, and comes back as
 	// an older build, so far behind that it is brought a snapshot before it can apply the entry.
 	net.s.RunFor(2 * time.Second)
-	if net.leader(t).cfg.Box == 3 {
+	if net.leader(t).cfg.NodeID == 3 {
 		t.Fatal("box 3 leads: what box 4 has said counts no more when it goes; the test wants another seed")
 	}
 	net.cut[4] = true
 	net.replace(t, 3)
-	if !net.s.RunUntil(3*time.Second, func() bool { return net.boxes[3].Status().Rules == 2 }) {
+	if !net.s.RunUntil(3*time.Second, func() bool { return net.nodes[3].Status().Rules == 2 }) {
 		t.Fatal("the rules stay")
 	}
 	rules[3], rules[4] = 1, 1
@@ -199,12 +199,12 @@ func TestAnOlderBuildStops(t *testing.T) {
 	net.replace(t, 4)
 	big := strings.Repeat("x", 8000)
 	for n := range 200 {
-		net.createOn(t, net.leader(t).cfg.Box, fmt.Sprintf("/n%d", n), big)
+		net.createOn(t, net.leader(t).cfg.NodeID, fmt.Sprintf("/n%d", n), big)
 	}
 	brought := net.snapshots
 	clear(net.cut)
 	net.older(t, 4)
-	if got := net.boxes[4].Status().Rules; got != 1 {
+	if got := net.nodes[4].Status().Rules; got != 1 {
 		t.Fatalf("it took over a tree under rules %d", got)
 	}
 	if net.snapshots == brought {
@@ -212,24 +212,24 @@ func TestAnOlderBuildStops(t *testing.T) {
 	}
 
 	net.s.RunFor(time.Second)
-	if net.boxes[3].Status().Snapshot.Index == 0 {
+	if net.nodes[3].Status().Snapshot.Index == 0 {
 		t.Fatal("box 3 has no snapshot: the test shows nothing")
 	}
 	for _, id := range []uint64{3, 4} {
-		cfg := net.boxes[id].cfg
-		net.boxes[id].close()
+		cfg := net.nodes[id].cfg
+		net.nodes[id].close()
 		cfg.Rules, cfg.Build = 1, "build-1"
-		if _, err := Open(cfg, net.boxes[id].deps); !errors.Is(err, ErrNewer) || !strings.Contains(err.Error(), cfg.Dir) {
+		if _, err := Open(cfg, net.nodes[id].deps); !errors.Is(err, ErrNewer) || !strings.Contains(err.Error(), cfg.Dir) {
 			t.Fatalf("box %d, from its snapshot: %v", id, err)
 		}
 	}
-	net.createOn(t, net.leader(t).cfg.Box, "/on", "")
+	net.createOn(t, net.leader(t).cfg.NodeID, "/on", "")
 }
 
-// older waits until the box has stopped because its build is too old.
+// older waits until the node has stopped because its build is too old.
 func (n *network) older(t *testing.T, id uint64) {
 	t.Helper()
-	b := n.boxes[id]
+	b := n.nodes[id]
 	if !n.s.RunUntil(20*time.Second, func() bool { return b.Failed() != nil }) {
 		t.Fatalf("box %d of an older build goes on: %+v", id, b.Status())
 	}
@@ -244,7 +244,7 @@ func TestTheWordOfASilentMemberEnds(t *testing.T) {
 	net := mixed(t, 4, rules)
 	net.s.RunFor(5 * time.Second)
 	leader := net.leader(t)
-	if leader.cfg.Box == 3 {
+	if leader.cfg.NodeID == 3 {
 		t.Fatal("another term would begin with the new build: the test shows nothing")
 	}
 	net.cut[4] = true
@@ -257,7 +257,7 @@ func TestTheWordOfASilentMemberEnds(t *testing.T) {
 	}
 	clear(net.cut)
 	net.allServe(t)
-	if !net.s.RunUntil(20*time.Second, func() bool { return net.boxes[4].Status().Rules == 2 }) {
+	if !net.s.RunUntil(20*time.Second, func() bool { return net.nodes[4].Status().Rules == 2 }) {
 		t.Fatal("the rules stay")
 	}
 	net.agree(t, 2)
@@ -273,26 +273,26 @@ func TestRulesWaitForATrial(t *testing.T) {
 		net.replace(t, 2)
 		net.allServe(t)
 		for range 50 {
-			if leader := net.leader(t).cfg.Box; (leader == 2) != leads {
+			if leader := net.leader(t).cfg.NodeID; (leader == 2) != leads {
 				net.cut[leader] = true
 				net.s.RunFor(5 * time.Second)
 				clear(net.cut)
 				net.allServe(t)
 			}
 		}
-		if leader := net.leader(t).cfg.Box; (leader == 2) != leads {
+		if leader := net.leader(t).cfg.NodeID; (leader == 2) != leads {
 			t.Fatalf("node %d leads", leader)
 		}
 		net.s.RunFor(20 * time.Second)
 		net.agree(t, 1)
 		close(net.kept[2])
-		if !net.s.RunUntil(20*time.Second, func() bool { return net.boxes[2].Status().Rules == 2 }) {
+		if !net.s.RunUntil(20*time.Second, func() bool { return net.nodes[2].Status().Rules == 2 }) {
 			t.Fatalf("the rules stay after the trial: %+v", net.leader(t).Status())
 		}
 	}
 }
 
-// A box that is alone has nobody to wait for.
+// A node that is alone has nobody to wait for.
 func TestRulesRiseAtOnceAlone(t *testing.T) {
 	b := openThreads(t, Config{Dir: tempDir(t), Rules: 2, apply: upperCase})
 	b.must(op(0, create("/a", "", jute.Persistent)))
@@ -301,7 +301,7 @@ func TestRulesRiseAtOnceAlone(t *testing.T) {
 	}
 }
 
-// The state of a box is read as it was written, and nothing else is taken for one.
+// The state of a node is read as it was written, and nothing else is taken for one.
 func TestStateFrames(t *testing.T) {
 	frame := func(term uint64, rules uint32, build string) []byte {
 		b := binary.BigEndian.AppendUint64([]byte{frameState}, term)
@@ -318,7 +318,7 @@ func TestStateFrames(t *testing.T) {
 	}
 }
 
-// Only the leader, who has asked, raises the rules: another box's entry is refused.
+// Only the leader, who has asked, raises the rules: another node's entry is refused.
 func TestRulesAreNotRaisedForOthers(t *testing.T) {
 	net := three(t, 6, limits.ZooKeeper{})
 	_, follower, _ := net.followers(t)

@@ -48,7 +48,7 @@ type salvager struct {
 	cause   error
 	salvage *raftlog.Salvage // nil if other nodes' entries cannot repair the log
 
-	asking   bool
+	inFlight bool
 	round    []uint64 // servers still to be asked before the next backoff
 	received []byte   // the data received so far from the server being asked
 	nextAt   time.Duration
@@ -59,7 +59,7 @@ type salvager struct {
 // openSalvaging returns a salvager, which repairs a corrupt log with the help of other servers. If
 // there is no other server, it returns an error that tells the operator what to do.
 func (e *Ensemble) openSalvaging(corrupt *corruptLog, disk *membership.Disk) (*salvager, error) {
-	if e.deps.Ask == nil || !disk.HasOthers(e.cfg.Box, e.cfg.Servers) {
+	if e.deps.Request == nil || !disk.HasOthers(e.cfg.NodeID, e.cfg.Servers) {
 		return nil, fmt.Errorf("%w; no other node has a copy. Restore the data directory from a file backup, or move %s away and "+
 			"run `cairn restore` with a cairn backup; in that case the node starts without its topics", corrupt, e.cfg.Dir)
 	}
@@ -83,10 +83,10 @@ func (s *salvager) describe(state damage.State, detail string) damage.Report {
 	return r
 }
 
-// ask polls the next server, if a poll is due. It asks whether that server is the leader and, if
+// poll polls the next server, if a poll is due. It asks whether that server is the leader and, if
 // entries can repair the corrupt log, for the missing entries.
-func (s *salvager) ask() {
-	if s.asking || s.now.Mono < s.nextAt {
+func (s *salvager) poll() {
+	if s.inFlight || s.now.Mono < s.nextAt {
 		return
 	}
 	if len(s.round) == 0 {
@@ -97,19 +97,19 @@ func (s *salvager) ask() {
 		first, _ := s.salvage.Missing()
 		want = &membership.EntriesRequest{Index: first.Index, Term: first.Term, Skip: len(s.received)}
 	}
-	s.asking = true
+	s.inFlight = true
 	e := s.e
-	e.deps.Ask(s.round[0], s.members.SalvageQuestion(want), func(b []byte, err error) {
-		e.onLoop(func(o *owner) { o.do(s.answered(b, err)) })
+	e.deps.Request(s.round[0], s.members.SalvageRequest(want), func(b []byte, err error) {
+		e.onLoop(func(o *owner) { o.do(s.onResponse(b, err)) })
 	})
 }
 
-func (s *salvager) answered(b []byte, err error) membership.Action {
-	s.asking = false
+func (s *salvager) onResponse(b []byte, err error) membership.Action {
+	s.inFlight = false
 	server := s.round[0]
-	var a membership.Answer
+	var a membership.Response
 	if err != nil || json.Unmarshal(b, &a) != nil {
-		a = membership.Answer{}
+		a = membership.Response{}
 	}
 	if s.take(server, &a) {
 		if _, missing := s.salvage.Missing(); missing {
@@ -141,7 +141,7 @@ func (s *salvager) answered(b []byte, err error) membership.Action {
 
 // take consumes the log entries that another server sent to repair this node's log, and reports
 // whether they were usable.
-func (s *salvager) take(server uint64, a *membership.Answer) bool {
+func (s *salvager) take(server uint64, a *membership.Response) bool {
 	total := len(s.received) + len(a.Entries)
 	if s.salvage == nil || len(a.Entries) == 0 || a.Ensemble != s.members.Ensemble() || total > a.EntriesBytes || a.EntriesBytes > 2*MessageBytesMax(s.e.cfg.Limits) {
 		return false

@@ -20,7 +20,7 @@ type sessions struct {
 	writes *writes
 	reads  *reads
 
-	keep      *keeper.Keeper
+	keep      *reaper.Reaper
 	nextKeep  time.Duration // when to check for expired sessions and znodes next
 	nextTouch time.Duration // when to send the next activity report to the leader
 	resend    bool          // an activity report may have been lost
@@ -47,13 +47,13 @@ type attachment struct {
 	timeoutMs int32
 	// touched is the time of the last activity in monotonic nanoseconds, or 0 if there was none
 	// since the last report.
-	touched atomic.Int64
-	told    time.Duration // last activity time reported to the leader; raft loop only
-	// The asked field is the request id of the session's last submitted write, and the applied
+	touched  atomic.Int64
+	reported time.Duration // last activity time reported to the leader; raft loop only
+	// The requested field is the request id of the session's last submitted write, and the applied
 	// field is the request id of its last applied write. Only the raft loop uses them.
-	asked   uint64
-	applied uint64
-	local   bool // a local session, which this node expires
+	requested uint64
+	applied   uint64
+	local     bool // a local session, which this node expires
 }
 
 // attach assigns a session to a connection, and closes the session's previous connection. The
@@ -100,25 +100,25 @@ func (s *sessions) reattach(m *message) {
 		// The session is not in this node's tree, but it may just have been created through another
 		// node. So catch up with a read index and look again. This applies to the leader too,
 		// because the followers can commit an entry before the leader has flushed it.
-		ask := *m
-		ask.ok = true
-		s.catchingUp = append(s.catchingUp, &ask)
+		request := *m
+		request.ok = true
+		s.catchingUp = append(s.catchingUp, &request)
 		s.reads.add(func(_ uint64, err error) {
-			i := slices.Index(s.catchingUp, &ask)
+			i := slices.Index(s.catchingUp, &request)
 			if i < 0 {
 				return // rejectCatchingUp has responded
 			}
 			s.catchingUp = slices.Delete(s.catchingUp, i, i+1)
 			if err != nil {
-				ask.grant(Grant{}, err)
+				request.grant(Grant{}, err)
 				return
 			}
-			s.reattach(&ask)
+			s.reattach(&request)
 		})
 		s.again = true
 		return
 	}
-	if !open || session.IsBox() || !s.e.tree.CheckPassword(m.session, []byte(m.password)) {
+	if !open || session.IsNode() || !s.e.tree.CheckPassword(m.session, []byte(m.password)) {
 		m.grant(Grant{}, fmt.Errorf("session 0x%x: %w", m.session, ErrSessionExpired))
 		return
 	}
@@ -126,7 +126,7 @@ func (s *sessions) reattach(m *message) {
 		m.grant(Grant{}, fmt.Errorf("session 0x%x is about to expire: %w", m.session, ErrSessionExpired))
 		return
 	}
-	if busy := s.fence(m.session); session.Box == s.e.cfg.Box && s.raft.Ready && session.TimeoutMs == m.timeoutMs && !busy && !s.isolated() {
+	if busy := s.fence(m.session); session.NodeID == s.e.cfg.NodeID && s.raft.Ready && session.TimeoutMs == m.timeoutMs && !busy && !s.isolated() {
 		s.e.mu.Lock()
 		defer s.e.mu.Unlock()
 		s.keepSession(session)
@@ -136,23 +136,23 @@ func (s *sessions) reattach(m *message) {
 	move := znode.Entry{Kind: znode.KindMoveSession, Session: m.session, TimeoutMs: m.timeoutMs}
 	extras := *m.extras
 	// Copy m, because it is valid only during this step.
-	ask := message{kind: msgReattach, ok: m.ok, extras: &extras}
-	if ask.began == 0 {
-		ask.began = s.now.Mono
+	request := message{kind: msgReattach, ok: m.ok, extras: &extras}
+	if request.began == 0 {
+		request.began = s.now.Mono
 	}
 	s.writes.internal(move, func(out Applied, err error) {
-		if errors.Is(err, ErrUncertain) && !s.over && s.now.Mono-ask.began < s.e.extend(forwardWaitMax) {
-			s.moveAgain(&ask)
+		if errors.Is(err, ErrUncertain) && !s.over && s.now.Mono-request.began < s.e.extend(forwardWaitMax) {
+			s.moveAgain(&request)
 			return
 		}
 		if err == nil && out.Err != 0 {
-			err = fmt.Errorf("session 0x%x: %w", ask.session, ErrSessionExpired)
+			err = fmt.Errorf("session 0x%x: %w", request.session, ErrSessionExpired)
 		}
 		if err != nil {
-			ask.grant(Grant{}, err)
+			request.grant(Grant{}, err)
 			return
 		}
-		s.granted(&ask)
+		s.granted(&request)
 	})
 }
 
@@ -166,7 +166,7 @@ func (s *sessions) fence(session int64) bool {
 		return false
 	}
 	a.refused = true
-	return a.asked > a.applied
+	return a.requested > a.applied
 }
 
 // moveAgainAfter is the delay before a session move is retried.
@@ -247,7 +247,7 @@ func (s *sessions) changed(entry *znode.Entry, outcome *znode.Outcome, p *propos
 		s.opened(outcome.Session)
 	case znode.KindMoveSession:
 		s.opened(entry.Session)
-		if a := s.e.attached[entry.Session]; a != nil && entry.Box != s.e.cfg.Box && outcome.Err == jute.OK {
+		if a := s.e.attached[entry.Session]; a != nil && entry.NodeID != s.e.cfg.NodeID && outcome.Err == jute.OK {
 			delete(s.e.attached, entry.Session)
 			s.e.dismiss(a, entry.Session)
 		}

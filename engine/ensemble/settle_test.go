@@ -13,7 +13,7 @@ import (
 )
 
 // reconfigAt sends a reconfig request to one server, and waits for the response.
-func (a *asking) reconfigAt(b *box, joining, leaving string) (code jute.Code) {
+func (a *inFlight) reconfigAt(b *node, joining, leaving string) (code jute.Code) {
 	a.t.Helper()
 	responded := false
 	b.Reconfigure(jute.ReconfigRequest{Joining: joining, Leaving: leaving, CurConfigID: -1}, func(out Applied, err error) {
@@ -30,7 +30,7 @@ func voterLine(id uint64) string { return fmt.Sprintf("server.%d=%s", id, server
 // An operator who has added a third voter may stop one of the other two.
 func TestAReconfigRespondsAfterThePromotion(t *testing.T) {
 	for seed := range seedCount(32) {
-		a := newAsking(t, 2600+seed, 1, 2)
+		a := newRequesting(t, 2600+seed, 1, 2)
 		a.begin(1, 2)
 		if seed/2%2 == 0 {
 			a.observe(3)
@@ -39,9 +39,9 @@ func TestAReconfigRespondsAfterThePromotion(t *testing.T) {
 			a.start(3)
 		}
 		a.s.RunFor(time.Second)
-		asked := a.boxes[1+seed%2]
-		if code := a.reconfigAt(asked, voterLine(3), ""); code != jute.OK || !slices.Contains(asked.Status().Voters, 3) {
-			t.Fatalf("seed %d: the response is %v, and the voters are %v", 2600+seed, code, asked.Status().Voters)
+		requested := a.nodes[1+seed%2]
+		if code := a.reconfigAt(requested, voterLine(3), ""); code != jute.OK || !slices.Contains(requested.Status().Voters, 3) {
+			t.Fatalf("seed %d: the response is %v, and the voters are %v", 2600+seed, code, requested.Status().Voters)
 		}
 		a.stop(2 - seed%2)
 		a.put("/after")
@@ -50,14 +50,14 @@ func TestAReconfigRespondsAfterThePromotion(t *testing.T) {
 
 func TestAReconfigDoesNotWaitLongForAnOfflineVoter(t *testing.T) {
 	for id := uint64(1); id <= 2; id++ {
-		a := newAsking(t, 2640, 1, 2)
+		a := newRequesting(t, 2640, 1, 2)
 		a.begin(1, 2)
 		a.s.RunFor(time.Second)
 		limit, began := 200*time.Millisecond, a.s.Clock().Now().Mono
-		if a.boxes[id] != a.leader(t) {
+		if a.nodes[id] != a.leader(t) {
 			limit += promotionMax
 		}
-		code := a.reconfigAt(a.boxes[id], voterLine(3), "")
+		code := a.reconfigAt(a.nodes[id], voterLine(3), "")
 		if took := a.s.Clock().Now().Mono - began; code != jute.OK || took > limit {
 			t.Errorf("server %d responded with %v after %v, want OK within %v", id, code, took, limit)
 		}
@@ -67,7 +67,7 @@ func TestAReconfigDoesNotWaitLongForAnOfflineVoter(t *testing.T) {
 // The operator stops a server once its removal has succeeded, so the removal must not succeed while
 // the quorum still needs that server.
 func TestARemovalDoesNotCountOnAnUnpromotedVoter(t *testing.T) {
-	a := newAsking(t, 2650, 1, 2)
+	a := newRequesting(t, 2650, 1, 2)
 	a.begin(1, 2)
 	a.mute, a.hold = 3, true // server 3 responds to heartbeats, but cannot catch up
 	a.start(3)
@@ -75,7 +75,7 @@ func TestARemovalDoesNotCountOnAnUnpromotedVoter(t *testing.T) {
 	a.place(3, false)
 	a.s.RunFor(time.Second)
 	leader := a.leader(t)
-	other := 3 - leader.cfg.Box
+	other := 3 - leader.cfg.NodeID
 	if code := a.reconfigAt(leader, "", fmt.Sprint(other)); code != jute.ReconfigInProgress {
 		t.Fatalf("the removal of server %d returned %v, and the voters are %v", other, code, leader.Status().Voters)
 	}
@@ -89,7 +89,7 @@ func TestARemovalDoesNotCountOnAnUnpromotedVoter(t *testing.T) {
 // During a leadership transfer, raft silently drops its own proposal to leave a joint configuration.
 // Here the transfer fails, and no client writes afterwards.
 func TestAJointConfigurationEndsAfterAFailedTransfer(t *testing.T) {
-	a := newAsking(t, 2660, 1, 2, 3)
+	a := newRequesting(t, 2660, 1, 2, 3)
 	a.begin(1, 2, 3)
 	a.observe(4)
 	a.observe(5)
@@ -118,7 +118,7 @@ func TestAJointConfigurationEndsAfterAFailedTransfer(t *testing.T) {
 
 // The response to a heartbeat can depose the leader before its successor's vote request arrives.
 func TestAResigningLeaderDoesNotCampaignAgainstItsSuccessor(t *testing.T) {
-	a := newAsking(t, 2660, 1, 2, 3)
+	a := newRequesting(t, 2660, 1, 2, 3)
 	a.begin(1, 2, 3)
 	a.s.RunFor(5 * time.Second)
 	leader, campaigned, deposed := a.leader(t), false, false
@@ -127,7 +127,7 @@ func TestAResigningLeaderDoesNotCampaignAgainstItsSuccessor(t *testing.T) {
 		if message[0] != frameRaft || proto.Unmarshal(message[1:], m) != nil {
 			return false
 		}
-		campaigned = campaigned || from == leader.cfg.Box && m.GetType() == pb.MsgPreVote
+		campaigned = campaigned || from == leader.cfg.NodeID && m.GetType() == pb.MsgPreVote
 		return m.GetType() == pb.MsgVote
 	}
 	leader.Resign(func() {})

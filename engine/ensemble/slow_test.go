@@ -17,9 +17,9 @@ import (
 
 // slowDown extends the timeouts of all nodes to their maximum, by pausing the leader for just less than
 // each election timeout.
-func (n *network) slowDown(leader *box) {
+func (n *network) slowDown(leader *node) {
 	for i := range doublingsMax {
-		n.stall(leader.cfg.Box, 400*time.Millisecond<<i)
+		n.stall(leader.cfg.NodeID, 400*time.Millisecond<<i)
 		n.s.RunFor(time.Second)
 	}
 }
@@ -53,14 +53,14 @@ func TestVerySlowNodesElectALeader(t *testing.T) {
 	for seed := uint64(1); seed <= seedCount(6); seed++ {
 		net := three(t, seed, limits.ZooKeeper{})
 		net.late = func() time.Duration { return time.Duration(700+net.s.Rand().IntN(200)) * time.Millisecond }
-		net.cut[net.leader(t).cfg.Box] = true
+		net.cut[net.leader(t).cfg.NodeID] = true
 		net.s.RunFor(5 * time.Second)
 		clear(net.cut)
 		net.s.RunFor(40 * time.Second)
 		missing := 0
 		for range 180 {
 			net.s.RunFor(time.Second)
-			if !net.boxes[1].Serving() || !net.boxes[2].Serving() {
+			if !net.nodes[1].Serving() || !net.nodes[2].Serving() {
 				missing++
 			}
 		}
@@ -77,13 +77,13 @@ func TestFollowersServeWhileEachLeaderFreezes(t *testing.T) {
 		net := three(t, seed, limits.ZooKeeper{})
 		for round := range 10 {
 			leader, a, b := net.followers(t)
-			net.processes[leader.cfg.Box].Pause(true)
+			net.processes[leader.cfg.NodeID].Pause(true)
 			serving := func() bool { return a.Serving() && b.Serving() }
 			net.s.RunUntil(5*time.Second, func() bool { return !serving() || a.Status().Role == "leader" || b.Status().Role == "leader" })
 			if net.s.RunFor(100 * time.Millisecond); !serving() {
 				t.Fatalf("seed %d: a follower disconnected its clients in round %d", seed, round)
 			}
-			net.processes[leader.cfg.Box].Pause(false)
+			net.processes[leader.cfg.NodeID].Pause(false)
 			net.s.RunFor(200 * time.Millisecond)
 		}
 	}
@@ -102,7 +102,7 @@ func TestVerySlowNodesDisconnectTheirClientsInTime(t *testing.T) {
 		if !follower.Serving() || !net.claimsQuorum(t, leader, other) {
 			t.Fatalf("seed %d: before the partition: %+v, %+v", seed, leader.Status(), follower.Status())
 		}
-		net.cut[leader.cfg.Box], net.cut[follower.cfg.Box] = true, true
+		net.cut[leader.cfg.NodeID], net.cut[follower.cfg.NodeID] = true, true
 		limit, grace := leader.cfg.partitionedMax(), time.Duration(grant.TimeoutMs)*time.Millisecond/3
 		if net.s.RunFor(limit); net.claimsQuorum(t, leader, other) {
 			t.Errorf("seed %d: the leader still claims a quorum", seed)
@@ -124,11 +124,11 @@ func TestVerySlowNodesDisconnectTheirClientsInTime(t *testing.T) {
 }
 
 // claimsQuorum reports whether b presents itself as the leader to a node that repairs its log.
-func (n *network) claimsQuorum(t *testing.T, b, requester *box) bool {
+func (n *network) claimsQuorum(t *testing.T, b, requester *node) bool {
 	t.Helper()
-	var response membership.Answer
-	done, id := false, requester.cfg.Box
-	b.Answer(id, fmt.Appendf(nil, `{"server": %d, "disk": "d", "raft": %d}`, id, requester.RaftID()), func(encoded []byte) {
+	var response membership.Response
+	done, id := false, requester.cfg.NodeID
+	b.HandleRequest(id, fmt.Appendf(nil, `{"server": %d, "disk": "d", "raft": %d}`, id, requester.RaftID()), func(encoded []byte) {
 		done = json.Unmarshal(encoded, &response) == nil
 	})
 	n.until(t, "a membership request", &done)
@@ -155,11 +155,11 @@ func TestStarvedNodesKeepOneLeader(t *testing.T) {
 			pause()
 		}
 		net.s.RunFor(time.Minute)
-		term := net.boxes[1].Status().Term
+		term := net.nodes[1].Status().Term
 		check := func(seconds int) {
 			for range seconds {
 				net.s.RunFor(time.Second)
-				for _, b := range net.boxes {
+				for _, b := range net.nodes {
 					if s := b.Status(); !s.Serving || s.Term != term {
 						t.Fatalf("seed %d: starved: %v, factor %d, want term %d: %+v", seed, starved, b.TimeoutFactor(), term, s)
 					}
@@ -169,7 +169,7 @@ func TestStarvedNodesKeepOneLeader(t *testing.T) {
 		check(180)
 		starved = false
 		check(int(slowFor/time.Second) + 5)
-		for id, b := range net.boxes {
+		for id, b := range net.nodes {
 			if factor := b.TimeoutFactor(); factor != 1 {
 				t.Errorf("seed %d: node %d keeps the factor %d", seed, id, factor)
 			}
@@ -185,7 +185,7 @@ func TestASlowLeaderSendsFrequentHeartbeats(t *testing.T) {
 	net.slowDown(leader)
 	heartbeats := 0
 	net.loses = func(_, to uint64, message []byte) bool {
-		if m := (&pb.Message{}); to == follower.cfg.Box && message[0] == frameRaft && proto.Unmarshal(message[1:], m) == nil && m.GetType() == pb.MsgHeartbeat {
+		if m := (&pb.Message{}); to == follower.cfg.NodeID && message[0] == frameRaft && proto.Unmarshal(message[1:], m) == nil && m.GetType() == pb.MsgHeartbeat {
 			heartbeats++
 		}
 		return false
@@ -202,10 +202,10 @@ func TestRegistrationsLastLongerWhileNodesAreSlow(t *testing.T) {
 		leader, follower, other := net.followers(t)
 		net.slowDown(leader)
 		net.s.RunFor(c.calm + time.Second)
-		net.cut[follower.cfg.Box] = true
+		net.cut[follower.cfg.NodeID] = true
 		early := c.want * 3 / 4
 		net.s.RunFor(early)
-		if took := early + net.goes(t, other, follower.cfg.Box); (took - c.want).Abs() > c.want/8 {
+		if took := early + net.goes(t, other, follower.cfg.NodeID); (took - c.want).Abs() > c.want/8 {
 			t.Errorf("%v after the slowness, a silent node stayed registered for %v, want %v", c.calm, took, c.want)
 		}
 	}
@@ -218,14 +218,14 @@ func TestAPausedLeaderKeepsRegistrations(t *testing.T) {
 		net := three(t, seed, limits.ZooKeeper{})
 		net.registered(t)
 		leader, down, follower := net.followers(t)
-		net.cut[down.cfg.Box] = true
-		net.goes(t, follower, down.cfg.Box)
+		net.cut[down.cfg.NodeID] = true
+		net.goes(t, follower, down.cfg.NodeID)
 		net.s.RunFor(time.Duration(seed) * 37 * time.Millisecond)
-		net.processes[follower.cfg.Box].Pause(true)
-		net.stall(leader.cfg.Box, 2*nodeLease)
-		net.processes[follower.cfg.Box].Pause(false)
+		net.processes[follower.cfg.NodeID].Pause(true)
+		net.stall(leader.cfg.NodeID, 2*nodeLease)
+		net.processes[follower.cfg.NodeID].Pause(false)
 		net.s.RunFor(2 * nodeLease)
-		if _, _, ok := leader.get(boxPath(follower.cfg.Box)); !ok {
+		if _, _, ok := leader.get(nodePath(follower.cfg.NodeID)); !ok {
 			t.Errorf("seed %d: the follower's registration has expired", seed)
 		}
 	}
@@ -236,7 +236,7 @@ func TestAPausedLeaderKeepsRegistrations(t *testing.T) {
 func TestAResumedFollowerIsNotFlooded(t *testing.T) {
 	net := three(t, 5, limits.ZooKeeper{})
 	leader, follower, _ := net.followers(t)
-	id := follower.cfg.Box
+	id := follower.cfg.NodeID
 	var responses [][]byte
 	net.loses = func(from, to uint64, message []byte) bool {
 		m := &pb.Message{}

@@ -45,7 +45,7 @@ type diskSpace struct {
 	checkAt  time.Duration
 	proposed int64 // bytes proposed since the last check
 	space    Space
-	told     bool          // low space has been logged
+	logged   bool          // low space has been logged
 	retryAt  time.Duration // when to retry a flush that failed on a full disk, or 0
 	// waitsSince is when the log became blocked. It is valid while retryAt is set.
 	waitsSince time.Duration
@@ -106,19 +106,19 @@ func (w *writes) refreshSpace() {
 	}
 	r.space = space
 	switch short := space.Short(); {
-	case short && !r.told:
+	case short && !r.logged:
 		log.Error("the disk is nearly full, so large ZooKeeper writes are rejected; delete znodes or topics, or free up disk space",
 			"directory", w.e.cfg.Dir, "free_bytes", space.Free, "needed_bytes", space.Needed+space.Lacks)
-	case !short && r.told:
+	case !short && r.logged:
 		log.Info("disk space is available again; accepting all ZooKeeper writes", "directory", w.e.cfg.Dir, "free_bytes", space.Free)
 	}
-	r.told = space.Short()
+	r.logged = space.Short()
 }
 
 // awaitSpace reports whether a log flush failed because the disk is full. If so, it schedules a
 // retry, and makes the raft responses that waited for the failed flush wait for the retry.
 func (o *owner) awaitSpace(err error) bool {
-	if !errors.Is(err, raftlog.ErrNoRoom) {
+	if !errors.Is(err, raftlog.ErrNoSpace) {
 		if o.disk.device.retryAt != 0 && err == nil {
 			o.disk.device.retryAt = 0
 			o.e.logWaits.Store(false)
@@ -154,7 +154,7 @@ func (o *owner) yieldWhileFull() {
 	o.e.leftBehind.Store(true)
 	if o.e.serving.Load() {
 		o.e.deps.Observer.Log.Error("disconnecting clients: the disk is full, and this node has fallen behind the ensemble", "directory", o.e.cfg.Dir)
-		o.stopServing(errors.Join(ErrNoQuorum, raftlog.ErrNoRoom))
+		o.stopServing(errors.Join(ErrNoQuorum, raftlog.ErrNoSpace))
 	}
 }
 

@@ -75,19 +75,19 @@ func TestWithAFullDeviceTheEnsembleGoesOn(t *testing.T) {
 }
 
 // A log that has no room at all waits, and what was asked meanwhile comes to pass as soon as there
-// is room, on a box that is alone and does nothing else.
+// is room, on a node that is alone and does nothing else.
 func TestALogWithoutRoomGoesOnByItself(t *testing.T) {
 	smalldisk.Run(t, 4<<20, func(dir string) {
 		cfg := Config{Dir: filepath.Join(dir, "ensemble"), Limits: limits.Derive(0).ZooKeeper}
 		cfg.Limits.BallastBytes = 0
 		b := openThreads(t, cfg)
 		stuff(t, filepath.Join(dir, "others"))
-		answered := make(chan error, 1)
+		responded := make(chan error, 1)
 		go func() {
 			for i := 0; ; i++ { // internal writes, which are never refused
 				_, err := b.do(op(0, create(fmt.Sprint("/n", i), strings.Repeat("x", 10<<10), jute.Persistent)), nil)
 				if b.Failed() != nil || err != nil || i == 100 {
-					answered <- err
+					responded <- err
 					return
 				}
 			}
@@ -103,7 +103,7 @@ func TestALogWithoutRoomGoesOnByItself(t *testing.T) {
 			t.Fatal(err)
 		}
 		select {
-		case err := <-answered:
+		case err := <-responded:
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -113,7 +113,7 @@ func TestALogWithoutRoomGoesOnByItself(t *testing.T) {
 	})
 }
 
-// A box that starts where nothing at all is free waits, and serves as soon as there is room.
+// A node that starts where nothing at all is free waits, and serves as soon as there is room.
 func TestAStartWithoutRoomGoesOnByItself(t *testing.T) {
 	smalldisk.Run(t, 4<<20, func(dir string) {
 		cfg := Config{Dir: filepath.Join(dir, "ensemble"), Limits: limits.Derive(0).ZooKeeper}

@@ -27,9 +27,9 @@ func TestALeaderWithoutRoomLetsAnotherLead(t *testing.T) {
 			if id > 1 {
 				at = tempDir(t)
 			}
-			net.boxes[id] = net.open(t, id, at)
+			net.nodes[id] = net.open(t, id, at)
 		}
-		full := net.boxes[1]
+		full := net.nodes[1]
 		for i := 0; net.leader(t) != full; i++ {
 			if i == 50 {
 				t.Fatal("the box with the small disk never leads")
@@ -46,7 +46,7 @@ func TestALeaderWithoutRoomLetsAnotherLead(t *testing.T) {
 			net.s.RunFor(20 * time.Millisecond)
 		}
 		for i := range 2 * net.limits.ProposalsMax { // more than the leader would hold
-			if took := net.resumed(t, net.boxes[2], fmt.Sprint("/small", i)); took > 3*time.Second {
+			if took := net.resumed(t, net.nodes[2], fmt.Sprint("/small", i)); took > 3*time.Second {
 				t.Fatalf("write %d was acknowledged after %v", i, took)
 			}
 		}
@@ -62,7 +62,7 @@ func TestALeaderWithoutRoomLetsAnotherLead(t *testing.T) {
 		if _, _, ok := full.get("/small1"); !ok {
 			t.Error("it serves, and lacks what was written meanwhile")
 		}
-		for _, b := range net.boxes {
+		for _, b := range net.nodes {
 			b.close()
 		}
 	})

@@ -12,7 +12,7 @@ import (
 // Status is the ensemble's state as of the raft loop's last step. The four-letter words, the admin
 // server and `cairn doctor` show it.
 type Status struct {
-	Box     uint64
+	NodeID  uint64
 	Role    string // leader, follower, candidate
 	Leader  uint64 // the leader's node id, or 0 if unknown
 	Term    uint64
@@ -99,7 +99,7 @@ func (o *owner) publish() {
 		return
 	}
 	s := &Status{
-		Box: o.e.cfg.Box, Role: roleName(o.elections.role), Leader: o.raft.Leader(), Term: o.term, Applied: o.applied, Zxid: t.Zxid(),
+		NodeID: o.e.cfg.NodeID, Role: roleName(o.elections.role), Leader: o.raft.Leader(), Term: o.term, Applied: o.applied, Zxid: t.Zxid(),
 		Rules: t.Rules(), Several: len(o.e.cfg.Servers.Servers) > 0 || !o.raft.Alone(), LeadsSince: o.leadsSince(), Voters: membership.Servers(o.raft.Conf.Voters), Learners: membership.Servers(o.raft.Conf.Learners), Serving: o.e.serving.Load(), ReadOnly: o.e.readOnly.Load(), Differs: o.diverged(), Failed: o.e.Failed(),
 		Nodes: t.NodeCount(), Ephemerals: t.EphemeralsCount(), Containers: t.ContainersCount(), TTLs: t.TTLCount(),
 		Sessions: t.SessionCount(), DataSize: t.DataSize(), TreeBytes: t.Bytes(), TreeBytesMax: o.e.cfg.Limits.TreeBytesMax,

@@ -26,7 +26,7 @@ type supplier struct {
 // requested log entries to the response. It reads the log on a background goroutine.
 func (e *Ensemble) supply(want membership.EntriesRequest, response []byte, reply func([]byte)) {
 	e.deps.Runtime.Spawn("supply", func() {
-		var a membership.Answer
+		var a membership.Response
 		if json.Unmarshal(response, &a) != nil {
 			return
 		}

@@ -57,5 +57,5 @@ type stampedTree struct {
 	ms int64
 }
 
-// TimeMs implements keeper.Tree.
+// TimeMs implements reaper.Tree.
 func (t stampedTree) TimeMs() int64 { return t.ms }

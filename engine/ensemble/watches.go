@@ -67,12 +67,12 @@ type Watches struct {
 	fired    uint64
 	counts   WatchCounts // for both tables; Connections is filled in by Counts
 
-	told map[Outbox]struct{} // connections already notified of the current change
+	notified map[Outbox]struct{} // connections already notified of the current change
 }
 
 func newWatches(limit, limitEach int) *Watches {
 	w := &Watches{
-		watchers: make(map[Outbox]map[string]struct{}), told: make(map[Outbox]struct{}), max: limit, maxEach: limitEach,
+		watchers: make(map[Outbox]map[string]struct{}), notified: make(map[Outbox]struct{}), max: limit, maxEach: limitEach,
 	}
 	w.data = table{paths: make(map[string]map[Outbox]modes), other: &w.child, counts: &w.counts}
 	w.child = table{paths: make(map[string]map[Outbox]modes), other: &w.data, counts: &w.counts}
@@ -275,13 +275,13 @@ func (w *Watches) fire(c *znode.Change) int {
 	case jute.EventNodeChildrenChanged:
 		w.trigger(&w.child, event, c.ACL)
 	}
-	told := len(w.told)
-	if told > 1024 {
+	reported := len(w.notified)
+	if reported > 1024 {
 		// Replace a large map, because clearing a map costs time proportional to its peak size.
-		w.told = make(map[Outbox]struct{})
+		w.notified = make(map[Outbox]struct{})
 	}
-	clear(w.told)
-	return told
+	clear(w.notified)
+	return reported
 }
 
 // trigger fires the watches in table t that are set on the event's path, and the recursive watches
@@ -293,7 +293,7 @@ func (w *Watches) trigger(t *table, e Event, acl []jute.ACL) {
 			t.set(e.Path, outs, out, m&^oneShot)
 			w.disown(out, e.Path)
 		}
-		w.tell(out, e, acl)
+		w.notify(out, e, acl)
 	}
 	for path := e.Path; t.recursive > 0 && path != "/"; {
 		path = path[:max(strings.LastIndexByte(path, '/'), 1)]
@@ -302,19 +302,19 @@ func (w *Watches) trigger(t *table, e Event, acl []jute.ACL) {
 		}
 		for out, m := range t.paths[path] {
 			if m&recursive != 0 {
-				w.tell(out, e, acl)
+				w.notify(out, e, acl)
 			}
 		}
 	}
 }
 
-// tell queues an event, unless the connection was already notified of this change or is not
+// notify queues an event, unless the connection was already notified of this change or is not
 // authorized to read the znode.
-func (w *Watches) tell(out Outbox, e Event, acl []jute.ACL) {
-	if _, ok := w.told[out]; ok {
+func (w *Watches) notify(out Outbox, e Event, acl []jute.ACL) {
+	if _, ok := w.notified[out]; ok {
 		return
 	}
-	w.told[out] = struct{}{}
+	w.notified[out] = struct{}{}
 	w.deliver(out, e, acl)
 }
 

@@ -52,13 +52,13 @@ func (s *watchScript) events() string {
 		names = append(names, name)
 	}
 	slices.Sort(names)
-	var said []string
+	var reported []string
 	for _, name := range names {
-		if told := s.conns[name].take(); told != "" {
-			said = append(said, name+": "+told)
+		if output := s.conns[name].take(); output != "" {
+			reported = append(reported, name+": "+output)
 		}
 	}
-	return strings.Join(said, "; ")
+	return strings.Join(reported, "; ")
 }
 
 var kinds = map[string]WatchKind{"data": WatchData, "children": WatchChildren, "persistent": WatchPersistent, "recursive": WatchRecursive}

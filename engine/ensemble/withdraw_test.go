@@ -15,11 +15,11 @@ func TestAWithdrawnLeaderIsReplacedAndReturns(t *testing.T) {
 		stalled, other, _ := n.followers(t)
 		client := &outbox{}
 		session := n.openSession(t, stalled, client)
-		registered := func(b *box) bool { _, _, ok := b.get(boxPath(stalled.cfg.Box)); return ok }
+		registered := func(b *node) bool { _, _, ok := b.get(nodePath(stalled.cfg.NodeID)); return ok }
 
 		stalled.Participate(SessionOnly)
 		n.s.RunFor(300 * time.Millisecond) // less than an election timeout
-		if leader := other.Status().Leader; leader == 0 || leader == stalled.cfg.Box || !errors.Is(client.death(), errStalled) {
+		if leader := other.Status().Leader; leader == 0 || leader == stalled.cfg.NodeID || !errors.Is(client.death(), errStalled) {
 			t.Fatalf("seed %d: leader %d, client closed by %v", seed, leader, client.death())
 		}
 		if err := n.moveSession(t, other, session, &outbox{}); err != nil {

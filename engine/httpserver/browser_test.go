@@ -1,4 +1,4 @@
-package console
+package httpserver
 
 import (
 	"log/slog"
@@ -27,7 +27,7 @@ func requestWith(method, host, headers string) *http.Request {
 func statusWithoutUsers(s *Section, h http.Handler, r *http.Request) int {
 	g := newGuard(&Config{
 		HostNames: func() []string { return []string{"Node-1", "proxy.example.com", "*.edge.example.com"} },
-		Door:      door.Config{Log: slog.New(slog.DiscardHandler)},
+		Listener:  listen.Config{Log: slog.New(slog.DiscardHandler)},
 	})
 	w := httptest.NewRecorder()
 	g.protect(s, h).ServeHTTP(w, r)

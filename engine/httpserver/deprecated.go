@@ -1,4 +1,4 @@
-package console
+package httpserver
 
 import (
 	"log/slog"
@@ -11,9 +11,9 @@ import (
 // listener.
 //
 // Deprecated: use [Open], which supports authentication and TLS.
-func Serve(listener net.Listener, sections []Section) *Console {
+func Serve(listener net.Listener, sections []Section) *Server {
 	// Open fails only if Listen does.
-	c, _ := Open(Config{Sections: sections, Door: door.Config{
+	c, _ := Open(Config{Sections: sections, Listener: listen.Config{
 		Address: listener.Addr().String(),
 		Listen:  func(string, string) (net.Listener, error) { return listener, nil },
 		Log:     slog.New(slog.DiscardHandler),

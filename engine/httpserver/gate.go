@@ -1,4 +1,4 @@
-package console
+package httpserver
 
 import (
 	"net/http"
@@ -16,17 +16,17 @@ type Router interface{ Handler(Gate) http.Handler }
 
 // Claim is what the caller of a Gate knows about a client, besides the request's headers.
 type Claim struct {
-	Name, Password string         // from a login form; if set, they replace Basic authentication
-	Session        *access.Client // the user of a valid session cookie, or nil
-	Rescue         bool           // Session has proved the join secret, and is an admin although it is no user
-	Proxied        bool           // the client is not local, even if the connection uses loopback
+	Name, Password string       // from a login form; if set, they replace Basic authentication
+	Session        *auth.Client // the user of a valid session cookie, or nil
+	Rescue         bool         // Session has proved the join secret, and is an admin although it is no user
+	Proxied        bool         // the client is not local, even if the connection uses loopback
 }
 
 // Login is a client that a Gate has admitted.
 type Login struct {
-	// User is nil for an anonymous client, and on the Unix socket, where Role is access.Admin.
-	User      *access.Client
-	Role      access.Role
+	// User is nil for an anonymous client, and on the Unix socket, where Role is auth.Admin.
+	User      *auth.Client
+	Role      auth.Role
 	Encrypted bool
 	Certified bool // User has authenticated with a client certificate
 }

@@ -1,4 +1,4 @@
-package console
+package httpserver
 
 import (
 	"crypto/tls"
@@ -17,8 +17,8 @@ func TestLongURLGetsACompleteResponse(t *testing.T) {
 	t.Parallel()
 	own, roots := certificate(t)
 	c, err := Open(Config{
-		Door: door.Config{Address: "127.0.0.1:0", Listen: net.Listen, Log: slog.New(slog.DiscardHandler)},
-		TLS:  func() *tls.Config { return &tls.Config{Certificates: []tls.Certificate{own}} },
+		Listener: listen.Config{Address: "127.0.0.1:0", Listen: net.Listen, Log: slog.New(slog.DiscardHandler)},
+		TLS:      func() *tls.Config { return &tls.Config{Certificates: []tls.Certificate{own}} },
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -1,4 +1,4 @@
-package console
+package httpserver
 
 import (
 	"context"
@@ -32,7 +32,7 @@ const (
 type guard struct {
 	*Config
 	began    time.Time
-	logLimit observe.Seldom
+	logLimit observe.LogLimiter
 }
 
 func newGuard(cfg *Config) *guard {
@@ -73,7 +73,7 @@ type roleKey struct{}
 // IsAdmin reports whether a request came through the Unix socket, or from an authenticated user
 // with the admin role. It is false for the anonymous clients of a cluster without users, and on
 // routes for Everybody, which authenticate no client.
-func IsAdmin(r *http.Request) bool { return r.Context().Value(roleKey{}) == access.Admin }
+func IsAdmin(r *http.Request) bool { return r.Context().Value(roleKey{}) == auth.Admin }
 
 // admit implements Gate.
 func (g *guard) admit(s *Section, r *http.Request, claim Claim) (Login, *Refusal) {
@@ -94,11 +94,11 @@ func (g *guard) authorize(s *Section, r *http.Request, claim Claim) (Login, *Ref
 	switch local := from.IsLoopback() && !claim.Proxied; {
 	case g.Trusted:
 		r.RemoteAddr = "127.0.0.1:0" // handlers treat the client as local
-		return Login{Role: access.Admin}, nil
+		return Login{Role: auth.Admin}, nil
 	case g.AdminByKey != nil && over != nil && g.AdminByKey(over, r.URL.Path):
-		return Login{Role: access.Admin}, nil
+		return Login{Role: auth.Admin}, nil
 	case claim.Rescue && (over != nil || from.IsLoopback()):
-		return Login{User: claim.Session, Role: access.Admin}, nil
+		return Login{User: claim.Session, Role: auth.Admin}, nil
 	case g.Passwords == nil || !g.Passwords.Needed() && (local || !g.Closed) && (g.LoginRequired == nil || !g.LoginRequired()):
 		if s.Here != "" && !local {
 			return Login{}, &Refusal{http.StatusForbidden, s.Here}
@@ -117,22 +117,22 @@ func (g *guard) authorize(s *Section, r *http.Request, claim Claim) (Login, *Ref
 		return Login{}, no
 	}
 	role := g.Passwords.RoleOf(who)
-	if role != access.Admin && (role != access.Viewer || s.For != Viewers) && s.For != Users {
+	if role != auth.Admin && (role != auth.Viewer || s.For != Viewers) && s.For != Users {
 		return Login{}, &Refusal{http.StatusForbidden, fmt.Sprintf("user %s may not do this: it requires the role %s", who.Name, s.For)}
 	}
 	return Login{User: &who, Role: role, Certified: certified}, nil
 }
 
 // authenticate identifies the client by its certificate, or else by the claim's password or session.
-func (g *guard) authenticate(r *http.Request, from netip.Addr, claim Claim, byCertificate bool) (access.Client, *Refusal) {
+func (g *guard) authenticate(r *http.Request, from netip.Addr, claim Claim, byCertificate bool) (auth.Client, *Refusal) {
 	over := secured(r.Context())
 	if over == nil && !from.IsLoopback() {
 		// A remote client is using plain HTTP. Do not respond with 401, because the client would
 		// then send its password in plaintext.
 		if g.TLS != nil {
-			return access.Client{}, &Refusal{http.StatusForbidden, "this needs a login, and plain HTTP would expose the password on the network: use https://, or pass --user and --ca to cairn's commands"}
+			return auth.Client{}, &Refusal{http.StatusForbidden, "this needs a login, and plain HTTP would expose the password on the network: use https://, or pass --user and --ca to cairn's commands"}
 		}
-		return access.Client{}, &Refusal{http.StatusForbidden, "this needs a login, which this port accepts only from the node's own machine: run the command there"}
+		return auth.Client{}, &Refusal{http.StatusForbidden, "this needs a login, which this port accepts only from the node's own machine: run the command there"}
 	}
 	switch {
 	case claim.Name == "" && claim.Session != nil:
@@ -141,19 +141,19 @@ func (g *guard) authenticate(r *http.Request, from netip.Addr, claim Claim, byCe
 		if over != nil && g.Certificate != nil {
 			switch who, err := g.Certificate(over.ConnectionState()); {
 			case err != nil:
-				return access.Client{}, &Refusal{http.StatusUnauthorized, "this needs a login, and the login by certificate failed: " + err.Error()}
+				return auth.Client{}, &Refusal{http.StatusUnauthorized, "this needs a login, and the login by certificate failed: " + err.Error()}
 			case who != nil:
 				return *who, nil
 			}
 		}
-		return access.Client{}, &Refusal{http.StatusUnauthorized, "this needs a login: pass --user to the cairn command. If the node's machine has a shell, you can also run the command there as the node's user, as root or as a member of the group cairn, with --data DIRECTORY instead of an address, so that it uses the Unix socket"}
+		return auth.Client{}, &Refusal{http.StatusUnauthorized, "this needs a login: pass --user to the cairn command. If the node's machine has a shell, you can also run the command there as the node's user, as root or as a member of the group cairn, with --data DIRECTORY instead of an address, so that it uses the Unix socket"}
 	}
 	return g.checkPassword(r, from, claim)
 }
 
 // checkPassword checks the claim's password within the node's budget for logins. A cached password
 // takes a turn too: a quicker response would confirm a guess before the guess is counted.
-func (g *guard) checkPassword(r *http.Request, from netip.Addr, claim Claim) (who access.Client, _ *Refusal) {
+func (g *guard) checkPassword(r *http.Request, from netip.Addr, claim Claim) (who auth.Client, _ *Refusal) {
 	var began time.Time
 	var err error
 	budget := loginOf(r.Context().Value(connectionKey{}))
@@ -171,9 +171,9 @@ func (g *guard) checkPassword(r *http.Request, from netip.Addr, claim Claim) (wh
 		g.Refused()
 	}
 	if times, due := g.logLimit.Due("login", time.Since(g.began)); due {
-		g.Door.Log.Warn("HTTP login refused", "remote", r.RemoteAddr, "reason", err, "times", times)
+		g.Listener.Log.Warn("HTTP login refused", "remote", r.RemoteAddr, "reason", err, "times", times)
 	}
-	if errors.Is(err, access.ErrGuessed) {
+	if errors.Is(err, auth.ErrGuessed) {
 		time.Sleep(throttledDelay - time.Since(began))
 		return who, &Refusal{http.StatusTooManyRequests, "too many wrong passwords from this address: try again in a few seconds"}
 	}
@@ -183,9 +183,9 @@ func (g *guard) checkPassword(r *http.Request, from netip.Addr, claim Claim) (wh
 // String returns the role that the audience requires.
 func (a Audience) String() string {
 	if a == Viewers {
-		return string(access.Viewer) + " or " + string(access.Admin)
+		return string(auth.Viewer) + " or " + string(auth.Admin)
 	}
-	return string(access.Admin)
+	return string(auth.Admin)
 }
 
 // basicAuth removes the Basic credentials from a request and returns them. It keeps other

@@ -1,4 +1,4 @@
-package console
+package httpserver
 
 import (
 	"context"
@@ -23,15 +23,15 @@ import (
 	"cairn/platform/listen"
 )
 
-func users(t *testing.T, roles map[string]access.Role) *access.Passwords {
+func users(t *testing.T, roles map[string]auth.Role) *auth.Passwords {
 	t.Helper()
-	u := access.New(&access.Memory{})
+	u := auth.New(&auth.Memory{})
 	for name, role := range roles {
 		if err := u.Create(t.Context(), name, "correct horse", role, false); err != nil {
 			t.Fatal(err)
 		}
 	}
-	return access.NewPasswords(u, func() time.Duration { return 0 })
+	return auth.NewPasswords(u, func() time.Duration { return 0 })
 }
 
 // Who may have what, with users and without.
@@ -41,10 +41,10 @@ func TestWhoMayAsk(t *testing.T) {
 	sections := map[string]Section{
 		"public": {Handler: ok, For: Everybody}, "mine": {Handler: ok, For: Users}, "read": {Handler: ok, For: Viewers}, "write": {Handler: ok}, "here": {Handler: ok, Here: "only here"},
 	}
-	with := users(t, map[string]access.Role{"root": access.Admin, "eve": access.Viewer, "anna": access.NoRole})
+	with := users(t, map[string]auth.Role{"root": auth.Admin, "eve": auth.Viewer, "anna": auth.NoRole})
 	const near, far, farTLS = "127.0.0.1:5", "10.0.0.2:5", "10.0.0.2:443"
 	for _, c := range []struct {
-		passwords *access.Passwords
+		passwords *auth.Passwords
 		from, as  string
 		want      string // the status of each section
 		closed    bool
@@ -68,7 +68,7 @@ func TestWhoMayAsk(t *testing.T) {
 		{with, "@", "root", "public 200 mine 403 read 403 write 403 here 403", false},
 	} {
 		refused := 0
-		g := newGuard(&Config{Passwords: c.passwords, Closed: c.closed, Refused: func() { refused++ }, Door: door.Config{Log: slog.New(slog.DiscardHandler)}})
+		g := newGuard(&Config{Passwords: c.passwords, Closed: c.closed, Refused: func() { refused++ }, Listener: listen.Config{Log: slog.New(slog.DiscardHandler)}})
 		var got []string
 		for _, name := range []string{"public", "mine", "read", "write", "here"} {
 			s := sections[name]
@@ -84,8 +84,8 @@ func TestWhoMayAsk(t *testing.T) {
 			w := httptest.NewRecorder()
 			g.protect(&s, s.Handler).ServeHTTP(w, r)
 			got = append(got, fmt.Sprint(name, " ", w.Code))
-			if asks := w.Header().Get("WWW-Authenticate") != ""; asks != (w.Code == http.StatusUnauthorized) {
-				t.Errorf("%v: %d, asks for a password: %v", c, w.Code, asks)
+			if requests := w.Header().Get("WWW-Authenticate") != ""; requests != (w.Code == http.StatusUnauthorized) {
+				t.Errorf("%v: %d, asks for a password: %v", c, w.Code, requests)
 			}
 			if w.Code == http.StatusOK && c.passwords == with && name != "public" && w.Body.String() != "ip" {
 				t.Errorf("%v: the handler is given %q", c, w.Body)
@@ -103,7 +103,7 @@ func TestWhoMayAsk(t *testing.T) {
 // A page of another site cannot use the password that a browser remembers.
 func TestPagesOfOtherSites(t *testing.T) {
 	t.Parallel()
-	g := newGuard(&Config{Passwords: users(t, map[string]access.Role{"root": access.Admin}), Door: door.Config{Log: slog.New(slog.DiscardHandler)}})
+	g := newGuard(&Config{Passwords: users(t, map[string]auth.Role{"root": auth.Admin}), Listener: listen.Config{Log: slog.New(slog.DiscardHandler)}})
 	for site, want := range map[string]int{"": 200, "same-origin": 200, "cross-site": 403} {
 		r := httptest.NewRequest(http.MethodPost, "http://localhost/", nil)
 		r.RemoteAddr = "127.0.0.1:5"
@@ -145,7 +145,7 @@ func TestHTTPAndHTTPSOnOnePort(t *testing.T) {
 	own, roots := certificate(t)
 	var off atomic.Bool
 	c, err := Open(Config{
-		Door: door.Config{Address: "127.0.0.1:0", Listen: net.Listen, Log: slog.New(slog.DiscardHandler)},
+		Listener: listen.Config{Address: "127.0.0.1:0", Listen: net.Listen, Log: slog.New(slog.DiscardHandler)},
 		Sections: []Section{{Path: "/", Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			_, _ = fmt.Fprint(w, secured(r.Context()) != nil)
 		})}},

@@ -1,4 +1,4 @@
-package console
+package httpserver
 
 import (
 	"context"
@@ -54,8 +54,8 @@ func (c *sniffConn) Read(b []byte) (int, error) {
 	}
 	config := c.tls
 	c.tls = nil
-	if cfg := config(); b[0] == door.TLSFirst && cfg != nil {
-		c.records = sockio.NewRecords(door.Unread(c.Conn, b[0]))
+	if cfg := config(); b[0] == listen.TLSFirst && cfg != nil {
+		c.records = sockio.NewRecords(listen.Unread(c.Conn, b[0]))
 		ctx, cancel := context.WithTimeout(admission.NewContext(context.Background(), loginOf(c)), requestTime)
 		defer cancel()
 		s, err := admission.Handshake(ctx, c.records, cfg)
@@ -84,7 +84,7 @@ func (c *sniffConn) CloseWrite() error {
 	if s := c.secure.Load(); s != nil {
 		return s.CloseWrite()
 	}
-	return door.CloseWrite(c.Conn)
+	return listen.CloseWrite(c.Conn)
 }
 
 // Close implements io.Closer.

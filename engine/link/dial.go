@@ -84,7 +84,7 @@ var errSlow = errors.New("connected, but the handshake timed out")
 
 // dial opens a connection and sends this node's hello (the handshake message).
 func (l *Link) dial(ctx context.Context, id laneID, address string, p timeoutStep) (net.Conn, error) {
-	h := hello{protocol: id.protocol, kind: id.kind, from: l.cfg.Box, to: id.to, process: l.process, cluster: l.cfg.Cluster, ensemble: l.ensembleNow()}
+	h := hello{protocol: id.protocol, kind: id.kind, from: l.cfg.NodeID, to: id.to, process: l.process, cluster: l.cfg.Cluster, ensemble: l.ensembleNow()}
 	secure := l.onlyKeys()
 	c, err := l.greet(ctx, address, h, secure, p)
 	switch {
@@ -160,12 +160,12 @@ func (l *Link) handshake(c net.Conn, at target, h hello, secure bool) (_ net.Con
 			return nil, err
 		}
 	}
-	var answer [1]byte
+	var response [1]byte
 	if _, err = c.Write(h.append(nil)); err == nil {
-		_, err = io.ReadFull(c, answer[:])
+		_, err = io.ReadFull(c, response[:])
 	}
-	if err == nil && verdict(answer[0]) != verdictOK {
-		err = verdict(answer[0])
+	if err == nil && verdict(response[0]) != verdictOK {
+		err = verdict(response[0])
 	}
 	if secure { // in TLS 1.3, a rejected client key shows only at the first read
 		err = l.noteRejection(h.to, err)
@@ -173,7 +173,7 @@ func (l *Link) handshake(c net.Conn, at target, h hello, secure bool) (_ net.Con
 	return c, err
 }
 
-// dialDedicated dials a separate connection for one call of Ask, Stream or Open. It tries each of
+// dialDedicated dials a separate connection for one call of Request, Stream or Open. It tries each of
 // the node's addresses once, with the timeouts connectTimeout and handshakeTimeout.
 func (l *Link) dialDedicated(id laneID) (net.Conn, error) {
 	l.mu.Lock()
@@ -197,16 +197,16 @@ func (l *Link) dialDedicated(id laneID) (net.Conn, error) {
 // messages were dropped meanwhile. It returns nil if the lane (the send queue to the peer) is
 // closed.
 func (w *lane) reach() net.Conn {
-	wait, slow, said := redialMin, 0, map[string]bool{}
+	wait, slow, logged := redialMin, 0, map[string]bool{}
 	lostAt := time.Now()
 	for failed := 0; w.ctx.Err() == nil; failed++ {
 		began := time.Now()
 		addresses := w.candidates()
-		turn := failed % len(addresses)
-		c, err := w.l.dial(w.ctx, w.id, addresses[turn], stepAfter(failed, slow))
+		index := failed % len(addresses)
+		c, err := w.l.dial(w.ctx, w.id, addresses[index], stepAfter(failed, slow))
 		if err == nil {
 			w.probes = probes{pace: time.Since(began)}
-			if turn > 0 {
+			if index > 0 {
 				w.move()
 			}
 			return c
@@ -217,14 +217,14 @@ func (w *lane) reach() net.Conn {
 		// There are several connections to each peer, and all fail for the same reason. So log the
 		// failure only for one of them, the connection for urgent raft messages.
 		speaks := w.id.protocol == Raft && w.id.kind == kindUrgent
-		if what := addresses[turn] + reason(err); speaks && !said[what] && w.ctx.Err() == nil && !errors.Is(err, verdictUnnamed) {
-			said[what] = true
-			w.l.deps.Observer.Log.Info("cannot connect to another node", "box", w.id.to, "address", addresses[turn], "error", err)
+		if what := addresses[index] + reason(err); speaks && !logged[what] && w.ctx.Err() == nil && !errors.Is(err, verdictUnnamed) {
+			logged[what] = true
+			w.l.deps.Observer.Log.Info("cannot connect to another node", "box", w.id.to, "address", addresses[index], "error", err)
 		}
 		if speaks && failed >= fastAttempts && time.Since(lostAt) >= w.l.extend(idleMax) {
 			w.l.AbortPipes(w.id.to)
 		}
-		if turn < len(addresses)-1 {
+		if index < len(addresses)-1 {
 			continue // try the next address without a backoff
 		}
 		w.pause(w.l.extend(wait) - time.Since(began)) // the attempt's duration counts toward the backoff

@@ -20,23 +20,23 @@ func greetedOn(l *Link) (n int) {
 	return n
 }
 
-// Boxes of two ensembles exchange nothing but questions about who belongs where, whatever they
+// Nodes of two ensembles exchange nothing but questions about who belongs where, whatever they
 // believe about each other's addresses.
 func TestEnsemblesDoNotMix(t *testing.T) {
-	roomA := &room{}
-	a, b := begin(t, testConfig(1), roomA), begin(t, testConfig(2), &room{})
-	a.Handle(Broker, roomA)
-	a.peers, b.peers = Peers{2: {b.Door().Address().String()}}, Peers{1: {a.Door().Address().String()}}
+	spaceA := &space{}
+	a, b := begin(t, testConfig(1), spaceA), begin(t, testConfig(2), &space{})
+	a.Handle(Broker, spaceA)
+	a.peers, b.peers = Peers{2: {b.Listener().Address().String()}}, Peers{1: {a.Listener().Address().String()}}
 	a.Start()
 	b.Start()
 	up(t, b, 1)
 	a.SetEnsemble("one")
 	b.Send(Raft, 1, []byte("before"), false) // a connection from before goes on while one of the two knows no id
-	eventually(t, "the message comes", func() bool { return roomA.see(func(r *room) bool { return len(r.got) == 1 }) })
+	eventually(t, "the message comes", func() bool { return spaceA.see(func(r *space) bool { return len(r.got) == 1 }) })
 	b.SetEnsemble("two")
 	_ = b.Close()
-	b = begin(t, testConfig(2), &room{})
-	b.peers = Peers{1: {a.Door().Address().String()}}
+	b = begin(t, testConfig(2), &space{})
+	b.peers = Peers{1: {a.Listener().Address().String()}}
 	b.SetEnsemble("two")
 	b.Start()
 	if _, err := b.Open(Raft, 1); !errors.Is(err, verdictEnsemble) {
@@ -45,23 +45,23 @@ func TestEnsemblesDoNotMix(t *testing.T) {
 	if err := b.Stream(Raft, 1, nil, 0, io.LimitReader(nil, 0)); !errors.Is(err, verdictEnsemble) {
 		t.Fatalf("a stream of another ensemble: %v", err)
 	}
-	if answer, err := b.Ask(Raft, 1, []byte("who is there")); err != nil || len(answer) == 0 {
-		t.Fatalf("a question: %q, %v", answer, err)
+	if response, err := b.Request(Raft, 1, []byte("who is there")); err != nil || len(response) == 0 {
+		t.Fatalf("a question: %q, %v", response, err)
 	}
-	if answer, err := b.Ask(Broker, 1, []byte("delete the topic")); !errors.Is(err, verdictEnsemble) {
-		t.Fatalf("a question to the broker of another ensemble: %q, %v", answer, err)
+	if response, err := b.Request(Broker, 1, []byte("delete the topic")); !errors.Is(err, verdictEnsemble) {
+		t.Fatalf("a question to the broker of another ensemble: %q, %v", response, err)
 	}
 	b.SetEnsemble("one")
 	up(t, b, 1)
 	b.Send(Raft, 1, []byte("after"), false)
 	eventually(t, "the message comes", func() bool {
-		return roomA.see(func(r *room) bool { return len(r.got) == 2 && r.got[1] == "2:after" })
+		return spaceA.see(func(r *space) bool { return len(r.got) == 2 && r.got[1] == "2:after" })
 	})
 	a.SetEnsemble("three") // both have an id now, and they differ
 	eventually(t, "the connections end", func() bool { return greetedOn(a) == 0 })
 }
 
-// A box that knows its ensemble takes nothing from one that does not, and the other way round: that
+// A node that knows its ensemble takes nothing from one that does not, and the other way round: that
 // one asks first.
 func TestABoxWithoutAnEnsembleAsksFirst(t *testing.T) {
 	l, _ := alone(t)
@@ -110,24 +110,24 @@ func TestAnOlderBuildIsGreeted(t *testing.T) {
 			_ = c.Close()
 		}
 	}()
-	l := begin(t, testConfig(1), &room{})
+	l := begin(t, testConfig(1), &space{})
 	l.peers = Peers{2: {old.Addr().String()}}
 	l.SetEnsemble("one")
 	l.Start()
 	up(t, l, 2)
 }
 
-// Whoever connects and says nothing takes no place from the boxes of the cluster.
+// Whoever connects and says nothing takes no place from the nodes of the cluster.
 func TestSilentStrangersKeepNobodyOut(t *testing.T) {
-	roomA := &room{}
-	a := begin(t, testConfig(1), roomA)
+	spaceA := &space{}
+	a := begin(t, testConfig(1), spaceA)
 	a.peers = Peers{2: {"127.0.0.1:1"}}
 	a.Start()
 	stop := make(chan struct{})
-	address := a.Door().Address().String()
+	address := a.Listener().Address().String()
 	ended := make(chan struct{})
-	const strangers = 256
-	for range strangers {
+	const unauthenticated = 256
+	for range unauthenticated {
 		go func() {
 			defer func() { ended <- struct{}{} }()
 			for {
@@ -147,7 +147,7 @@ func TestSilentStrangersKeepNobodyOut(t *testing.T) {
 	defer func() {
 		close(stop)
 		_ = a.Close()
-		for range strangers {
+		for range unauthenticated {
 			<-ended
 		}
 	}()
@@ -156,13 +156,13 @@ func TestSilentStrangersKeepNobodyOut(t *testing.T) {
 		defer a.mu.Unlock()
 		return len(a.incoming) >= unidentifiedMax
 	})
-	b := begin(t, testConfig(2), &room{})
-	b.peers = Peers{1: {a.Door().Address().String()}}
+	b := begin(t, testConfig(2), &space{})
+	b.peers = Peers{1: {a.Listener().Address().String()}}
 	b.Start()
 	up(t, b, 1)
 	eventually(t, "a message of a member comes through", func() bool {
 		b.Send(Raft, 1, []byte("x"), true)
-		return roomA.see(func(r *room) bool { return len(r.got) > 0 })
+		return spaceA.see(func(r *space) bool { return len(r.got) > 0 })
 	})
 	lastHost := func() (turns uint64) {
 		a.mu.Lock()
@@ -172,7 +172,7 @@ func TestSilentStrangersKeepNobodyOut(t *testing.T) {
 			if !in.greeted {
 				silent++
 			}
-			turns = max(turns, in.guest.Turn)
+			turns = max(turns, in.accepted.Sequence)
 		}
 		if silent > 2*unidentifiedMax { // those that had to go are ending
 			t.Errorf("%d connections of strangers", silent)
@@ -181,7 +181,7 @@ func TestSilentStrangersKeepNobodyOut(t *testing.T) {
 	}
 	before := lastHost()
 	eventually(t, "many more strangers come", func() bool { return lastHost() > before+4*unidentifiedMax || t.Failed() })
-	if roomA.see(func(r *room) bool { return r.gone > 0 }) {
+	if spaceA.see(func(r *space) bool { return r.gone > 0 }) {
 		t.Error("a member had to go for them")
 	}
 }

@@ -8,13 +8,13 @@ import (
 	"time"
 )
 
-// slowRoom is the handler of an ensemble that has extended its timeouts.
-type slowRoom struct {
-	room
+// slowSpace is the handler of an ensemble that has extended its timeouts.
+type slowSpace struct {
+	space
 	factor int
 }
 
-func (r *slowRoom) TimeoutFactor() int { return r.factor }
+func (r *slowSpace) TimeoutFactor() int { return r.factor }
 
 func TestTimeoutsGrowWithThoseOfTheEnsemble(t *testing.T) {
 	for _, c := range []struct {
@@ -34,7 +34,7 @@ func TestTimeoutsGrowWithThoseOfTheEnsemble(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			handler := &slowRoom{factor: c.factor}
+			handler := &slowSpace{factor: c.factor}
 			l.Handle(Raft, handler)
 			lasts := func(what string, want time.Duration, wait func(silent net.Conn)) {
 				conn, _ := net.Pipe()

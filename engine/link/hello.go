@@ -28,17 +28,17 @@ import (
 //     a heartbeat, which the receiver acknowledges with one byte.
 //   - Stream (Link.Stream): a header in the format of a message, an 8-byte size and the payload.
 //     The receiver responds with one byte, which is 0 if it accepted the whole stream.
-//   - Request (Link.Ask): one message in each direction, after which the connection is closed.
+//   - Request (Link.Request): one message in each direction, after which the connection is closed.
 //   - Pipe (Link.Open): any bytes that the protocol's handlers exchange.
 
 const (
-	helloMagic    = "CAIRNLNK"
-	helloVersion  = 4
-	helloUnnamed  = 3 // the older version, which has no ensemble id
-	helloBytes    = 8 + 1 + 1 + 1 + 8 + 8 + 8 + 1
-	clusterMax    = 255
-	answerProbe   = 0xA5
-	answerRefused = 1 // the handler rejected the stream
+	helloMagic      = "CAIRNLNK"
+	helloVersion    = 4
+	helloUnnamed    = 3 // the older version, which has no ensemble id
+	helloBytes      = 8 + 1 + 1 + 1 + 8 + 8 + 8 + 1
+	clusterMax      = 255
+	responseProbe   = 0xA5
+	responseRefused = 1 // the handler rejected the stream
 )
 
 // kind is the type of a connection.
@@ -48,7 +48,7 @@ const (
 	kindBulk kind = iota
 	kindUrgent
 	kindStream
-	kindAsk
+	kindRequest
 	kindPipe
 	kinds
 )

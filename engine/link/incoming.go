@@ -19,10 +19,10 @@ import (
 
 // incoming is a connection that another node has opened.
 type incoming struct {
-	conn  net.Conn // the raw connection; used for closing
-	talk  net.Conn // used for reads and writes: conn, or TLS on top of conn
-	guest *door.Guest
-	done  chan struct{} // closed when the connection's reader has returned
+	conn     net.Conn // the raw connection; used for closing
+	talk     net.Conn // used for reads and writes: conn, or TLS on top of conn
+	accepted *listen.Conn
+	done     chan struct{} // closed when the connection's reader has returned
 	// key is the key with which the node authenticated; nil without TLS.
 	key *identity.Public
 	// joins is true if the other end is a machine that wants to join the cluster and has
@@ -50,8 +50,8 @@ type incoming struct {
 }
 
 // take serves an accepted connection until it ends.
-func (l *Link) take(g *door.Guest) {
-	in := &incoming{conn: g.Conn, talk: g.Conn, guest: g, done: make(chan struct{})}
+func (l *Link) take(g *listen.Conn) {
+	in := &incoming{conn: g.Conn, talk: g.Conn, accepted: g, done: make(chan struct{})}
 	l.mu.Lock()
 	closed := l.closed
 	if !closed {
@@ -75,7 +75,7 @@ func (l *Link) forget(in *incoming) {
 // serve performs the handshake and then dispatches on the connection's kind.
 func (l *Link) serve(in *incoming) {
 	_ = in.conn.SetDeadline(time.Now().Add(l.helloMax()))
-	said, err := l.listen(in)
+	logged, err := l.listen(in)
 	if err != nil {
 		l.refuse(in, err)
 		return
@@ -85,7 +85,7 @@ func (l *Link) serve(in *incoming) {
 		return
 	}
 	c := in.talk
-	h, err := readHello(said)
+	h, err := readHello(logged)
 	if _, rejected := errors.AsType[verdict](err); err != nil && !rejected && !errors.Is(err, errWrongProtocol) {
 		// Send no verdict: after verdictVersion, the peer would retry with the hello of an older release.
 		l.refuse(in, fmt.Errorf("read the handshake: %w", err))
@@ -103,7 +103,7 @@ func (l *Link) serve(in *incoming) {
 	case kindStream:
 		l.serveStream(c, h)
 		return
-	case kindAsk:
+	case kindRequest:
 		l.serveRequest(c, h)
 		return
 	case kindPipe:
@@ -146,7 +146,7 @@ func (l *Link) shouldLog(from uint64, why verdict) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	now := time.Now()
-	if said, ok := l.refusals[refusal{from, why}]; l.closed || ok && now.Sub(said) < refusalPause {
+	if logged, ok := l.refusals[refusal{from, why}]; l.closed || ok && now.Sub(logged) < refusalPause {
 		return false
 	}
 	if len(l.refusals) >= refusalsMax {
@@ -176,11 +176,11 @@ func (l *Link) admit(in *incoming, h hello, err error) verdict {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if v = l.checkHello(in, h, err); v == verdictOK && !h.isPublic() {
-		if !in.guest.Known() {
+		if !in.accepted.Known() {
 			return verdictUnknown
 		}
 		in.greeted, in.from, in.by, in.ensemble = true, h.from, h.process, h.ensemble
-		if in.key != nil && !in.guest.From.IsLoopback() {
+		if in.key != nil && !in.accepted.From.IsLoopback() {
 			l.lastHost[h.from], _, _ = net.SplitHostPort(in.conn.RemoteAddr().String()) // keeps the zone of a link-local address
 		}
 	}
@@ -188,10 +188,10 @@ func (l *Link) admit(in *incoming, h hello, err error) verdict {
 }
 
 // isPublic reports whether any node may open this kind of connection, even a node that is not a
-// peer or belongs to another ensemble. Only requests (Link.Ask) of the Raft protocol are public,
+// peer or belongs to another ensemble. Only requests (Link.Request) of the Raft protocol are public,
 // because the ensemble, which handles them, checks membership itself. Requests of the Broker
 // protocol are restricted to peers because they can create and delete topics.
-func (h hello) isPublic() bool { return h.kind == kindAsk && h.protocol == Raft }
+func (h hello) isPublic() bool { return h.kind == kindRequest && h.protocol == Raft }
 
 // checkHello decides whether to accept a connection, given its hello (the handshake message). The
 // caller holds mu.
@@ -199,7 +199,7 @@ func (l *Link) checkHello(in *incoming, h hello, err error) verdict {
 	switch {
 	case err != nil:
 		return verdictVersion
-	case h.to != l.cfg.Box || h.from == l.cfg.Box:
+	case h.to != l.cfg.NodeID || h.from == l.cfg.NodeID:
 		return verdictWrongNode
 	case h.cluster != l.cfg.Cluster:
 		return verdictCluster
@@ -241,9 +241,9 @@ func (in *incoming) alive(now time.Duration, peers int) bool {
 
 // hasDuplicate reports whether a different live process is connected under the same node id. If so,
 // one of the two machines has a copy of the other's disk. The caller holds mu.
-func (l *Link) hasDuplicate(box, process uint64) bool {
+func (l *Link) hasDuplicate(nodeID, process uint64) bool {
 	for _, other := range l.incoming {
-		if other.greeted && other.from == box && other.by != process && other.id.kind == kindUrgent &&
+		if other.greeted && other.from == nodeID && other.by != process && other.id.kind == kindUrgent &&
 			other.alive(time.Since(l.began), len(l.peers)) {
 			return true
 		}
@@ -259,14 +259,14 @@ func (l *Link) supersede(in *incoming, h hello) bool {
 	var older []*incoming
 	l.mu.Lock()
 	id := laneID{h.from, h.protocol, h.kind}
-	if len(l.peers[h.from]) == 0 || l.newestTurn[id] > in.guest.Turn {
+	if len(l.peers[h.from]) == 0 || l.newestSequence[id] > in.accepted.Sequence {
 		l.mu.Unlock()
 		return false
 	}
-	l.newestTurn[id] = in.guest.Turn
+	l.newestSequence[id] = in.accepted.Sequence
 	in.id, in.process = id, h.process
 	for _, other := range l.incoming {
-		if other.guest.Turn < in.guest.Turn && other.id == in.id {
+		if other.accepted.Sequence < in.accepted.Sequence && other.id == in.id {
 			other.replaced = other.process == in.process
 			older = append(older, other)
 		}
@@ -296,7 +296,7 @@ func (l *Link) serveMessages(in *incoming, h hello, handler Handler) error {
 		in.lastRead.Store(int64(time.Since(l.began)))
 		if b == nil {
 			_ = c.SetWriteDeadline(time.Now().Add(l.extend(idleMax)))
-			if _, err := c.Write([]byte{answerProbe}); err != nil {
+			if _, err := c.Write([]byte{responseProbe}); err != nil {
 				return err
 			}
 			continue

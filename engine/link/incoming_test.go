@@ -25,7 +25,7 @@ func TestARejectedHelloIsLoggedWithItsCause(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			logged, deps := make(lines, 10), testDeps()
 			deps.Observer = observe.New(slog.New(slog.NewTextHandler(logged, &slog.HandlerOptions{Level: slog.LevelWarn})))
-			l := beginOn(t, testConfig(1), deps, &room{})
+			l := beginOn(t, testConfig(1), deps, &space{})
 			l.Start()
 			_ = hail(t, l, []byte(c.sent)).(*net.TCPConn).CloseWrite() // fails if the node has already closed it
 			select {
@@ -41,7 +41,7 @@ func TestARejectedHelloIsLoggedWithItsCause(t *testing.T) {
 }
 
 func TestATruncatedHelloGetsNoVerdict(t *testing.T) {
-	l := beginOn(t, testConfig(1), testDeps(), &room{})
+	l := beginOn(t, testConfig(1), testDeps(), &space{})
 	l.Start()
 	c := hail(t, l, []byte(helloMagic+string(rune(helloVersion))+"x"))
 	if err := c.(*net.TCPConn).CloseWrite(); err != nil {

@@ -33,15 +33,15 @@ func (l *Link) secret() (s identity.Secret, ok bool) {
 // serveJoining handles one join request.
 func (l *Link) serveJoining(in *incoming) {
 	_ = in.talk.SetDeadline(time.Now().Add(joinTimeout))
-	request, err := readMessage(in.talk, QuestionBytesMax)
+	request, err := readMessage(in.talk, RequestBytesMax)
 	if err != nil || request == nil {
 		return
 	}
 	if current, ok := l.secret(); !ok || current != in.secret {
 		return // the join secret was replaced after the handshake
 	}
-	answer := l.joining.Join(in.conn.RemoteAddr(), request)
-	_ = writeMessage(in.talk, answer) // an error means that the requester has disconnected
+	response := l.joining.Join(in.conn.RemoteAddr(), request)
+	_ = writeMessage(in.talk, response) // an error means that the requester has disconnected
 }
 
 // joinTimeout limits one join request and its response. It allows time for the cluster to commit
@@ -71,9 +71,9 @@ func Join(ctx context.Context, dial func(ctx context.Context, network, address s
 		}
 		return nil, fmt.Errorf("join via %s: %w", address, err)
 	}
-	answer, err := exchange(t, request)
+	response, err := exchange(t, request)
 	if err != nil {
 		return nil, fmt.Errorf("join via %s: %w", address, err)
 	}
-	return answer, nil
+	return response, nil
 }

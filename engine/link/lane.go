@@ -60,8 +60,8 @@ func (w *lane) candidates() []string {
 // candidates returns the addresses to try when dialing a node. These are the given addresses and,
 // in case the node has moved, the host from which it last connected with a valid key. The caller
 // holds mu.
-func (l *Link) candidates(box uint64, at []string) []string {
-	host := l.lastHost[box]
+func (l *Link) candidates(nodeID uint64, at []string) []string {
+	host := l.lastHost[nodeID]
 	if host == "" || len(at) == 0 {
 		return at
 	}
@@ -183,9 +183,9 @@ func (w *lane) write(c, old net.Conn) (next net.Conn) {
 		defer close(failed)
 		prober.read(talk)
 	}()
-	said := false // messages were written, and may be lost when the connection ends
+	logged := false // messages were written, and may be lost when the connection ends
 	defer func() {
-		if said {
+		if logged {
 			w.markLost()
 		}
 		closeOne(old)
@@ -233,7 +233,7 @@ func (w *lane) write(c, old net.Conn) (next net.Conn) {
 		case <-adopt:
 			w.l.abandon(w)
 			return ready
-		case <-prober.answers:
+		case <-prober.responses:
 			closeOne(old)
 			old = nil
 			if !moving {
@@ -269,7 +269,7 @@ func (w *lane) write(c, old net.Conn) (next net.Conn) {
 		}
 		for _, b := range queue {
 			out.add(b)
-			said = true
+			logged = true
 		}
 	}
 }
@@ -300,7 +300,7 @@ func (w *lane) abort() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.conn != nil {
-		door.Abort(w.conn)
+		listen.Abort(w.conn)
 	}
 }
 

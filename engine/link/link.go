@@ -48,20 +48,20 @@ type Handler interface {
 	// Lost is called when messages to a node were or may have been lost. The urgent flag tells
 	// whether they were urgent or bulk messages.
 	Lost(to uint64, urgent bool)
-	// Ask handles a request and returns the response, or nil for none. It may block briefly. A Raft
+	// HandleRequest handles a request and returns the response, or nil for none. It may block briefly. A Raft
 	// request may come from a node that is not a peer, such as one that wants to join.
-	Ask(from uint64, request []byte) []byte
+	HandleRequest(from uint64, request []byte) []byte
 	// Gone is called when a node's connection for urgent messages has closed, which happens
 	// immediately when that node's process dies.
-	Gone(box uint64)
+	Gone(nodeID uint64)
 }
 
 // Config identifies this node and its peers.
 type Config struct {
-	// Box is this node's id. Cluster is a name of at most 255 bytes that all nodes of the cluster
+	// NodeID is this node's id. Cluster is a name of at most 255 bytes that all nodes of the cluster
 	// share; nodes with a different name are rejected. SetEnsemble distinguishes clusters that have
 	// the same name.
-	Box     uint64
+	NodeID  uint64
 	Cluster string
 	// Listen is the address on which to accept connections from other nodes.
 	Listen string
@@ -96,7 +96,7 @@ var ErrClosed = errors.New("the target node is not a known peer, or the inter-no
 type Link struct {
 	peerCount atomic.Int32 // len(peers), for the probers
 
-	listener *door.Door
+	listener *listen.Listener
 	cfg      Config
 	deps     Deps
 	handlers [protocols]Handler
@@ -115,21 +115,21 @@ type Link struct {
 	lanes    map[laneID]*lane
 	incoming map[net.Conn]*incoming
 	lastHost map[uint64]string // the host from which each node last connected with a valid key
-	// newestTurn is the accept sequence number (door.Guest.Turn) of the newest incoming connection
+	// newestSequence is the accept sequence number (listen.Conn.Sequence) of the newest incoming connection
 	// in use, for each peer, protocol and kind.
-	newestTurn   map[laneID]uint64
-	refusals     map[refusal]time.Time // when each rejection was last logged
-	keys         Keys
-	attempts     attempts
-	wrongNode    map[target]time.Time // when a machine with the wrong key last responded at an address
-	revoked      map[uint64]bool      // see noteRevoked
-	rejectedBy   map[uint64]bool      // nodes that have rejected this node's key
-	doubledBy    map[uint64]time.Time // when each node last reported another machine with this node's key
-	ensemble     string               // id of this node's ensemble
-	former       []string             // its ids before each recovery
-	supersededBy uint64               // a node that has responded with ErrSuperseded, or 0
-	started      bool
-	closed       bool
+	newestSequence map[laneID]uint64
+	refusals       map[refusal]time.Time // when each rejection was last logged
+	keys           Keys
+	attempts       attempts
+	wrongNode      map[target]time.Time // when a machine with the wrong key last responded at an address
+	revoked        map[uint64]bool      // see noteRevoked
+	rejectedBy     map[uint64]bool      // nodes that have rejected this node's key
+	doubledBy      map[uint64]time.Time // when each node last reported another machine with this node's key
+	ensemble       string               // id of this node's ensemble
+	former         []string             // its ids before each recovery
+	supersededBy   uint64               // a node that has responded with ErrSuperseded, or 0
+	started        bool
+	closed         bool
 }
 
 type laneID struct {
@@ -144,8 +144,8 @@ func watcherOf(peer uint64) laneID { return laneID{peer, Raft, kindUrgent} }
 // New creates a link. Register the handlers, and then call Start.
 func New(cfg Config, deps Deps) (*Link, error) {
 	switch {
-	case cfg.Box == 0 || len(cfg.Cluster) > clusterMax:
-		return nil, fmt.Errorf("invalid link config: node id %d must not be 0, and the cluster name (%d bytes) must not exceed 255 bytes", cfg.Box, len(cfg.Cluster))
+	case cfg.NodeID == 0 || len(cfg.Cluster) > clusterMax:
+		return nil, fmt.Errorf("invalid link config: node id %d must not be 0, and the cluster name (%d bytes) must not exceed 255 bytes", cfg.NodeID, len(cfg.Cluster))
 	case cfg.MessageBytesMax <= 0 || cfg.StreamBytesMax <= 0 || cfg.QueueMax <= 0 || cfg.QueueBytesMax < cfg.MessageBytesMax:
 		return nil, fmt.Errorf("invalid link limits (message %d bytes, stream %d bytes, queue %d messages and %d bytes): all must be positive, and a message must fit in the queue",
 			cfg.MessageBytesMax, cfg.StreamBytesMax, cfg.QueueMax, cfg.QueueBytesMax)
@@ -154,7 +154,7 @@ func New(cfg Config, deps Deps) (*Link, error) {
 		deps.Observer = observe.Discard()
 	}
 	l := &Link{cfg: cfg, deps: deps, peers: maps.Clone(cfg.Peers), lanes: map[laneID]*lane{}, incoming: map[net.Conn]*incoming{},
-		lastHost: map[uint64]string{}, newestTurn: map[laneID]uint64{}, rejectedBy: map[uint64]bool{}, doubledBy: map[uint64]time.Time{}, refusals: map[refusal]time.Time{}}
+		lastHost: map[uint64]string{}, newestSequence: map[laneID]uint64{}, rejectedBy: map[uint64]bool{}, doubledBy: map[uint64]time.Time{}, refusals: map[refusal]time.Time{}}
 	if cfg.Key != nil {
 		var err error
 		if l.machine, err = identity.NewMachine(*cfg.Key, l.mayGreet); err != nil {
@@ -164,18 +164,18 @@ func New(cfg Config, deps Deps) (*Link, error) {
 	l.process, l.began = rand.Uint64(), time.Now()
 	l.tunnel = newTunnel(l)
 	l.ctx, l.cancel = context.WithCancel(context.Background())
-	l.listener = door.New(door.Config{
+	l.listener = listen.New(listen.Config{
 		What: "peer connection", Priority: descriptors.Peer, Address: cfg.Listen, Listen: deps.Listen, Log: deps.Observer.Log,
 		// Connections that have not completed the handshake have a separate limit, so that they
 		// cannot crowd out peers. A real node completes the handshake immediately.
-		Places: &door.Places{Max: incomingMax, StrangersMax: unidentifiedMax},
+		Slots: &listen.Slots{Max: incomingMax, UnauthenticatedMax: unidentifiedMax},
 	}, l.take)
 	return l, nil
 }
 
-// Door returns the listener for connections from other nodes. The caller opens the listener and may
+// Listener returns the listener for connections from other nodes. The caller opens the listener and may
 // change its address. Link.Start starts it, and Link.Close closes it.
-func (l *Link) Door() *door.Door { return l.listener }
+func (l *Link) Listener() *listen.Listener { return l.listener }
 
 // Handle registers the handler for a protocol. Call it before Start.
 func (l *Link) Handle(p Protocol, h Handler) { l.handlers[p] = h }
@@ -193,7 +193,7 @@ func (l *Link) Start() {
 // necessary. It returns nil if the link is closed or the node is not a peer. The caller holds mu.
 func (l *Link) lane(id laneID) *lane {
 	w := l.lanes[id]
-	if w == nil && !l.closed && len(l.peers[id.to]) > 0 && id.to != l.cfg.Box {
+	if w == nil && !l.closed && len(l.peers[id.to]) > 0 && id.to != l.cfg.NodeID {
 		w = newLane(l, id, l.peers[id.to])
 		l.lanes[id] = w
 		l.running.Add(1)

@@ -19,8 +19,8 @@ import (
 	"cairn/platform/timetest"
 )
 
-// room is a Handler that remembers.
-type room struct {
+// space is a Handler that remembers.
+type space struct {
 	mu      sync.Mutex
 	got     []string
 	streams []string
@@ -29,13 +29,13 @@ type room struct {
 	refuse  error
 }
 
-func (r *room) Message(from uint64, b []byte) {
+func (r *space) Message(from uint64, b []byte) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.got = append(r.got, fmt.Sprintf("%d:%s", from, b))
 }
 
-func (r *room) Stream(from uint64, head []byte, size int64, s io.Reader) error {
+func (r *space) Stream(from uint64, head []byte, size int64, s io.Reader) error {
 	b, err := io.ReadAll(s)
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -44,29 +44,29 @@ func (r *room) Stream(from uint64, head []byte, size int64, s io.Reader) error {
 }
 
 // Pipe says who it is, and gives everything back.
-func (r *room) Pipe(from uint64, c net.Conn) {
+func (r *space) Pipe(from uint64, c net.Conn) {
 	if _, err := fmt.Fprintf(c, "hello %d;", from); err == nil {
 		_, _ = io.Copy(c, c)
 	}
 }
 
-func (r *room) Ask(from uint64, request []byte) []byte {
+func (r *space) HandleRequest(from uint64, request []byte) []byte {
 	if string(request) == "silence" {
 		return nil
 	}
 	return fmt.Appendf(nil, "node %d asked %s", from, request)
 }
 
-func (r *room) Lost(uint64, bool) { r.count(&r.lost) }
-func (r *room) Gone(uint64)       { r.count(&r.gone) }
+func (r *space) Lost(uint64, bool) { r.count(&r.lost) }
+func (r *space) Gone(uint64)       { r.count(&r.gone) }
 
-func (r *room) count(n *int) {
+func (r *space) count(n *int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	*n++
 }
 
-func (r *room) see(f func(r *room) bool) bool {
+func (r *space) see(f func(r *space) bool) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return f(r)
@@ -83,46 +83,46 @@ func eventually(t *testing.T, what string, f func() bool) {
 	}
 }
 
-func testConfig(box uint64) Config {
-	return Config{Box: box, Cluster: "test", Listen: "127.0.0.1:0", MessageBytesMax: 1 << 20, StreamBytesMax: 64 << 20, QueueBytesMax: 4 << 20, QueueMax: 1000}
+func testConfig(nodeID uint64) Config {
+	return Config{NodeID: nodeID, Cluster: "test", Listen: "127.0.0.1:0", MessageBytesMax: 1 << 20, StreamBytesMax: 64 << 20, QueueBytesMax: 4 << 20, QueueMax: 1000}
 }
 
 func testDeps() Deps { return Deps{Listen: timetest.Listen, Dial: timetest.DialContext} }
 
-// pair opens two boxes that know each other.
-func pair(t *testing.T) (a, b *Link, roomA, roomB *room) {
+// pair opens two nodes that know each other.
+func pair(t *testing.T) (a, b *Link, spaceA, spaceB *space) {
 	t.Helper()
-	roomA, roomB = &room{}, &room{}
-	a, b = begin(t, testConfig(1), roomA), begin(t, testConfig(2), roomB)
-	a.peers = Peers{2: {b.Door().Address().String()}}
-	b.peers = Peers{1: {a.Door().Address().String()}}
+	spaceA, spaceB = &space{}, &space{}
+	a, b = begin(t, testConfig(1), spaceA), begin(t, testConfig(2), spaceB)
+	a.peers = Peers{2: {b.Listener().Address().String()}}
+	b.peers = Peers{1: {a.Listener().Address().String()}}
 	a.Start()
 	b.Start()
 	up(t, a, 2)
 	up(t, b, 1)
-	return a, b, roomA, roomB
+	return a, b, spaceA, spaceB
 }
 
-func begin(t *testing.T, cfg Config, r *room) *Link {
+func begin(t *testing.T, cfg Config, r *space) *Link {
 	t.Helper()
 	return beginOn(t, cfg, testDeps(), r)
 }
 
-func beginOn(t *testing.T, cfg Config, deps Deps, r *room) *Link {
+func beginOn(t *testing.T, cfg Config, deps Deps, r *space) *Link {
 	t.Helper()
 	l, err := New(cfg, deps)
 	if err != nil {
 		t.Fatal(err)
 	}
 	l.Handle(Raft, r)
-	if err := l.Door().Open(); err != nil {
+	if err := l.Listener().Open(); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = l.Close() })
 	return l
 }
 
-// up waits until both lanes to a box are connected.
+// up waits until both lanes to a node are connected.
 func up(t *testing.T, l *Link, to uint64) {
 	t.Helper()
 	eventually(t, "the lanes are connected", func() bool {
@@ -146,35 +146,35 @@ func up(t *testing.T, l *Link, to uint64) {
 
 func TestMessagesArriveInOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a, b, roomA, roomB := pair(t)
+		a, b, spaceA, spaceB := pair(t)
 		for n := range 500 {
 			a.Send(Raft, 2, fmt.Appendf(nil, "m%d", n), false)
 		}
 		b.Send(Raft, 1, []byte("urgent"), true)
 		eventually(t, "all have come", func() bool {
-			return roomB.see(func(r *room) bool { return len(r.got) == 500 }) && roomA.see(func(r *room) bool { return len(r.got) == 1 })
+			return spaceB.see(func(r *space) bool { return len(r.got) == 500 }) && spaceA.see(func(r *space) bool { return len(r.got) == 1 })
 		})
-		for n, got := range roomB.got {
+		for n, got := range spaceB.got {
 			if got != fmt.Sprintf("1:m%d", n) {
 				t.Fatalf("message %d is %q", n, got)
 			}
 		}
-		if roomA.got[0] != "2:urgent" {
-			t.Fatal(roomA.got)
+		if spaceA.got[0] != "2:urgent" {
+			t.Fatal(spaceA.got)
 		}
 	})
 }
 
 func TestAStreamIsAnswered(t *testing.T) {
-	a, _, _, roomB := pair(t)
+	a, _, _, spaceB := pair(t)
 	body := bytes.Repeat([]byte("x"), 3<<20)
 	if err := a.Stream(Raft, 2, []byte("head"), int64(len(body)), bytes.NewReader(body)); err != nil {
 		t.Fatal(err)
 	}
-	if want := fmt.Sprintf("1:head:%d:%d", len(body), len(body)); roomB.streams[0] != want {
-		t.Fatalf("stream %q, want %q", roomB.streams[0], want)
+	if want := fmt.Sprintf("1:head:%d:%d", len(body), len(body)); spaceB.streams[0] != want {
+		t.Fatalf("stream %q, want %q", spaceB.streams[0], want)
 	}
-	roomB.refuse = errors.New("no room")
+	spaceB.refuse = errors.New("no room")
 	if err := a.Stream(Raft, 2, []byte("head"), 5, strings.NewReader("hello")); err == nil {
 		t.Fatal("a stream that was not taken is no success")
 	}
@@ -189,32 +189,32 @@ func TestAStreamIsAnswered(t *testing.T) {
 // A peer that dies is noticed at once, what is sent to it is reported as lost, and when it is back
 // messages go on.
 func TestAPeerComesBack(t *testing.T) {
-	a, b, roomA, _ := pair(t)
-	address := b.Door().Address().String()
+	a, b, spaceA, _ := pair(t)
+	address := b.Listener().Address().String()
 	eventually(t, "its connection is in use", func() bool { // the end of an unused one means nothing
 		b.Send(Raft, 1, []byte("hello"), true)
-		return roomA.see(func(r *room) bool { return len(r.got) > 0 })
+		return spaceA.see(func(r *space) bool { return len(r.got) > 0 })
 	})
 	if err := b.Close(); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "its end is noticed", func() bool { return roomA.see(func(r *room) bool { return r.gone > 0 }) })
+	eventually(t, "its end is noticed", func() bool { return spaceA.see(func(r *space) bool { return r.gone > 0 }) })
 	eventually(t, "what is sent is lost", func() bool {
 		a.Send(Raft, 2, []byte("into the void"), false)
-		return roomA.see(func(r *room) bool { return r.lost > 0 })
+		return spaceA.see(func(r *space) bool { return r.lost > 0 })
 	})
-	again := &room{}
+	again := &space{}
 	cfg := testConfig(2)
-	cfg.Listen, cfg.Peers = address, Peers{1: {a.Door().Address().String()}}
+	cfg.Listen, cfg.Peers = address, Peers{1: {a.Listener().Address().String()}}
 	c := begin(t, cfg, again)
 	c.Start()
 	eventually(t, "messages come again", func() bool {
 		a.Send(Raft, 2, []byte("hello"), false)
-		return again.see(func(r *room) bool { return len(r.got) > 0 })
+		return again.see(func(r *space) bool { return len(r.got) > 0 })
 	})
 }
 
-// A box that is away for long is a line in the log for each of its addresses and each reason, and
+// A node that is away for long is a line in the log for each of its addresses and each reason, and
 // not one for each attempt.
 func TestABoxThatIsAwayDoesNotFillTheLog(t *testing.T) {
 	var lines atomic.Int64
@@ -237,7 +237,7 @@ func TestABoxThatIsAwayDoesNotFillTheLog(t *testing.T) {
 		}
 	}()
 	defer func() { _ = resets.Close() }()
-	a := beginOn(t, testConfig(1), deps, &room{})
+	a := beginOn(t, testConfig(1), deps, &space{})
 	a.peers = Peers{2: {"127.0.0.1:1", resets.Addr().String()}}
 	a.Start()
 	eventually(t, "both lanes try again and again", func() bool { return attempts.Load() >= 20 })
@@ -257,16 +257,16 @@ func (c counting) Write(b []byte) (int, error) {
 
 // A queue that is full loses what comes, and says so; it does not grow.
 func TestAFullQueueLosesAndSaysSo(t *testing.T) {
-	a, _, roomA, _ := pair(t)
+	a, _, spaceA, _ := pair(t)
 	big := make([]byte, 1<<20)
 	eventually(t, "a loss is reported", func() bool {
 		for range 50 {
 			a.Send(Raft, 2, big, false)
 		}
-		return roomA.see(func(r *room) bool { return r.lost > 0 })
+		return spaceA.see(func(r *space) bool { return r.lost > 0 })
 	})
 	a.Send(Raft, 2, make([]byte, 1<<20+1), true)
-	eventually(t, "a message that is too long is lost", func() bool { return roomA.see(func(r *room) bool { return r.lost > 1 }) })
+	eventually(t, "a message that is too long is lost", func() bool { return spaceA.see(func(r *space) bool { return r.lost > 1 }) })
 }
 
 // Whoever does not belong here is told why and closed.
@@ -302,7 +302,7 @@ func TestStrangersAreRefused(t *testing.T) {
 // hail opens a connection by hand and says hello.
 func hail(t *testing.T, l *Link, hello []byte) net.Conn {
 	t.Helper()
-	c, err := timetest.Dial("tcp", l.Door().Address().String())
+	c, err := timetest.Dial("tcp", l.Listener().Address().String())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -318,11 +318,11 @@ func hail(t *testing.T, l *Link, hello []byte) net.Conn {
 func knock(t *testing.T, l *Link, hello []byte) verdict {
 	t.Helper()
 	c := hail(t, l, hello)
-	answer, err := io.ReadAll(io.LimitReader(c, 10))
-	if len(answer) != 1 {
-		t.Fatalf("answer %x, %v", answer, err)
+	response, err := io.ReadAll(io.LimitReader(c, 10))
+	if len(response) != 1 {
+		t.Fatalf("answer %x, %v", response, err)
 	}
-	return verdict(answer[0])
+	return verdict(response[0])
 }
 
 // Lengths are checked before anything is allocated from them.

@@ -29,7 +29,7 @@ func (l *Link) SetPeers(peers Peers) {
 			_ = c.Close()
 		}
 	}
-	maps.DeleteFunc(l.newestTurn, func(id laneID, _ uint64) bool { return len(peers[id.to]) == 0 })
+	maps.DeleteFunc(l.newestSequence, func(id laneID, _ uint64) bool { return len(peers[id.to]) == 0 })
 	l.peers = maps.Clone(peers)
 	if l.started {
 		l.lanesToAll()
@@ -40,7 +40,7 @@ func (l *Link) SetPeers(peers Peers) {
 //
 //   - A new connection is accepted only if the two nodes' ids are equal or both empty.
 //   - An existing connection is closed only if both ids are known and differ.
-//   - Requests (Link.Ask) of the Raft protocol are served regardless of the ids.
+//   - Requests (Link.Request) of the Raft protocol are served regardless of the ids.
 func (l *Link) SetEnsemble(id string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -47,7 +47,7 @@ func (l *Link) AbortPipes(to uint64) {
 	for key := range l.pipes.Range {
 		if p := key.(*pipe); p.to == to {
 			l.pipes.Delete(p)
-			door.Abort(p.Conn)
+			listen.Abort(p.Conn)
 		}
 	}
 }

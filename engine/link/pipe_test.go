@@ -27,7 +27,7 @@ func open(t *testing.T, l *Link, to uint64, greeting string) net.Conn {
 // A pipe carries bytes both ways, as they are, beside the lanes, and ends with either side, the
 // link, or the membership.
 func TestPipes(t *testing.T) {
-	a, b, _, roomB := pair(t)
+	a, b, _, spaceB := pair(t)
 	c := open(t, a, 2, "hello 1;")
 	big := make([]byte, 4<<20)
 	for i := range big {
@@ -50,8 +50,8 @@ func TestPipes(t *testing.T) {
 	}
 	open(t, a, 2, "hello 1;")
 	a.Send(Raft, 2, []byte("beside"), false)
-	eventually(t, "a message passes beside the pipe", func() bool { return roomB.see(func(r *room) bool { return len(r.got) == 1 }) })
-	if roomB.see(func(r *room) bool { return r.gone > 0 }) {
+	eventually(t, "a message passes beside the pipe", func() bool { return spaceB.see(func(r *space) bool { return len(r.got) == 1 }) })
+	if spaceB.see(func(r *space) bool { return r.gone > 0 }) {
 		t.Fatal("a pipe's end was taken for its node's")
 	}
 
@@ -59,10 +59,10 @@ func TestPipes(t *testing.T) {
 		t.Fatalf("a node that is not known: %v", err)
 	}
 	cfg := testConfig(3)
-	cfg.Peers = Peers{2: {b.Door().Address().String()}}
-	stranger := begin(t, cfg, &room{})
-	stranger.Start()
-	if _, err := stranger.Open(Raft, 2); !errors.Is(err, verdictUnknown) {
+	cfg.Peers = Peers{2: {b.Listener().Address().String()}}
+	unauthenticated := begin(t, cfg, &space{})
+	unauthenticated.Start()
+	if _, err := unauthenticated.Open(Raft, 2); !errors.Is(err, verdictUnknown) {
 		t.Fatalf("a stranger's pipe: %v", err)
 	}
 
@@ -79,7 +79,7 @@ func TestPipes(t *testing.T) {
 	c = open(t, a, 2, "hello 1;")
 	b.SetPeers(Peers{})
 	end(c, "the node is no peer any more")
-	b.SetPeers(Peers{1: {a.Door().Address().String()}})
+	b.SetPeers(Peers{1: {a.Listener().Address().String()}})
 	up(t, b, 1)
 	c = open(t, b, 1, "hello 2;")
 	if err := a.Close(); err != nil {

@@ -53,7 +53,7 @@ type prober struct {
 	origin        time.Time    // quiet lanes probe at multiples of quietInterval from here
 	used          *atomic.Bool // set when a message is queued; cleared by the prober
 	timer         *time.Timer  // fires when the next probe is due
-	answers       chan struct{}
+	responses     chan struct{}
 	acknowledged  func() bool   // see sockio.Acknowledged
 	slowMax       time.Duration // idleMax, or longer while nodes are slow; used only by the writer
 
@@ -64,7 +64,7 @@ type prober struct {
 	skipped   bool      // a message has replaced the last probe
 	busyUntil time.Time // the lane is quiet from then on
 	quiet     bool      // the timer is set for quietInterval
-	notify    bool      // signal the next response on answers
+	notify    bool      // signal the next response on responses
 }
 
 // newProber returns the prober for a connection on which the first probe is about to be sent. The
@@ -74,7 +74,7 @@ func newProber(k kind, origin time.Time, used *atomic.Bool, peers *atomic.Int32,
 	return &prober{
 		interval: interval, origin: origin, used: used,
 		quietInterval: func() time.Duration { return quietInterval(k, int(peers.Load())) },
-		timer:         time.NewTimer(interval), answers: make(chan struct{}, 1), slowMax: idleMax,
+		timer:         time.NewTimer(interval), responses: make(chan struct{}, 1), slowMax: idleMax,
 		acknowledged: acknowledged, probes: history, last: now, busyUntil: now.Add(quietAfter), notify: true,
 	}
 }
@@ -88,7 +88,7 @@ func (p *prober) stop() probes {
 }
 
 // due is called when the timer has fired. Unless the peer has been silent for too long, the caller
-// sends a probe. If the peer has just become suspect, the next response is signaled on answers.
+// sends a probe. If the peer has just become suspect, the next response is signaled on responses.
 //
 // A missing response does not count against the connection c while the peer's kernel acknowledges
 // the probes, for up to slowMax. The peer is then slow, and would take a reset for this node's death.
@@ -99,15 +99,15 @@ func (p *prober) due(c net.Conn) (suspect, silent bool) {
 	if p.skipped && !p.acknowledged() {
 		p.probes.sent()
 	}
-	if p.probes.unanswered > 0 && now.Sub(p.probes.asked) < p.slowMax && sockio.Delivers(c, now.Sub(p.last)) {
+	if p.probes.outstanding > 0 && now.Sub(p.probes.sentAt) < p.slowMax && sockio.Delivers(c, now.Sub(p.last)) {
 		p.restart(now)
 		return false, false
 	}
-	if p.probes.unanswered >= silentProbes+p.probes.more(p.interval) {
+	if p.probes.outstanding >= silentProbes+p.probes.more(p.interval) {
 		return false, true
 	}
 	p.send(now)
-	suspect = p.probes.unanswered == suspectProbes
+	suspect = p.probes.outstanding == suspectProbes
 	p.notify = p.notify || suspect
 	return suspect, false
 }
@@ -117,7 +117,7 @@ func (p *prober) due(c net.Conn) (suspect, silent bool) {
 func (p *prober) hurry() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.probes.unanswered == 0 {
+	if p.probes.outstanding == 0 {
 		p.send(time.Now())
 	}
 	p.timer.Reset(probeInterval[kindUrgent])
@@ -128,7 +128,7 @@ func (p *prober) hurry() {
 func (p *prober) accompanies() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.probes.unanswered > 0 {
+	if p.probes.outstanding > 0 {
 		return false
 	}
 	now := time.Now()
@@ -163,11 +163,11 @@ func (p *prober) restart(now time.Time) {
 	p.timer.Reset(p.interval)
 }
 
-// answered is called when the peer has responded to a probe.
-func (p *prober) answered() {
+// onResponse is called when the peer has responded to a probe.
+func (p *prober) onResponse() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.probes.answered()
+	p.probes.onResponse()
 	now, wait := time.Now(), p.interval
 	p.skipUntil = now.Add(skipMax)
 	if p.used.Swap(false) {
@@ -181,7 +181,7 @@ func (p *prober) answered() {
 	if p.notify {
 		p.notify = false
 		select {
-		case p.answers <- struct{}{}:
+		case p.responses <- struct{}{}:
 		default:
 		}
 	}
@@ -194,6 +194,6 @@ func (p *prober) read(c net.Conn) {
 		if _, err := c.Read(b[:]); err != nil {
 			return
 		}
-		p.answered()
+		p.onResponse()
 	}
 }

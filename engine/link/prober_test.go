@@ -35,7 +35,7 @@ func probed(d, messageInterval time.Duration, responds func(time.Duration) bool)
 			alone = append(alone, time.Since(began))
 		}
 		if responds(time.Since(began)) {
-			p.answered()
+			p.onResponse()
 		}
 	}
 }
@@ -91,15 +91,15 @@ func TestRaftWatchesTheBrokersLane(t *testing.T) {
 		t.Cleanup(func() { probeInterval[kindBulk] = interval })
 		probeInterval[kindBulk] = time.Hour
 		var gates gates
-		received := &room{}
+		received := &space{}
 		a, _, _ := through(t, func(c net.Conn) net.Conn { return &gated{c, gates.next()} }, func(a, b *Link) {
-			a.Handle(Broker, &room{})
+			a.Handle(Broker, &space{})
 			b.Handle(Broker, received)
 		})
 		arrives := func(text string) {
 			eventually(t, text+" arrives", func() bool {
 				a.Send(Broker, 2, []byte(text), false)
-				return received.see(func(r *room) bool { return slices.Contains(r.got, "1:"+text) })
+				return received.see(func(r *space) bool { return slices.Contains(r.got, "1:"+text) })
 			})
 		}
 		arrives("before")
@@ -150,7 +150,7 @@ func heartbeats(interval, pace, cut time.Duration, kernelAcknowledges bool) (res
 		}
 		lost = time.Since(began) >= cut
 		if probe && !lost {
-			p.answered()
+			p.onResponse()
 			responses++
 		}
 	}

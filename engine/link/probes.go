@@ -13,9 +13,9 @@ const (
 // probes tracks the heartbeats sent to a peer on one connection. The state is kept when a
 // replacement connection takes over without a gap, and is reset after a disconnect.
 type probes struct {
-	unanswered int
-	asked      time.Time // when the oldest unanswered probe was sent
-	pace       time.Duration
+	outstanding int
+	sentAt      time.Time // when the oldest unanswered probe was sent
+	pace        time.Duration
 }
 
 // pacesMax is the extra time that a heartbeat response may take, as a multiple of the recent
@@ -25,16 +25,16 @@ type probes struct {
 const pacesMax = 4
 
 func (p *probes) sent() {
-	if p.unanswered++; p.unanswered == 1 {
-		p.asked = time.Now()
+	if p.outstanding++; p.outstanding == 1 {
+		p.sentAt = time.Now()
 	}
 }
 
-func (p *probes) answered() {
-	if p.unanswered > 0 {
-		p.pace = (p.pace + time.Since(p.asked)) / 2
+func (p *probes) onResponse() {
+	if p.outstanding > 0 {
+		p.pace = (p.pace + time.Since(p.sentAt)) / 2
 	}
-	p.unanswered = 0
+	p.outstanding = 0
 }
 
 // more returns how many unanswered heartbeats are tolerated in addition to silentProbes. The slower

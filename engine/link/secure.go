@@ -26,8 +26,8 @@ type Keys struct {
 // holds reports whether key is the listed key of a node. If no keys are known yet, any key is
 // accepted, so that a node that was offline when the cluster introduced keys can reconnect and
 // learn them.
-func (k Keys) holds(box uint64, key identity.Public) bool {
-	listed, ok := k.Of[box]
+func (k Keys) holds(nodeID uint64, key identity.Public) bool {
+	listed, ok := k.Of[nodeID]
 	return ok && listed == key || len(k.Of) == 0 && !k.Only
 }
 
@@ -155,7 +155,7 @@ func (u tlsConn) Close() error { return u.NetConn().Close() }
 
 // target is a node and an address at which it was dialed.
 type target struct {
-	box     uint64
+	nodeID  uint64
 	address string
 }
 
@@ -183,8 +183,8 @@ func (l *Link) noteWrongNode(at target) {
 func (l *Link) isWrongNode(at target) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	answered, ok := l.wrongNode[at]
-	return ok && time.Since(answered) < wrongNodePause
+	responded, ok := l.wrongNode[at]
+	return ok && time.Since(responded) < wrongNodePause
 }
 
 // startTLS performs the client's TLS handshake on c, and verifies the node's key.
@@ -192,13 +192,13 @@ func (l *Link) startTLS(c net.Conn, at target) (net.Conn, error) {
 	t := tls.Client(sockio.NewRecords(sockio.Direct(c)), l.machine.To(func(p identity.Public) bool {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		return l.keys.holds(at.box, p)
+		return l.keys.holds(at.nodeID, p)
 	}))
 	if err := t.Handshake(); err != nil {
 		if errors.Is(err, identity.ErrOther) {
 			l.noteWrongNode(at)
 		}
-		return nil, fmt.Errorf("TLS: %w", l.noteRejection(at.box, err))
+		return nil, fmt.Errorf("TLS: %w", l.noteRejection(at.nodeID, err))
 	}
 	key, err := identity.Shown(t)
 	return tlsConn{t, key}, err
@@ -286,11 +286,11 @@ func (l *Link) listen(in *incoming) (io.Reader, error) {
 	if _, err := io.ReadFull(in.conn, first); err != nil {
 		return nil, err
 	}
-	whole := door.Unread(sockio.Direct(in.conn), first[0])
-	if first[0] != door.TLSFirst || l.machine == nil {
+	whole := listen.Unread(sockio.Direct(in.conn), first[0])
+	if first[0] != listen.TLSFirst || l.machine == nil {
 		return whole, nil
 	}
-	if !l.mayBegin(in.guest.From) {
+	if !l.mayBegin(in.accepted.From) {
 		return nil, errTooMany
 	}
 	t := tls.Server(sockio.NewRecords(whole), l.machine.In(func() (s identity.Secret, ok bool) {
@@ -312,7 +312,7 @@ func (l *Link) listen(in *incoming) (io.Reader, error) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.attempts.exempt(in.guest.From)
+	l.attempts.exempt(in.accepted.From)
 	return t, nil
 }
 

@@ -32,8 +32,8 @@ func newKey(t *testing.T) *identity.Key {
 
 // wire remembers what went over the connections that were dialled.
 type wire struct {
-	mu   sync.Mutex
-	said bytes.Buffer
+	mu       sync.Mutex
+	reported bytes.Buffer
 }
 
 type lastRead struct {
@@ -43,7 +43,7 @@ type lastRead struct {
 
 func (h lastRead) Write(b []byte) (int, error) {
 	h.w.mu.Lock()
-	h.w.said.Write(b)
+	h.w.reported.Write(b)
 	h.w.mu.Unlock()
 	return h.Conn.Write(b)
 }
@@ -51,7 +51,7 @@ func (h lastRead) Write(b []byte) (int, error) {
 func (w *wire) has(text string) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return bytes.Contains(w.said.Bytes(), []byte(text))
+	return bytes.Contains(w.reported.Bytes(), []byte(text))
 }
 
 func (w *wire) dial(ctx context.Context, network, address string) (net.Conn, error) {
@@ -62,52 +62,52 @@ func (w *wire) dial(ctx context.Context, network, address string) (net.Conn, err
 	return lastRead{c, w}, nil
 }
 
-// keyed are two boxes that can have keys; of the second it may be nil, as with an older build.
+// keyed are two nodes that can have keys; of the second it may be nil, as with an older build.
 type keyed struct {
-	a, b         *Link
-	roomA, roomB *room
-	keys         map[uint64]identity.Public
-	wire         *wire
-	sent         int
+	a, b           *Link
+	spaceA, spaceB *space
+	keys           map[uint64]identity.Public
+	wire           *wire
+	sent           int
 }
 
 func newKeyed(t *testing.T, first, second *identity.Key) *keyed {
 	t.Helper()
-	k := &keyed{roomA: &room{}, roomB: &room{}, keys: map[uint64]identity.Public{}, wire: &wire{}}
-	begun := func(box uint64, key *identity.Key, r *room) *Link {
-		cfg := testConfig(box)
+	k := &keyed{spaceA: &space{}, spaceB: &space{}, keys: map[uint64]identity.Public{}, wire: &wire{}}
+	begun := func(nodeID uint64, key *identity.Key, r *space) *Link {
+		cfg := testConfig(nodeID)
 		cfg.Key = key
 		if key != nil {
-			k.keys[box] = key.Public()
+			k.keys[nodeID] = key.Public()
 		}
 		return beginOn(t, cfg, Deps{Listen: timetest.Listen, Dial: k.wire.dial}, r)
 	}
-	k.a, k.b = begun(1, first, k.roomA), begun(2, second, k.roomB)
-	k.a.peers = Peers{2: {k.b.Door().Address().String()}}
-	k.b.peers = Peers{1: {k.a.Door().Address().String()}}
+	k.a, k.b = begun(1, first, k.spaceA), begun(2, second, k.spaceB)
+	k.a.peers = Peers{2: {k.b.Listener().Address().String()}}
+	k.b.peers = Peers{1: {k.a.Listener().Address().String()}}
 	k.a.Start()
 	k.b.Start()
 	return k
 }
 
-// talk has both boxes hear each other, and returns what was said.
+// talk has both nodes hear each other, and returns what was said.
 func (k *keyed) talk(t *testing.T) string {
 	t.Helper()
 	k.sent++
-	said := fmt.Sprintf("word %d", k.sent)
+	reported := fmt.Sprintf("word %d", k.sent)
 	for _, listener := range []struct {
 		from *Link
 		to   uint64
-		r    *room
-	}{{k.a, 2, k.roomB}, {k.b, 1, k.roomA}} {
-		eventually(t, said+" is heard", func() bool {
-			listener.from.Send(Raft, listener.to, []byte(said), true)
-			return listener.r.see(func(r *room) bool {
-				return len(r.got) > 0 && r.got[len(r.got)-1] == fmt.Sprintf("%d:%s", listener.from.cfg.Box, said)
+		r    *space
+	}{{k.a, 2, k.spaceB}, {k.b, 1, k.spaceA}} {
+		eventually(t, reported+" is heard", func() bool {
+			listener.from.Send(Raft, listener.to, []byte(reported), true)
+			return listener.r.see(func(r *space) bool {
+				return len(r.got) > 0 && r.got[len(r.got)-1] == fmt.Sprintf("%d:%s", listener.from.cfg.NodeID, reported)
 			})
 		})
 	}
-	return said
+	return reported
 }
 
 // A pair that talks in the clear is given keys, and goes on: at first on the connections that it
@@ -115,7 +115,7 @@ func (k *keyed) talk(t *testing.T) string {
 func TestKeysComeToARunningCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		k := newKeyed(t, newKey(t), newKey(t))
-		if said := k.talk(t); !k.wire.has(said) {
+		if reported := k.talk(t); !k.wire.has(reported) {
 			t.Fatal("the wire is not heard")
 		}
 		k.a.SetKeys(Keys{Of: k.keys})
@@ -127,15 +127,15 @@ func TestKeysComeToARunningCluster(t *testing.T) {
 		k.b.SetKeys(Keys{Of: k.keys, Only: true})
 		k.talk(t)
 		eventually(t, "nothing can be read on the wire", func() bool { return !k.wire.has(k.talk(t)) })
-		if k.roomA.see(func(r *room) bool { return r.gone > 0 }) || k.roomB.see(func(r *room) bool { return r.gone > 0 }) {
+		if k.spaceA.see(func(r *space) bool { return r.gone > 0 }) || k.spaceB.see(func(r *space) bool { return r.gone > 0 }) {
 			t.Error("a box is taken for dead")
 		}
 		head := []byte("a secret head")
 		if err := k.a.Stream(Raft, 2, head, 3, bytes.NewReader([]byte("abc"))); err != nil || k.wire.has(string(head)) {
 			t.Errorf("a stream: %v", err)
 		}
-		if answer, err := k.b.Ask(Raft, 1, []byte("a secret question")); err != nil || string(answer) != "node 2 asked a secret question" || k.wire.has("a secret question") {
-			t.Errorf("a question: %q, %v", answer, err)
+		if response, err := k.b.Request(Raft, 1, []byte("a secret question")); err != nil || string(response) != "node 2 asked a secret question" || k.wire.has("a secret question") {
+			t.Errorf("a question: %q, %v", response, err)
 		}
 		c, err := k.a.Open(Raft, 2)
 		if err != nil {
@@ -159,7 +159,7 @@ func TestKeysComeToARunningCluster(t *testing.T) {
 	})
 }
 
-// A box without a key, of an older build or put back to one, is heard until only keys count.
+// A node without a key, of an older build or put back to one, is heard until only keys count.
 func TestABoxWithoutAKey(t *testing.T) {
 	k := newKeyed(t, newKey(t), nil)
 	k.talk(t)
@@ -170,12 +170,12 @@ func TestABoxWithoutAKey(t *testing.T) {
 	k.a.closePlaintext()
 	down(t, k.a, 2)
 	down(t, k.b, 1)
-	if _, err := k.b.Ask(Raft, 1, []byte("anything")); err == nil {
+	if _, err := k.b.Request(Raft, 1, []byte("anything")); err == nil {
 		t.Error("its question is answered")
 	}
 }
 
-// A box that was away while the others got keys and gave up talking in the clear is heard by its
+// A node that was away while the others got keys and gave up talking in the clear is heard by its
 // own key, and hears them.
 func TestABoxThatWasAwayWhileKeysCame(t *testing.T) {
 	k := newKeyed(t, newKey(t), newKey(t))
@@ -185,7 +185,7 @@ func TestABoxThatWasAwayWhileKeysCame(t *testing.T) {
 	eventually(t, "nothing can be read on the wire", func() bool { return !k.wire.has(k.talk(t)) })
 }
 
-// A box whose key is taken off the list, or another's, is heard no more at once.
+// A node whose key is taken off the list, or another's, is heard no more at once.
 func TestAKeyThatCountsNoMore(t *testing.T) {
 	for what, key := range map[string]*identity.Key{"evicted": nil, "another machine's": newKey(t)} {
 		t.Run(what, func(t *testing.T) {
@@ -225,10 +225,10 @@ func TestRevocationClosesPlaintextConnections(t *testing.T) {
 	})
 }
 
-// down waits until no lane to a box is connected.
+// down waits until no lane to a node is connected.
 func down(t *testing.T, l *Link, to uint64) {
 	t.Helper()
-	eventually(t, fmt.Sprintf("box %d has lost box %d", l.cfg.Box, to), func() bool {
+	eventually(t, fmt.Sprintf("box %d has lost box %d", l.cfg.NodeID, to), func() bool {
 		for _, w := range l.related(&lane{id: watcherOf(to)}) {
 			if w.isUp() {
 				return false
@@ -263,28 +263,28 @@ func TestAMachineThatWantsToJoin(t *testing.T) {
 	g, w := &porter{secret: secret}, &wire{}
 	cfg := testConfig(1)
 	cfg.Key = newKey(t)
-	l := beginOn(t, cfg, testDeps(), &room{})
+	l := beginOn(t, cfg, testDeps(), &space{})
 	l.HandleJoining(g)
 	l.Start()
-	ask := func(s identity.Secret) (string, error) {
-		answer, err := Join(t.Context(), w.dial, l.Door().Address().String(), s, []byte("come in"))
-		return string(answer), err
+	request := func(s identity.Secret) (string, error) {
+		response, err := Join(t.Context(), w.dial, l.Listener().Address().String(), s, []byte("come in"))
+		return string(response), err
 	}
-	if answer, err := ask(secret); err == nil {
-		t.Errorf("nobody may join, and is told %q", answer)
+	if response, err := request(secret); err == nil {
+		t.Errorf("nobody may join, and is told %q", response)
 	}
 	g.open.Store(true)
-	if answer, err := ask(secret); err != nil || answer != "you may come in" {
-		t.Errorf("%q, %v", answer, err)
+	if response, err := request(secret); err != nil || response != "you may come in" {
+		t.Errorf("%q, %v", response, err)
 	}
-	if answer, err := ask(wrong); !errors.Is(err, identity.ErrSecret) {
-		t.Errorf("with a wrong secret: %q, %v", answer, err)
+	if response, err := request(wrong); !errors.Is(err, identity.ErrSecret) {
+		t.Errorf("with a wrong secret: %q, %v", response, err)
 	}
 	if w.has("come in") {
 		t.Error("it can be read on the wire")
 	}
 	for range 2 * attemptsAtOnceEach { // who knows the secret may ask as often as it likes
-		if _, err := ask(secret); err != nil {
+		if _, err := request(secret); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -312,12 +312,12 @@ func TestARequestAfterTheSecretWasReplacedIsRefused(t *testing.T) {
 	}
 	cfg := testConfig(1)
 	cfg.Key = newKey(t)
-	l := beginOn(t, cfg, testDeps(), &room{})
+	l := beginOn(t, cfg, testDeps(), &space{})
 	l.HandleJoining(&replacedSecret{porter: porter{secret: old}, next: next})
 	l.Start()
-	dial, address := timetest.DialContext, l.Door().Address().String()
-	if answer, err := Join(t.Context(), dial, address, old, []byte("come in")); err == nil || errors.Is(err, identity.ErrSecret) {
-		t.Errorf("old secret: got %q, %v; want a completed handshake and no response", answer, err)
+	dial, address := timetest.DialContext, l.Listener().Address().String()
+	if response, err := Join(t.Context(), dial, address, old, []byte("come in")); err == nil || errors.Is(err, identity.ErrSecret) {
+		t.Errorf("old secret: got %q, %v; want a completed handshake and no response", response, err)
 	}
 	if _, err := Join(t.Context(), dial, address, next, []byte("come in")); err != nil {
 		t.Errorf("new secret: %v", err)
@@ -335,7 +335,7 @@ func TestStrangersMayAskSeldom(t *testing.T) {
 		g.open.Store(true)
 		cfg := testConfig(1)
 		cfg.Key = newKey(t)
-		l := beginOn(t, cfg, testDeps(), &room{})
+		l := beginOn(t, cfg, testDeps(), &space{})
 		l.HandleJoining(g)
 		l.Start()
 		refused := 0
@@ -344,7 +344,7 @@ func TestStrangersMayAskSeldom(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			_, err = Join(t.Context(), new(wire).dial, l.Door().Address().String(), wrong, []byte("come in"))
+			_, err = Join(t.Context(), new(wire).dial, l.Listener().Address().String(), wrong, []byte("come in"))
 			if err == nil {
 				t.Fatal("a wrong secret is taken")
 			}
@@ -362,7 +362,7 @@ func TestStrangersMayAskSeldom(t *testing.T) {
 func TestAKeyThatGoesWhileItIsDialled(t *testing.T) {
 	cfg := testConfig(1)
 	cfg.Key = newKey(t)
-	l := begin(t, cfg, &room{})
+	l := begin(t, cfg, &space{})
 	kept, gone := newKey(t).Public(), newKey(t).Public()
 	l.SetKeys(Keys{Of: map[uint64]identity.Public{2: kept}, Only: true})
 	for key, want := range map[identity.Public]bool{kept: true, gone: false} {
@@ -383,16 +383,16 @@ func TestAJoinIsWorthNothingToWhoHearsIt(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	asked := make(chan string, 10)
-	g := &counted{porter{secret: secret}, asked}
+	requested := make(chan string, 10)
+	g := &counted{porter{secret: secret}, requested}
 	g.open.Store(true)
 	cfg := testConfig(1)
 	cfg.Key = newKey(t)
-	l := beginOn(t, cfg, testDeps(), &room{})
+	l := beginOn(t, cfg, testDeps(), &space{})
 	l.HandleJoining(g)
 	l.Start()
-	address, w := l.Door().Address().String(), &wire{}
-	if _, err := Join(t.Context(), w.dial, address, secret, []byte("come in")); err != nil || <-asked != "come in" {
+	address, w := l.Listener().Address().String(), &wire{}
+	if _, err := Join(t.Context(), w.dial, address, secret, []byte("come in")); err != nil || <-requested != "come in" {
 		t.Fatal(err)
 	}
 
@@ -401,7 +401,7 @@ func TestAJoinIsWorthNothingToWhoHearsIt(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	if _, err := c.Write(w.said.Bytes()); err != nil {
+	if _, err := c.Write(w.reported.Bytes()); err != nil {
 		t.Fatal(err)
 	}
 	_ = c.SetDeadline(time.Now().Add(10 * time.Second))
@@ -413,47 +413,47 @@ func TestAJoinIsWorthNothingToWhoHearsIt(t *testing.T) {
 		c, err := timetest.DialContext(ctx, network, address)
 		return &changing{Conn: c}, err
 	}
-	if answer, err := Join(t.Context(), changed, address, secret, []byte("come in")); err == nil {
-		t.Errorf("what somebody has changed on the way is answered with %q", answer)
+	if response, err := Join(t.Context(), changed, address, secret, []byte("come in")); err == nil {
+		t.Errorf("what somebody has changed on the way is answered with %q", response)
 	}
-	if len(asked) > 0 {
-		t.Errorf("%q was asked by who only heard it", <-asked)
+	if len(requested) > 0 {
+		t.Errorf("%q was asked by who only heard it", <-requested)
 	}
 }
 
 // counted tells what was asked.
 type counted struct {
 	porter
-	asked chan string
+	requested chan string
 }
 
 func (g *counted) Join(from net.Addr, request []byte) []byte {
-	g.asked <- string(request)
+	g.requested <- string(request)
 	return g.porter.Join(from, request)
 }
 
 // changing is a connection on which somebody changes the last thing that is said.
 type changing struct {
 	net.Conn
-	said int
+	reported int
 }
 
 func (c *changing) Write(b []byte) (int, error) {
-	if c.said++; c.said > 2 { // the hello and the proof of the secret
+	if c.reported++; c.reported > 2 { // the hello and the proof of the secret
 		b = bytes.Clone(b)
 		b[len(b)-1] ^= 1
 	}
 	return c.Conn.Write(b)
 }
 
-// A box that is looked for where another one is now does not keep that one away: strangers may
+// A node that is looked for where another one is now does not keep that one away: strangers may
 // begin few handshakes there.
 func TestAnotherBoxAtItsAddress(t *testing.T) {
 	k := newKeyed(t, newKey(t), newKey(t))
 	lost := newKey(t).Public()
 	k.a.SetKeys(Keys{Of: map[uint64]identity.Public{1: k.keys[1], 2: k.keys[2], 3: lost}, Only: true})
 	k.b.SetKeys(Keys{Of: map[uint64]identity.Public{2: k.keys[2]}, Only: true}) // it does not know the others yet
-	address := k.b.Door().Address().String()
+	address := k.b.Listener().Address().String()
 	for range 2 * attemptsAtOnceEach {
 		if c, err := k.a.dial(t.Context(), laneID{3, Raft, kindBulk}, address, 1); !errors.Is(err, identity.ErrOther) {
 			t.Fatalf("%v, %v", c, err)
@@ -467,13 +467,13 @@ func TestAnotherBoxAtItsAddress(t *testing.T) {
 	_ = c.Close()
 }
 
-// What is opened once, such as a snapshot's stream, finds a box that has moved where it has come
+// What is opened once, such as a snapshot's stream, finds a node that has moved where it has come
 // from: it cannot say where it is before it has the snapshot.
 func TestAStreamToABoxThatHasMoved(t *testing.T) {
 	k := newKeyed(t, newKey(t), newKey(t))
 	k.a.SetKeys(Keys{Of: k.keys, Only: true})
 	k.b.SetKeys(Keys{Of: k.keys, Only: true})
-	_, port, err := net.SplitHostPort(k.b.Door().Address().String())
+	_, port, err := net.SplitHostPort(k.b.Listener().Address().String())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -19,13 +19,13 @@ import (
 	"cairn/platform/timetest"
 )
 
-// through opens two boxes; what the first dials goes through wrap.
-func through(t *testing.T, wrap func(net.Conn) net.Conn, beforeStart ...func(a, b *Link)) (a *Link, near, far *room) {
+// through opens two nodes; what the first dials goes through wrap.
+func through(t *testing.T, wrap func(net.Conn) net.Conn, beforeStart ...func(a, b *Link)) (a *Link, near, far *space) {
 	t.Helper()
-	near, far = &room{}, &room{}
+	near, far = &space{}, &space{}
 	b := begin(t, testConfig(2), far)
 	cfg := testConfig(1)
-	cfg.Peers = Peers{2: {b.Door().Address().String()}}
+	cfg.Peers = Peers{2: {b.Listener().Address().String()}}
 	deps := testDeps()
 	deps.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {
 		c, err := timetest.Dial(network, address)
@@ -35,7 +35,7 @@ func through(t *testing.T, wrap func(net.Conn) net.Conn, beforeStart ...func(a, 
 		return wrap(c), nil
 	}
 	a = beginOn(t, cfg, deps, near)
-	b.peers = Peers{1: {a.Door().Address().String()}}
+	b.peers = Peers{1: {a.Listener().Address().String()}}
 	for _, f := range beforeStart {
 		f(a, b)
 	}
@@ -53,12 +53,12 @@ func TestASilentPeerIsFound(t *testing.T) {
 		gate.shut()
 		eventually(t, "the silence is found", func() bool {
 			a.Send(Raft, 2, []byte("?"), false)
-			return near.see(func(r *room) bool { return r.lost > 0 })
+			return near.see(func(r *space) bool { return r.lost > 0 })
 		})
 	})
 }
 
-// A box that is heard and hears nothing finds out by its probes, and its end of the connection
+// A node that is heard and hears nothing finds out by its probes, and its end of the connection
 // tells the other in the time of an election.
 func TestABoxThatHearsNothingSaysSo(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -66,18 +66,18 @@ func TestABoxThatHearsNothingSaysSo(t *testing.T) {
 		a, near, far := through(t, func(c net.Conn) net.Conn { return &deafened{c, gate} })
 		gate.shut()
 		began := time.Now()
-		eventually(t, "the other node is told", func() bool { return far.see(func(r *room) bool { return r.gone > 0 }) })
+		eventually(t, "the other node is told", func() bool { return far.see(func(r *space) bool { return r.gone > 0 }) })
 		if took := time.Since(began); took > (silentProbes+2)*urgentProbe {
 			t.Errorf("it was told after %v", took)
 		}
 		eventually(t, "what is sent on the other lane is lost", func() bool {
 			a.Send(Raft, 2, []byte("?"), false)
-			return near.see(func(r *room) bool { return r.lost > 0 })
+			return near.see(func(r *space) bool { return r.lost > 0 })
 		})
 	})
 }
 
-// A connection that is not answered is replaced by one that is, and the other box does not take
+// A connection that is not answered is replaced by one that is, and the other node does not take
 // this one for gone; what was under way on it is reported, for either lane.
 func TestAConnectionThatIsStuckIsReplaced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -87,19 +87,19 @@ func TestAConnectionThatIsStuckIsReplaced(t *testing.T) {
 		var gates gates
 		a, near, far := through(t, func(c net.Conn) net.Conn { return &gated{c, gates.next()} })
 		a.Send(Raft, 2, []byte("before"), true)
-		eventually(t, "the lane is in use", func() bool { return far.see(func(r *room) bool { return len(r.got) == 1 }) })
+		eventually(t, "the lane is in use", func() bool { return far.see(func(r *space) bool { return len(r.got) == 1 }) })
 		gates.shut()
 		began := time.Now()
 		a.Send(Raft, 2, []byte("under way"), false)
 		a.Send(Raft, 2, []byte("under way"), true)
-		eventually(t, "both lanes have told of the loss", func() bool { return near.see(func(r *room) bool { return r.lost >= 2 }) })
+		eventually(t, "both lanes have told of the loss", func() bool { return near.see(func(r *space) bool { return r.lost >= 2 }) })
 		a.Send(Raft, 2, []byte("behind"), false)
 		a.Send(Raft, 2, []byte("urgently behind"), true)
-		eventually(t, "messages go on", func() bool { return far.see(func(r *room) bool { return len(r.got) == 3 }) })
+		eventually(t, "messages go on", func() bool { return far.see(func(r *space) bool { return len(r.got) == 3 }) })
 		if took := time.Since(began); took > silentProbes*urgentProbe {
 			t.Errorf("it took %v", took)
 		}
-		if far.see(func(r *room) bool { return r.gone > 0 }) {
+		if far.see(func(r *space) bool { return r.gone > 0 }) {
 			t.Error("the other node took this one for gone")
 		}
 		if n := gates.count(); n != 4 {
@@ -135,10 +135,10 @@ func (g *gates) count() int {
 	return len(g.all)
 }
 
-// alone opens a box whose only peer, 2, is played by hand.
-func alone(t *testing.T) (*Link, *room) {
+// alone opens a node whose only peer, 2, is played by hand.
+func alone(t *testing.T) (*Link, *space) {
 	t.Helper()
-	r := &room{}
+	r := &space{}
 	cfg := testConfig(1)
 	cfg.Peers = Peers{2: {"127.0.0.1:1"}} // which nobody answers
 	l := begin(t, cfg, r)
@@ -146,7 +146,7 @@ func alone(t *testing.T) (*Link, *room) {
 	return l, r
 }
 
-// urgentHello is what a process of box 2 says on its urgent lane to box 1.
+// urgentHello is what a process of node 2 says on its urgent lane to node 1.
 func urgentHello(process uint64) hello {
 	return hello{kind: kindUrgent, from: 2, to: 1, process: process, cluster: "test"}
 }
@@ -191,8 +191,8 @@ func TestALateSpeakerIsNotHeard(t *testing.T) {
 		if _, err := succeeding.Write([]byte("\x00\x00\x00\x03new")); err != nil {
 			t.Fatal(err)
 		}
-		eventually(t, "the new one is heard", func() bool { return r.see(func(r *room) bool { return len(r.got) > 0 }) })
-		r.see(func(r *room) bool {
+		eventually(t, "the new one is heard", func() bool { return r.see(func(r *space) bool { return len(r.got) > 0 }) })
+		r.see(func(r *space) bool {
 			if r.got[0] != "2:new" || r.gone != 0 {
 				t.Errorf("got %q, gone %d times", r.got, r.gone)
 			}
@@ -201,17 +201,17 @@ func TestALateSpeakerIsNotHeard(t *testing.T) {
 	})
 }
 
-// A box that greets and answers nothing is silent, on however many connections.
+// A node that greets and answers nothing is silent, on however many connections.
 func TestABoxThatOnlyGreetsIsSilent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		door, err := timetest.Listen("tcp", "127.0.0.1:0")
+		listener, err := timetest.Listen("tcp", "127.0.0.1:0")
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer door.Close()
+		defer listener.Close()
 		go func() {
 			for {
-				c, err := door.Accept()
+				c, err := listener.Accept()
 				if err != nil {
 					return
 				}
@@ -225,16 +225,16 @@ func TestABoxThatOnlyGreetsIsSilent(t *testing.T) {
 			}
 		}()
 		cfg, deps := testConfig(1), testDeps()
-		cfg.Peers = Peers{2: {door.Addr().String()}}
-		said := make(chan string, 100)
+		cfg.Peers = Peers{2: {listener.Addr().String()}}
+		reported := make(chan string, 100)
 		o := *observe.Discard()
-		o.Log = slog.New(slog.NewTextHandler(lines(said), nil))
+		o.Log = slog.New(slog.NewTextHandler(lines(reported), nil))
 		deps.Observer = &o
-		l := beginOn(t, cfg, deps, &room{})
+		l := beginOn(t, cfg, deps, &space{})
 		l.Start()
 		for {
 			select {
-			case line := <-said:
+			case line := <-reported:
 				if strings.Contains(line, "stopped responding to heartbeats") {
 					return
 				}
@@ -245,8 +245,8 @@ func TestABoxThatOnlyGreetsIsSilent(t *testing.T) {
 	})
 }
 
-// A box whose processor needs seconds for an answer is reached at the third attempt: three such
-// boxes would otherwise keep each other busy with attempts that all fail.
+// A node whose processor needs seconds for an answer is reached at the third attempt: three such
+// nodes would otherwise keep each other busy with attempts that all fail.
 func TestABoxThatAnswersSlowly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) { // no real time passes there
 		var slow sync.WaitGroup
@@ -295,12 +295,12 @@ func TestAStuckWriteIsGivenUp(t *testing.T) {
 		var gates gates
 		a, _, far := through(t, func(c net.Conn) net.Conn { return &full{Conn: c, gate: gates.next(), closed: make(chan struct{})} })
 		a.Send(Raft, 2, []byte("before"), false)
-		eventually(t, "the lane is in use", func() bool { return far.see(func(r *room) bool { return len(r.got) == 1 }) })
+		eventually(t, "the lane is in use", func() bool { return far.see(func(r *space) bool { return len(r.got) == 1 }) })
 		gates.shut()
 		began := time.Now()
 		eventually(t, "messages go on", func() bool {
 			a.Send(Raft, 2, []byte("behind"), false)
-			return far.see(func(r *room) bool { return len(r.got) > 1 })
+			return far.see(func(r *space) bool { return len(r.got) > 1 })
 		})
 		if took := time.Since(began); took > silentProbes*urgentProbe {
 			t.Errorf("it took %v", took)
@@ -337,7 +337,7 @@ func (f *full) Close() error {
 	return f.Conn.Close()
 }
 
-// Another box that was stopped for a moment answers and greets at the same time: nothing is lost.
+// Another node that was stopped for a moment answers and greets at the same time: nothing is lost.
 func TestABoxThatPausedHasLostNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var dialled, held atomic.Int64
@@ -354,11 +354,11 @@ func TestABoxThatPausedHasLostNothing(t *testing.T) {
 			eventually(t, "both lanes dial beside", func() bool { return dialled.Load() >= before+2 })
 			paused.open()
 			got := 0
-			far.see(func(r *room) bool { got = len(r.got); return true })
+			far.see(func(r *space) bool { got = len(r.got); return true })
 			a.Send(Raft, 2, []byte("behind"), false)
-			eventually(t, "messages go on", func() bool { return held.Load() == 0 && far.see(func(r *room) bool { return len(r.got) > got }) })
+			eventually(t, "messages go on", func() bool { return held.Load() == 0 && far.see(func(r *space) bool { return len(r.got) > got }) })
 		}
-		near.see(func(r *room) bool {
+		near.see(func(r *space) bool {
 			if r.lost > 0 {
 				t.Errorf("%d losses", r.lost)
 			}
@@ -386,15 +386,15 @@ func (l *late) Read(b []byte) (int, error) {
 func greet(t *testing.T, l *Link, h hello, speak bool) net.Conn {
 	t.Helper()
 	c := hail(t, l, h.append(nil))
-	var answer [1]byte
-	if _, err := io.ReadFull(c, answer[:]); err != nil || verdict(answer[0]) != verdictOK {
-		t.Fatalf("answer %v, %v", answer, err)
+	var response [1]byte
+	if _, err := io.ReadFull(c, response[:]); err != nil || verdict(response[0]) != verdictOK {
+		t.Fatalf("answer %v, %v", response, err)
 	}
 	if speak {
 		if _, err := c.Write(make([]byte, 4)); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := io.ReadFull(c, answer[:]); err != nil {
+		if _, err := io.ReadFull(c, response[:]); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -20,7 +20,7 @@ func slowPeer(t *testing.T) (*Link, func() net.Conn) {
 	_ = listener.SetDeadline(time.Now().Add(20 * time.Second))
 	cfg := testConfig(1)
 	cfg.Peers = Peers{2: {listener.Addr().String()}}
-	return begin(t, cfg, &room{}), func() net.Conn {
+	return begin(t, cfg, &space{}), func() net.Conn {
 		for {
 			c, err := listener.Accept()
 			if err != nil {
@@ -54,7 +54,7 @@ func TestASlowPeerKeepsItsConnection(t *testing.T) {
 			t.Fatalf("probe %d: %v", i, err)
 		}
 		if i < 6 {
-			_, _ = c.Write([]byte{answerProbe})
+			_, _ = c.Write([]byte{responseProbe})
 		}
 	}
 }

@@ -44,11 +44,11 @@ func (l *Link) stream(p Protocol, to uint64, head []byte, size int64, r io.Reade
 		return fmt.Errorf("the data to send ended early, after %d bytes: %w", n, io.ErrUnexpectedEOF)
 	}
 	_ = c.SetReadDeadline(time.Now().Add(takenMax))
-	var answer [1]byte
-	if _, err := io.ReadFull(c, answer[:]); err != nil {
+	var response [1]byte
+	if _, err := io.ReadFull(c, response[:]); err != nil {
 		return err
 	}
-	if answer[0] != 0 {
+	if response[0] != 0 {
 		return errors.New("the other node rejected the stream; see its log for the reason")
 	}
 	return nil
@@ -56,12 +56,12 @@ func (l *Link) stream(p Protocol, to uint64, head []byte, size int64, r io.Reade
 
 // serveStream passes a stream to its handler and sends the one-byte response.
 func (l *Link) serveStream(c net.Conn, h hello) {
-	answer := byte(0)
+	response := byte(0)
 	if err := l.takeStream(stalling{c}, h); err != nil {
 		l.deps.Observer.Log.Warn("rejected a stream from another node", "box", h.from, "error", err)
-		answer = answerRefused
+		response = responseRefused
 	}
-	_, _ = stalling{c}.Write([]byte{answer})
+	_, _ = stalling{c}.Write([]byte{response})
 }
 
 func (l *Link) takeStream(c net.Conn, h hello) error {

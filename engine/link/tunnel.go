@@ -22,7 +22,7 @@ const (
 	// tunnelHandlersMax limits the tunneled requests that a node handles at once.
 	tunnelHandlersMax = 32
 	// exhaustedFor is how long after a tunnelExhausted the requests to its sender are tunneled.
-	exhaustedFor = 2 * askTimeout
+	exhaustedFor = 2 * requestTimeout
 )
 
 // The types of tunneled messages.
@@ -51,7 +51,7 @@ func decodeTunneled(b []byte) (tunneled, bool) {
 		return tunneled{}, false
 	}
 	m := tunneled{rest[0], Protocol(rest[1]), binary.BigEndian.Uint64(rest[2:]), b[tunnelHeadBytes:]}
-	return m, m.kind <= tunnelExhausted && m.protocol < protocols && len(m.body) <= QuestionBytesMax
+	return m, m.kind <= tunnelExhausted && m.protocol < protocols && len(m.body) <= RequestBytesMax
 }
 
 // tunnel carries requests without a connection of their own.
@@ -80,11 +80,11 @@ func (t *tunnel) neededBy(peer uint64) bool {
 }
 
 func (t *tunnel) bodyBytesMax() int {
-	return min(QuestionBytesMax, t.l.cfg.MessageBytesMax-tunnelHeadBytes)
+	return min(RequestBytesMax, t.l.cfg.MessageBytesMax-tunnelHeadBytes)
 }
 
-// ask sends a request and waits for the response.
-func (t *tunnel) ask(kind byte, p Protocol, to uint64, request []byte) ([]byte, error) {
+// request sends a request and waits for the response.
+func (t *tunnel) request(kind byte, p Protocol, to uint64, request []byte) ([]byte, error) {
 	if len(request) > t.bodyBytesMax() {
 		return nil, fmt.Errorf("request of %d bytes exceeds the limit of %d", len(request), t.bodyBytesMax())
 	}
@@ -106,7 +106,7 @@ func (t *tunnel) ask(kind byte, p Protocol, to uint64, request []byte) ([]byte, 
 			return nil, errNoResponse
 		}
 		return b, nil
-	case <-time.After(t.l.extend(askTimeout)):
+	case <-time.After(t.l.extend(requestTimeout)):
 		return nil, errors.New("timed out during a shortage of file descriptors")
 	case <-t.l.ctx.Done():
 		return nil, ErrClosed
@@ -133,7 +133,7 @@ func (t *tunnel) receive(from uint64, m tunneled) {
 }
 
 func (t *tunnel) serve(from uint64, m tunneled) {
-	response := t.l.handlers[m.protocol].Ask(from, m.body)
+	response := t.l.handlers[m.protocol].HandleRequest(from, m.body)
 	if len(response) > t.bodyBytesMax() {
 		response = nil
 	}

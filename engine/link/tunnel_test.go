@@ -26,10 +26,10 @@ func TestRequestsNeedNoDescriptor(t *testing.T) {
 				}
 				return timetest.DialContext(ctx, network, address)
 			}
-			return beginOn(t, testConfig(id), deps, &room{})
+			return beginOn(t, testConfig(id), deps, &space{})
 		}
 		a, b := start(1, syscall.EMFILE), start(2, syscall.ETIMEDOUT)
-		a.peers, b.peers = Peers{2: {b.Door().Address().String()}}, Peers{1: {a.Door().Address().String()}}
+		a.peers, b.peers = Peers{2: {b.Listener().Address().String()}}, Peers{1: {a.Listener().Address().String()}}
 		a.Start()
 		b.Start()
 		up(t, a, 2)
@@ -37,15 +37,15 @@ func TestRequestsNeedNoDescriptor(t *testing.T) {
 		exhausted.Store(true)
 		for range 2 * tunnelHandlersMax {
 			for _, l := range []*Link{a, b} {
-				if got, err := l.Ask(Raft, 3-l.cfg.Box, []byte("x")); string(got) != fmt.Sprintf("node %d asked x", l.cfg.Box) {
-					t.Fatalf("node %d got %q, %v", l.cfg.Box, got, err)
+				if got, err := l.Request(Raft, 3-l.cfg.NodeID, []byte("x")); string(got) != fmt.Sprintf("node %d asked x", l.cfg.NodeID) {
+					t.Fatalf("node %d got %q, %v", l.cfg.NodeID, got, err)
 				}
 			}
 		}
-		if _, err := a.Ask(Raft, 2, []byte("silence")); !errors.Is(err, errNoResponse) {
+		if _, err := a.Request(Raft, 2, []byte("silence")); !errors.Is(err, errNoResponse) {
 			t.Errorf("a request without a response: %v", err)
 		}
-		if _, err := a.Ask(Broker, 2, []byte("x")); err == nil || len(a.tunnel.waiting) != 0 {
+		if _, err := a.Request(Broker, 2, []byte("x")); err == nil || len(a.tunnel.waiting) != 0 {
 			t.Errorf("a dropped request: %v, %d waiting", err, len(a.tunnel.waiting))
 		}
 		time.Sleep(exhaustedFor)

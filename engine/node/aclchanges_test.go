@@ -43,8 +43,8 @@ func asUser(t *testing.T, at net.Addr, name string) user {
 	return user{kadm.NewClient(cl), cl}
 }
 
-// ask puts a request to one node, and not to whom a client would choose.
-func (u user) ask(t *testing.T, node uint64, req kmsg.Request) kmsg.Response {
+// request puts a request to one node, and not to whom a client would choose.
+func (u user) request(t *testing.T, node uint64, req kmsg.Request) kmsg.Response {
 	t.Helper()
 	got, err := u.kgo.Broker(int(node)).Request(t.Context(), req)
 	if err != nil {
@@ -59,7 +59,7 @@ func (u user) may(t *testing.T, node uint64, topic string) bool {
 	req, one := kmsg.NewPtrMetadataRequest(), kmsg.NewMetadataRequestTopic()
 	one.Topic = &topic
 	req.Topics = append(req.Topics, one)
-	return u.ask(t, node, req).(*kmsg.MetadataResponse).Topics[0].ErrorCode != kerr.TopicAuthorizationFailed.Code
+	return u.request(t, node, req).(*kmsg.MetadataResponse).Topics[0].ErrorCode != kerr.TopicAuthorizationFailed.Code
 }
 
 // grant has a node make the ACL of readers.
@@ -69,7 +69,7 @@ func (u user) grant(t *testing.T, node uint64, topic string) int16 {
 	one.ResourceType, one.ResourcePatternType, one.ResourceName = kmsg.ACLResourceTypeTopic, kmsg.ACLResourcePatternTypePrefixed, topic
 	one.Principal, one.Host, one.Operation, one.PermissionType = "User:anna", "*", kmsg.ACLOperationRead, kmsg.ACLPermissionTypeAllow
 	req.Creations = append(req.Creations, one)
-	return u.ask(t, node, req).(*kmsg.CreateACLsResponse).Results[0].ErrorCode
+	return u.request(t, node, req).(*kmsg.CreateACLsResponse).Results[0].ErrorCode
 }
 
 func readers(topic string) *kadm.ACLBuilder {
@@ -83,7 +83,7 @@ func TestACLsAreTheClusters(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		s := threeBrokersWith(t, withACLs)
 		for _, user := range []string{"boss", "anna"} {
-			if err := s.nodes[1].accounts.Users.Create(t.Context(), user, "correct horse", access.NoRole, false); err != nil {
+			if err := s.nodes[1].accounts.Users.Create(t.Context(), user, "correct horse", auth.NoRole, false); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -139,11 +139,11 @@ func TestACLsAreInBackups(t *testing.T) {
 	}
 	n := open(t, cfg)
 	defer func() { closeNode(t, n) }()
-	code, before := ask(t, n, "GET", "snapshot?format=cairn", nil)
+	code, before := request(t, n, "GET", "snapshot?format=cairn", nil)
 	if code != 200 {
 		t.Fatalf("%d %s", code, before)
 	}
-	for name, role := range map[string]access.Role{"boss": access.NoRole, "anna": access.Admin} {
+	for name, role := range map[string]auth.Role{"boss": auth.NoRole, "anna": auth.Admin} {
 		if err := n.accounts.Users.Create(t.Context(), name, "correct horse", role, false); err != nil {
 			t.Fatal(err)
 		}
@@ -167,14 +167,14 @@ func TestACLsAreInBackups(t *testing.T) {
 	}
 	restore := func(file []byte, want int) string {
 		t.Helper()
-		code, said := ask(t, n, "POST", "restore", bytes.NewReader(file))
+		code, reported := request(t, n, "POST", "restore", bytes.NewReader(file))
 		if code != want {
-			t.Fatalf("%d %s, want %d", code, said, want)
+			t.Fatalf("%d %s, want %d", code, reported, want)
 		}
-		return string(said)
+		return string(reported)
 	}
 	grant("a", "b/%", "c")
-	code, backup := ask(t, n, "GET", "snapshot?format=cairn", nil)
+	code, backup := request(t, n, "GET", "snapshot?format=cairn", nil)
 	if code != 200 {
 		t.Fatalf("%d %s", code, backup)
 	}
@@ -191,20 +191,20 @@ func TestACLsAreInBackups(t *testing.T) {
 	for _, p := range []string{"/cairn/secret/tokens/eve", "/cairn/secret/users/eve/x", catalog.ACLsPath + "/../x", catalog.ControllerPath} {
 		var file bytes.Buffer
 		file.Write(before)
-		if err := carry.WriteOwn(&file, []carry.Own{{Path: p}}); err != nil {
+		if err := dump.WriteOwn(&file, []dump.Own{{Path: p}}); err != nil {
 			t.Fatal(err)
 		}
-		if said := restore(file.Bytes(), 400); !strings.Contains(said, "is internal cluster state") {
-			t.Error(said)
+		if reported := restore(file.Bytes(), 400); !strings.Contains(reported, "is internal cluster state") {
+			t.Error(reported)
 		}
 	}
 	// A new node without users would take ACLs from anybody.
 	closeNode(t, n)
 	n = open(t, testConfig(t.TempDir()))
-	if said := restore(backup, 403); !strings.Contains(said, "create an admin first") || there() != "" {
-		t.Errorf("%s; there are ACLs for %q", said, there())
+	if reported := restore(backup, 403); !strings.Contains(reported, "create an admin first") || there() != "" {
+		t.Errorf("%s; there are ACLs for %q", reported, there())
 	}
-	if err := n.accounts.Users.Create(t.Context(), "anna", "correct horse", access.Admin, false); err != nil {
+	if err := n.accounts.Users.Create(t.Context(), "anna", "correct horse", auth.Admin, false); err != nil {
 		t.Fatal(err)
 	}
 	restore(backup, 200)
@@ -219,17 +219,17 @@ func TestUsersAreInBackupsOnRequest(t *testing.T) {
 	t.Parallel()
 	n := open(t, testConfig(t.TempDir()))
 	defer func() { closeNode(t, n) }()
-	make := func(name, password string, role access.Role) {
+	make := func(name, password string, role auth.Role) {
 		t.Helper()
 		if err := n.accounts.Users.Create(t.Context(), name, password, role, false); err != nil {
 			t.Fatal(err)
 		}
 	}
-	make("anna", "correct horse", access.Admin)
-	make("bert/ä", "battery staple", access.Viewer)
-	make("eve", "battery staple", access.NoRole)
-	_, without := ask(t, n, "GET", "snapshot?format=cairn", nil)
-	code, backup := ask(t, n, "GET", "snapshot?format=cairn-users", nil)
+	make("anna", "correct horse", auth.Admin)
+	make("bert/ä", "battery staple", auth.Viewer)
+	make("eve", "battery staple", auth.NoRole)
+	_, without := request(t, n, "GET", "snapshot?format=cairn", nil)
+	code, backup := request(t, n, "GET", "snapshot?format=cairn-users", nil)
 	if code != 200 || bytes.Contains(without, []byte("SCRAM")) || len(backup) <= len(without) {
 		t.Fatalf("%d: %d bytes with users, %d without", code, len(backup), len(without))
 	}
@@ -238,17 +238,17 @@ func TestUsersAreInBackupsOnRequest(t *testing.T) {
 
 	closeNode(t, n)
 	n = open(t, testConfig(t.TempDir()))
-	if code, said := ask(t, n, "POST", "restore", bytes.NewReader(backup)); code != 403 || n.accounts.Users.Any() {
-		t.Errorf("anybody may bring users in: %d %s", code, said)
+	if code, reported := request(t, n, "POST", "restore", bytes.NewReader(backup)); code != 403 || n.accounts.Users.Any() {
+		t.Errorf("anybody may bring users in: %d %s", code, reported)
 	}
-	make("anna", "correct horse", access.Admin)
-	make("zoe", "battery staple", access.NoRole)
-	make("eve", "another one", access.Admin)
-	if code, said := ask(t, n, "POST", "restore", bytes.NewReader(backup)); code != 200 {
-		t.Fatalf("%d %s", code, said)
+	make("anna", "correct horse", auth.Admin)
+	make("zoe", "battery staple", auth.NoRole)
+	make("eve", "another one", auth.Admin)
+	if code, reported := request(t, n, "POST", "restore", bytes.NewReader(backup)); code != 200 {
+		t.Fatalf("%d %s", code, reported)
 	}
 	waitSoon(t, "the users", func() bool { return len(n.accounts.Users.All()) == 4 })
-	for name, role := range map[string]access.Role{"anna": access.Admin, "bert/ä": access.Viewer, "eve": access.NoRole, "zoe": access.NoRole} {
+	for name, role := range map[string]auth.Role{"anna": auth.Admin, "bert/ä": auth.Viewer, "eve": auth.NoRole, "zoe": auth.NoRole} {
 		if u, ok := n.accounts.Users.Find(name); !ok || u.Role() != role {
 			t.Errorf("%s is there: %v, as %q", name, ok, u.Role())
 		}

@@ -38,7 +38,7 @@ func TestACLsOfTheCluster(t *testing.T) {
 			return kadm.NewClient(cl)
 		}
 		ctx := inTime(t)
-		for name, role := range map[string]access.Role{"root": access.NoRole, "boss": access.Admin, "anna": access.NoRole} {
+		for name, role := range map[string]auth.Role{"root": auth.NoRole, "boss": auth.Admin, "anna": auth.NoRole} {
 			if err := s.nodes[1].accounts.Users.Create(ctx, name, "correct horse", role, false); err != nil {
 				t.Fatal(err)
 			}

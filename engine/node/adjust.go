@@ -27,7 +27,7 @@ type Adjust struct {
 	Without []string
 }
 
-// helper is satisfied by testing.TB. Config.With and Node.Rooms take a helper as an argument, so
+// helper is satisfied by testing.TB. Config.With and Node.Components take a helper as an argument, so
 // that only tests can call them.
 type helper interface{ Helper() }
 
@@ -38,8 +38,8 @@ func (c Config) With(t helper, a Adjust) Config {
 	return c
 }
 
-// Rooms exposes a node's components to a simulation.
-type Rooms struct {
+// Components exposes a node's components to a simulation.
+type Components struct {
 	Ensemble *ensemble.Ensemble
 	// VerifyOwnFiles checks the files outside the Kafka log directories for corruption.
 	VerifyOwnFiles func(done func(damage.Result))
@@ -54,14 +54,14 @@ type Rooms struct {
 	Replicas func(func(*replica.Replica))
 }
 
-// Rooms returns the node's components.
-func (n *Node) Rooms(t helper) Rooms {
+// Components returns the node's components.
+func (n *Node) Components(t helper) Components {
 	t.Helper()
-	r := Rooms{Ensemble: n.ensemble, VerifyOwnFiles: n.verifyOwnFiles, Scrubber: n.scrub}
+	r := Components{Ensemble: n.ensemble, VerifyOwnFiles: n.verifyOwnFiles, Scrubber: n.scrub}
 	r.BeginIO = func(dir string) func() { return vfs.Begin(n.deps.FS, dir).End }
 	r.Diagnose = func() []doctor.Finding { return n.health.Diagnose(n.health.Facts()) }
 	if n.broker != nil {
-		r.Catalog, r.Replicas = n.broker.Catalog, n.broker.Rooms(t).Topics.All
+		r.Catalog, r.Replicas = n.broker.Catalog, n.broker.Components(t).Topics.All
 	}
 	return r
 }

@@ -67,5 +67,5 @@ func emptyTree() (io.Reader, error) {
 	if err := b.Add(znode.Node{Path: "/", Kind: znode.Persistent}); err != nil {
 		return nil, err
 	}
-	return encoded, carry.Write(encoded, b)
+	return encoded, dump.Write(encoded, b)
 }

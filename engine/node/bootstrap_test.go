@@ -41,7 +41,7 @@ func (s *servers) bootstrap(secret identity.Secret, expect int, known []string, 
 		deps.Listen = s.listen
 		own := s.reserve()
 		known = append(known, own)
-		f := Forming{Secret: secret, Expect: expect, Known: known, Listen: own, Waits: func(string, func() string) {}}
+		f := BootstrapConfig{Secret: secret, Expect: expect, Known: known, Listen: own, Waits: func(string, func() string) {}}
 		go func() { done <- formed{id, Form(s.t.Context(), cfg, deps, f)} }()
 	}
 	for range ids {
@@ -181,9 +181,9 @@ func TestWaitingMachineSaysSo(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		said, err := io.ReadAll(resp.Body)
-		if err = errors.Join(err, resp.Body.Close()); err != nil || resp.StatusCode == http.StatusOK || !strings.Contains(string(said), "waits for 2 more") {
-			t.Errorf("%s: %d %s %v", path, resp.StatusCode, said, err)
+		reported, err := io.ReadAll(resp.Body)
+		if err = errors.Join(err, resp.Body.Close()); err != nil || resp.StatusCode == http.StatusOK || !strings.Contains(string(reported), "waits for 2 more") {
+			t.Errorf("%s: %d %s %v", path, resp.StatusCode, reported, err)
 		}
 	}
 }

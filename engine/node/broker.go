@@ -16,13 +16,13 @@ func (n *Node) openBroker() error {
 		return nil
 	}
 	cfg := broker.Config{
-		ID: n.id.Number, ClusterID: n.id.Cluster, Data: n.cfg.Data, Asked: *n.cfg.Kafka, Strict: n.id.Strict,
+		ID: n.id.Number, ClusterID: n.id.Cluster, Data: n.cfg.Data, Operator: *n.cfg.Kafka, Strict: n.id.Strict,
 		Limits: n.cfg.Limits, CPUs: n.cfg.CPUs, PeerHost: n.cluster.PeerHost, Adjust: n.cfg.adjust.Broker, SlowRequests: n.cfg.SlowRequests,
 	}
 	// If the nodes' addresses may change at runtime, the host in the settings may be outdated, so
 	// the broker is given that host only when addresses are fixed.
 	if e := n.cfg.Ensemble; e != nil && !n.cluster.TracksAddresses() {
-		own, _ := e.Servers.Server(int64(e.Box))
+		own, _ := e.Servers.Server(int64(e.NodeID))
 		cfg.Host = own.Host
 	}
 	if n.cfg.FloatingIP.IsValid() && n.deps.Networks != nil {

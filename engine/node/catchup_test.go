@@ -24,19 +24,19 @@ func TestClientsWaitUntilTheNodeKnowsItsTopics(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	answer := make(chan error, 1)
+	response := make(chan error, 1)
 	go func() {
 		m, err := kadm.NewClient(c).Metadata(t.Context(), "t")
-		answer <- errors.Join(err, m.Topics["t"].Err)
+		response <- errors.Join(err, m.Topics["t"].Err)
 	}()
 	select {
-	case err := <-answer:
+	case err := <-response:
 		t.Fatalf("answered without the others: %v", err)
 	case <-time.After(500 * time.Millisecond):
 	}
 	s.open(2)
 	s.open(3)
-	if err := <-answer; err != nil {
+	if err := <-response; err != nil {
 		t.Error(err)
 	}
 }

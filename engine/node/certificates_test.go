@@ -54,7 +54,7 @@ func TestCertificatesOfTheCluster(t *testing.T) {
 	}
 	n := open(t, cfg)
 	defer closeNode(t, n)
-	if err := n.accounts.Users.Create(t.Context(), "anna", "correct horse", access.Admin, false); err != nil {
+	if err := n.accounts.Users.Create(t.Context(), "anna", "correct horse", auth.Admin, false); err != nil {
 		t.Fatal(err)
 	}
 	get := func(path string, body any, out any) []byte {
@@ -156,7 +156,7 @@ func TestKeysChangeByKafkasTools(t *testing.T) {
 	if err := set(filepath.Join(stores, "plain.pem")); err != nil {
 		t.Fatal(err)
 	}
-	for deadline := time.Now().Add(patience); shown() != "node-1"; time.Sleep(50 * time.Millisecond) {
+	for deadline := time.Now().Add(timeout); shown() != "node-1"; time.Sleep(50 * time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatalf("%s is shown", shown())
 		}
@@ -244,7 +244,7 @@ func TestKeysOfTheOperator(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			for deadline := time.Now().Add(patience); shown().Equal(was); time.Sleep(50 * time.Millisecond) {
+			for deadline := time.Now().Add(timeout); shown().Equal(was); time.Sleep(50 * time.Millisecond) {
 				if time.Now().After(deadline) {
 					t.Fatal("the new key is not shown")
 				}

@@ -22,8 +22,8 @@ import (
 type Checked struct {
 	// Listeners are the addresses that the node must be able to listen on, by setting name.
 	Listeners map[string]string
-	// Unkept lists the settings in the [kafka] section and in zoo.cfg that cairn ignores.
-	Unkept []settings.Unkept
+	// Ignored lists the settings in the [kafka] section and in zoo.cfg that cairn ignores.
+	Ignored []settings.IgnoredSetting
 	// Warnings are problems that do not prevent the node from starting.
 	Warnings []string
 }
@@ -51,7 +51,7 @@ func Check(cfg Config, fs vfs.FS) (Checked, error) {
 	if err := n.checkZooCfg(); err != nil {
 		return c, err
 	}
-	c.Unkept = zkconfig.Ignored(cfg.zooCfg(), n.id.Strict)
+	c.Ignored = zkconfig.Ignored(cfg.zooCfg(), n.id.Strict)
 	if cfg.ZooKeeper != nil {
 		zk := n.zooKeeperConfig()
 		warnings, err := zkservice.Check(zk)
@@ -68,7 +68,7 @@ func Check(cfg Config, fs vfs.FS) (Checked, error) {
 			return c, err
 		}
 		c.Warnings = slices.Concat(c.Warnings, warnings, resolved.Warnings)
-		c.Unkept = append(c.Unkept, resolved.Unkept...)
+		c.Ignored = append(c.Ignored, resolved.Ignored...)
 		for _, l := range resolved.Listeners {
 			c.Listeners["Kafka's listener "+l.Name] = l.Listen
 		}
@@ -126,12 +126,12 @@ func (n *Node) checkIdentity() error {
 		return fmt.Errorf("data directory %s: a file is in the way of %s: part of that path is not a directory", n.cfg.Data, path.Join(n.cfg.Data, datadir.File))
 	}
 	n.id = id
-	n.id.Strict = id.Strict || id.Number == 0 || n.cfg.HeedSettings
+	n.id.Strict = id.Strict || id.Number == 0 || n.cfg.EnforceSettings
 	e := n.cfg.Ensemble
-	if e == nil || e.Box == 0 {
+	if e == nil || e.NodeID == 0 {
 		return nil
 	}
-	if n.id.Number = int32(e.Box); id.Number != 0 && id.Number != n.id.Number {
+	if n.id.Number = int32(e.NodeID); id.Number != 0 && id.Number != n.id.Number {
 		return wrongDirError(n.cfg.Data, id.Number, n.id.Number)
 	}
 	return nil

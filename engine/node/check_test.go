@@ -28,7 +28,7 @@ func TestCheckAgreesWithOpen(t *testing.T) {
 	for line := range strings.Lines(string(table)) {
 		name, _, _ := strings.Cut(line, "\t")
 		value := values[(accepted+refused)%len(values)]
-		cfg := Config{Data: data, CPUs: 1, Limits: limits.Derive(64 << 20), Kafka: &broker.Asked{Listen: "127.0.0.1:0", Settings: map[string]string{name: value}}}
+		cfg := Config{Data: data, CPUs: 1, Limits: limits.Derive(64 << 20), Kafka: &broker.OperatorSettings{Listen: "127.0.0.1:0", Settings: map[string]string{name: value}}}
 		fs, wall := vfs.OS(), clock.System()
 		_, checked := Check(cfg, fs)
 		n, opened := Open(cfg, Deps{Runtime: mailbox.NewThreads(wall), Clock: wall, FS: fs, Observer: observe.Discard(), Random: rand.Reader, Listen: net.Listen})

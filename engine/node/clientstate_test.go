@@ -148,10 +148,10 @@ func TestUsersAreLimited(t *testing.T) {
 	n := open(t, cfg)
 	defer closeNode(t, n)
 	ctx := inTime(t)
-	if err := n.accounts.Users.Create(ctx, "anna", "correct horse", access.Admin, false); err != nil {
+	if err := n.accounts.Users.Create(ctx, "anna", "correct horse", auth.Admin, false); err != nil {
 		t.Fatal(err)
 	}
-	if err := n.accounts.Users.Create(ctx, "bert", "correct horse", access.NoRole, false); !errors.Is(err, access.ErrTooManyUsers) {
+	if err := n.accounts.Users.Create(ctx, "bert", "correct horse", auth.NoRole, false); !errors.Is(err, auth.ErrTooManyUsers) {
 		t.Errorf("one user too many: %v", err)
 	}
 	if err := n.accounts.Users.SetPassword(ctx, "anna", "battery staple"); err != nil || !diagnosed(n, doctor.Bad, "the limit of 1 users is reached") {

@@ -38,7 +38,7 @@ func (c *steppedClock) Now() clock.Now {
 func openStepped(t *testing.T, cfg Config, deps Deps, c *steppedClock) *Node {
 	t.Helper()
 	deps.Clock, deps.Runtime, deps.Synchronised = c, mailbox.NewThreads(c), func() bool { return false }
-	cfg.Kafka = &broker.Asked{Listen: cfg.Kafka.Listen, Settings: map[string]string{"offsets.topic.num.partitions": "1"}}
+	cfg.Kafka = &broker.OperatorSettings{Listen: cfg.Kafka.Listen, Settings: map[string]string{"offsets.topic.num.partitions": "1"}}
 	cfg.adjust.Broker.ExpireInterval = 50 * time.Millisecond
 	cfg.adjust.Broker.Topics = func(c *topics.Config) { c.RetentionInterval = 50 * time.Millisecond }
 	cfg.adjust.Ensemble = func(c *ensemble.Config) {
@@ -133,7 +133,7 @@ func TestOneWrongClockExpiresNothing(t *testing.T) {
 		s, clocks := newServers(t, 3), map[uint64]*steppedClock{}
 		for id, cfg := range s.configs {
 			deps := testDeps()
-			deps.Listen, cfg.Kafka, clocks[id] = s.listen, &broker.Asked{Listen: s.reserve()}, &steppedClock{Clock: clock.System(), base: base}
+			deps.Listen, cfg.Kafka, clocks[id] = s.listen, &broker.OperatorSettings{Listen: s.reserve()}, &steppedClock{Clock: clock.System(), base: base}
 			cfg.ClockTrusted = id == 1
 			s.nodes[id] = openStepped(t, cfg, deps, clocks[id])
 		}

@@ -136,7 +136,7 @@ func TestCompactionUnderRealClients(t *testing.T) {
 	check()
 }
 
-// A box that was away comes back to a log that was compacted meanwhile: it copies what is left,
+// A node that was away comes back to a log that was compacted meanwhile: it copies what is left,
 // over the gaps, and its readers find the last of every key.
 func TestAFollowerComesBackToACompactedLog(t *testing.T) {
 	skipIfShort(t)
@@ -181,7 +181,7 @@ func TestAFollowerComesBackToACompactedLog(t *testing.T) {
 	s.eventually("all know that the node that was away is in sync", func() bool {
 		return s.each(func(n *Node) bool { return len(n.broker.Catalog().Topic("ledger").Partition(0).ISR) == 3 })
 	})
-	r, err := s.nodes[gone].broker.Rooms(t).Topics.Lookup("ledger", 0)
+	r, err := s.nodes[gone].broker.Components(t).Topics.Lookup("ledger", 0)
 	if err != nil || r.View().End != 100*50 || r.View().Leader {
 		t.Fatalf("%v; its log ends at %d", err, r.View().End)
 	}

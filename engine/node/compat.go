@@ -16,9 +16,9 @@ import (
 // This file exports the parts of the internal packages that belong to this package's released API.
 
 type (
-	// Forming configures the bootstrap phase, in which a new node finds or creates a cluster. See
+	// BootstrapConfig configures the bootstrap phase, in which a new node finds or creates a cluster. See
 	// [Form].
-	Forming = cluster.Forming
+	BootstrapConfig = cluster.BootstrapConfig
 	// Dial opens a network connection, like net.Dialer.DialContext.
 	Dial = cluster.Dial
 
@@ -108,14 +108,14 @@ func (n *Node) Presence() (name string, services []discovery.Service) {
 	return n.endpoints.Announcements()
 }
 
-// AwaitTurn blocks until this node may restart, by acquiring the cluster-wide lock that makes nodes
-// restart one at a time. If the context ends first, AwaitTurn returns the context's cause. The say
+// AcquireRestartLock blocks until this node may restart, by acquiring the cluster-wide lock that makes nodes
+// restart one at a time. If the context ends first, AcquireRestartLock returns the context's cause. The say
 // callback is called whenever the reason for waiting changes.
-func (n *Node) AwaitTurn(ctx context.Context, say func(why string)) error {
-	return n.restartLock().Acquire(ctx, say)
+func (n *Node) AcquireRestartLock(ctx context.Context, report func(why string)) error {
+	return n.restartLock().Acquire(ctx, report)
 }
 
-// EndTurn releases the lock of a rolling restart once this node is ready and all its replicas are in
+// ReleaseRestartLock releases the lock of a rolling restart once this node is ready and all its replicas are in
 // sync. It returns early if this node does not hold the lock, if the lock expires, or if the context
 // ends.
-func (n *Node) EndTurn(ctx context.Context) { n.restartLock().Release(ctx) }
+func (n *Node) ReleaseRestartLock(ctx context.Context) { n.restartLock().Release(ctx) }

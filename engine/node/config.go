@@ -31,7 +31,7 @@ type Config struct {
 	// Data is the node's data directory.
 	Data string
 	// Kafka configures the broker; nil disables it.
-	Kafka *broker.Asked
+	Kafka *broker.OperatorSettings
 	// Witness, if not nil, makes the node a witness. Kafka must then be nil.
 	Witness *Witness
 	// ZooKeeper configures the server for ZooKeeper clients; nil disables it. The replicated tree
@@ -54,10 +54,10 @@ type Config struct {
 	SchemaRegistry string
 	// HTTPLogin requires remote HTTP clients to log in even before the first user exists.
 	HTTPLogin bool
-	// HeedSettings matters only for a data directory created by cairn's first release. That release
-	// ignored some settings, and by default they stay ignored on such a directory. HeedSettings
+	// EnforceSettings matters only for a data directory created by cairn's first release. That release
+	// ignored some settings, and by default they stay ignored on such a directory. EnforceSettings
 	// enforces them (see datadir.Identity.Strict).
-	HeedSettings bool
+	EnforceSettings bool
 	// PublicMetrics serves /metrics without a login. Otherwise /metrics requires a login once the
 	// cluster has users.
 	PublicMetrics bool
@@ -76,9 +76,9 @@ type Config struct {
 	Secret *identity.Secret
 	// LinkAdvertise is the host:port at which other nodes reach this node; empty means automatic.
 	LinkAdvertise string
-	// Unkept lists settings that the caller has found to be configured but ignored. They appear in
+	// Ignored lists settings that the caller has found to be configured but ignored. They appear in
 	// `cairn doctor` and in /metrics.
-	Unkept []settings.Unkept
+	Ignored []settings.IgnoredSetting
 	// Connectors has the settings of this node's own connectors, by name, as read from ConnectorFile.
 	Connectors    map[string]map[string]string
 	ConnectorFile string
@@ -140,7 +140,7 @@ type Deps struct {
 	Synchronised func() bool
 	// Sections are additional HTTP routes, such as those that manage a machine with the cairn
 	// image.
-	Sections []console.Section
+	Sections []httpserver.Section
 	// UpdateKept, if not nil, is closed once the running version can no longer be rolled back
 	// automatically. Until then, the cluster refuses changes that an older release would not support.
 	UpdateKept <-chan struct{}

@@ -71,7 +71,7 @@ func (n *Node) hostDeps() hostmon.Deps {
 		DataFlushTime:   n.syncer.FlushTime,
 		LogFlushTime:    func(device uint64) time.Duration { return n.broker.FlushTime(device) },
 		JournalStats:    func(dir string) hostmon.JournalStats { return broker.JournalStats(n.broker, dir) },
-		LifeTarget:      func() strain.Target { return broker.LifeTarget(n.broker) },
+		LifeTarget:      func() pressure.Target { return broker.LifeTarget(n.broker) },
 		SetWearInterval: func(dir string, interval time.Duration) { broker.SetWearInterval(n.broker, dir, interval) },
 		Throttle: func(p hostmon.Pressure) {
 			if n.deps.Tight != nil {
@@ -108,7 +108,7 @@ func (n *Node) openReports() error {
 	}
 	n.health = health.New(health.Config{
 		NodeID: n.id.Number, Limits: n.cfg.Limits, HTTPLogin: n.cfg.HTTPLogin, PublicMetrics: n.cfg.PublicMetrics, Witness: n.cfg.Witness != nil,
-		Ignored: slices.Concat(n.cfg.Unkept, zkconfig.Ignored(n.cfg.zooCfg(), n.id.Strict)),
+		Ignored: slices.Concat(n.cfg.Ignored, zkconfig.Ignored(n.cfg.zooCfg(), n.id.Strict)),
 	}, deps)
 
 	// A node configured by zoo.cfg behaves like ZooKeeper, and sends no mDNS announcements.

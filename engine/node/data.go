@@ -31,7 +31,7 @@ const (
 // files and ensembleDir are called the node's own files, as opposed to the files in Kafka log
 // directories.
 var smallFiles = []smallfile.File{
-	datadir.Protected, cluster.KeyFile, cluster.StateFile, lobby.Protected, security.File,
+	datadir.Protected, cluster.KeyFile, cluster.StateFile, bootstrap.Protected, security.File,
 	{Name: probe.Kept, BytesMax: 1 << 20, Validate: probe.ValidateKept, Remedy: "delete the file and run `cairn probe` again"},
 }
 
@@ -68,10 +68,10 @@ func (n *Node) openData() error {
 	}
 	id := int32(1)
 	if n.cfg.Ensemble != nil {
-		id = int32(n.cfg.Ensemble.Box)
+		id = int32(n.cfg.Ensemble.NodeID)
 	}
 	n.id, err = datadir.ReadOrMake(n.deps.FS, n.cfg.Data, id)
-	if n.id.Strict = n.id.Strict || n.cfg.HeedSettings; err != nil {
+	if n.id.Strict = n.id.Strict || n.cfg.EnforceSettings; err != nil {
 		return err
 	}
 	if n.cfg.Ensemble != nil {
@@ -99,7 +99,7 @@ func (n *Node) loadMembership() (err error) {
 		return err
 	}
 	n.cfg.Ensemble = n.membership.Ensemble
-	if n.membership.Place.Copy { // a node on a cloned disk serves no clients
+	if n.membership.Membership.Copy { // a node on a cloned disk serves no clients
 		n.cfg.Kafka, n.cfg.ZooKeeper = nil, nil
 	}
 	return nil

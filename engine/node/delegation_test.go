@@ -30,7 +30,7 @@ func TestDelegationTokens(t *testing.T) {
 			}
 		})
 		ctx := inTime(t)
-		for name, role := range map[string]access.Role{"anna": access.NoRole, "bert": access.NoRole, "boss": access.Admin} {
+		for name, role := range map[string]auth.Role{"anna": auth.NoRole, "bert": auth.NoRole, "boss": auth.Admin} {
 			if err := s.nodes[1].accounts.Users.Create(ctx, name, "correct horse", role, false); err != nil {
 				t.Fatal(err)
 			}

@@ -10,8 +10,8 @@ import (
 
 // Kafka configures the broker.
 //
-// Deprecated: use [broker.Asked].
-type Kafka = broker.Asked
+// Deprecated: use [broker.OperatorSettings].
+type Kafka = broker.OperatorSettings
 
 // Ensemble lists the nodes of an ensemble.
 //

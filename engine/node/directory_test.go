@@ -15,14 +15,14 @@ import (
 	"cairn/platform/vfs"
 )
 
-// A log directory that fails takes nobody's partitions away: the box goes on, says so, and others
+// A log directory that fails takes nobody's partitions away: the node goes on, says so, and others
 // lead what it led.
 func TestAFailedLogDirectoryHandsOn(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(t *testing.T) {
 		s := newServers(t, 3)
 		for id, cfg := range s.configs {
-			cfg.Kafka = &broker.Asked{Listen: s.reserve(), Settings: map[string]string{"offsets.topic.num.partitions": "2"}}
+			cfg.Kafka = &broker.OperatorSettings{Listen: s.reserve(), Settings: map[string]string{"offsets.topic.num.partitions": "2"}}
 			s.configs[id] = cfg
 			s.disks[id] = vfs.NewPlan()
 		}
@@ -54,31 +54,31 @@ func TestAFailedLogDirectoryHandsOn(t *testing.T) {
 		})
 		produce(t, c, "t", 0, 30)
 
-		box := uint64(leader(s.nodes[1], 0))
-		other := s.nodes[box%3+1]
-		epoch := s.nodes[box].broker.Rooms(t).Epoch.Load()
-		s.disks[box].Arm(vfs.Fault{Ops: vfs.OpSync, Name: "topics/t-", Sticky: true})
+		nodeID := uint64(leader(s.nodes[1], 0))
+		other := s.nodes[nodeID%3+1]
+		epoch := s.nodes[nodeID].broker.Components(t).Epoch.Load()
+		s.disks[nodeID].Arm(vfs.Fault{Ops: vfs.OpSync, Name: "topics/t-", Sticky: true})
 		produce(t, c, "t", 30, 60)
 		s.eventually("the others lead", func() bool {
 			for partition := range 3 {
-				if l := leader(other, partition); l == catalog.NoLeader || l == int32(box) {
+				if l := leader(other, partition); l == catalog.NoLeader || l == int32(nodeID) {
 					return false
 				}
 			}
 			return true
 		})
-		own := other.broker.Catalog().Broker(int32(box))
-		if s.nodes[box].Failed() != nil || own == nil || own.Epoch != epoch || own.HasDirectory(catalog.UUID(s.nodes[box].broker.Rooms(t).Dirs[0].ID())) {
-			t.Errorf("the node has failed: %v; it is registered as %+v", s.nodes[box].Failed(), own)
+		own := other.broker.Catalog().Broker(int32(nodeID))
+		if s.nodes[nodeID].Failed() != nil || own == nil || own.Epoch != epoch || own.HasDirectory(catalog.UUID(s.nodes[nodeID].broker.Components(t).Dirs[0].ID())) {
+			t.Errorf("the node has failed: %v; it is registered as %+v", s.nodes[nodeID].Failed(), own)
 		}
-		if !s.nodes[box].health.Condition().LogDirFailed || other.health.Condition().LogDirFailed {
+		if !s.nodes[nodeID].health.Condition().LogDirFailed || other.health.Condition().LogDirFailed {
 			t.Error("/cluster/nodes does not say which node's log directory has failed")
 		}
 	})
 }
 
-// A replica whose log is lost while its box is down does not lead and is not in sync, however the
-// boxes come back: another leads, and it begins anew from there by itself.
+// A replica whose log is lost while its node is down does not lead and is not in sync, however the
+// nodes come back: another leads, and it begins anew from there by itself.
 func TestALostReplicaBeginsAnew(t *testing.T) {
 	skipIfShort(t)
 	t.Parallel()
@@ -90,11 +90,11 @@ func TestALostReplicaBeginsAnew(t *testing.T) {
 	produce(t, c, "t", 0, 100)
 	s.whole("t")
 	c.Close()
-	box := uint64(s.nodes[1].broker.Catalog().Topic("t").Partition(0).Leader)
+	nodeID := uint64(s.nodes[1].broker.Catalog().Topic("t").Partition(0).Leader)
 	for id := range s.configs {
 		s.stop(id)
 	}
-	if err := os.RemoveAll(filepath.Join(s.configs[box].Data, "topics", "t-0")); err != nil {
+	if err := os.RemoveAll(filepath.Join(s.configs[nodeID].Data, "topics", "t-0")); err != nil {
 		t.Fatal(err)
 	}
 	for id := range s.configs {
@@ -107,7 +107,7 @@ func TestALostReplicaBeginsAnew(t *testing.T) {
 	consumeAll(t, s.kafka(kgo.ConsumeTopics("t"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart())), 100)
 }
 
-// Partitions are spread over the log directories of a box. Without one of them the box starts, the
+// Partitions are spread over the log directories of a node. Without one of them the node starts, the
 // partitions of the others are there, and its own are offline and not made empty; when it is back
 // they are whole.
 //
@@ -187,7 +187,7 @@ func TestLogDirectoriesThatCannotBe(t *testing.T) {
 	if err := os.WriteFile(file, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	for _, c := range []struct{ dirs, says string }{
+	for _, c := range []struct{ dirs, reports string }{
 		{"relative", "not an absolute path"},
 		{root + "/a," + root + "/a", "are the same directory"},
 		{root + "/a," + root + "/a/b", "or nested"},
@@ -198,10 +198,10 @@ func TestLogDirectoriesThatCannotBe(t *testing.T) {
 		cfg.Kafka.Settings["log.dirs"] = c.dirs
 		n, err := Open(cfg, testDeps())
 		switch {
-		case c.says == "" && err != nil:
+		case c.reports == "" && err != nil:
 			t.Errorf("%s: %v", c.dirs, err)
-		case c.says != "" && (err == nil || !strings.Contains(err.Error(), c.says)):
-			t.Errorf("%s: %v, want %q in it", c.dirs, err, c.says)
+		case c.reports != "" && (err == nil || !strings.Contains(err.Error(), c.reports)):
+			t.Errorf("%s: %v, want %q in it", c.dirs, err, c.reports)
 		}
 		if err == nil {
 			closeNode(t, n)
@@ -214,8 +214,8 @@ func TestTheSpaceForLogsIsTold(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(t *testing.T) {
 		s := threeBrokers(t)
-		b := s.nodes[2].broker.Rooms(t)
-		told := func(tenths int) {
+		b := s.nodes[2].broker.Components(t)
+		reported := func(tenths int) {
 			t.Helper()
 			s.eventually(fmt.Sprint(tenths, " tenths are used"), func() bool {
 				return s.each(func(n *Node) bool {
@@ -224,12 +224,12 @@ func TestTheSpaceForLogsIsTold(t *testing.T) {
 				})
 			})
 		}
-		told(0)
+		reported(0)
 		b.UsedTenths.Store(7) // as LookAtSpace finds out
-		b.TellDirectories()
-		told(7)
+		b.ReportDirectories()
+		reported(7)
 		b.LookAtSpace() // the disk of this test is not as full
-		b.TellDirectories()
-		told(0)
+		b.ReportDirectories()
+		reported(0)
 	})
 }

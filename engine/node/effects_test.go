@@ -104,7 +104,7 @@ func TestSettingsOfGroupsHold(t *testing.T) {
 			t.Errorf("metadata %q: %v", metadata, err)
 		}
 	}
-	if got := n.broker.Rooms(t).GroupSettings().Retention; got != 7*time.Minute { // what comes of it, package group tests
+	if got := n.broker.Components(t).GroupSettings().Retention; got != 7*time.Minute { // what comes of it, package group tests
 		t.Errorf("offsets are kept for %v", got)
 	}
 	topic := n.broker.Catalog().Topic(catalog.GroupOffsetsTopic)
@@ -123,11 +123,11 @@ func TestSettingsOfTransactionsHold(t *testing.T) {
 		"transaction.state.log.segment.bytes": "2097152",
 	})
 	done := make(chan error, 1)
-	n.broker.Rooms(t).EnsureTopic(catalog.TransactionStateTopic, func(err error) { done <- err })
+	n.broker.Components(t).EnsureTopic(catalog.TransactionStateTopic, func(err error) { done <- err })
 	if err := <-done; err != nil {
 		t.Fatal(err)
 	}
-	if got := n.broker.Rooms(t).TransactionSettings().Expiration; got != 7*time.Second { // what comes of it, package txn tests
+	if got := n.broker.Components(t).TransactionSettings().Expiration; got != 7*time.Second { // what comes of it, package txn tests
 		t.Errorf("transactional ids are kept for %v", got)
 	}
 	q := kmsg.NewPtrInitProducerIDRequest()
@@ -288,7 +288,7 @@ func TestSettingsOfThrottledFollowersHold(t *testing.T) {
 	}
 	got := ""
 	for partition := range int32(2) {
-		rate, throttled := n.broker.Rooms(t).Throttled("t", partition)
+		rate, throttled := n.broker.Components(t).Throttled("t", partition)
 		got += fmt.Sprint(rate, throttled, " ")
 	}
 	if got != "4321 true 0 false " {

@@ -23,7 +23,7 @@ func (n *Node) openSpool() (err error) {
 	n.spool, err = spool.Open(spool.Config{
 		FS: n.deps.FS, Dir: path.Join(n.cfg.Data, spoolDir), TreeBytesMax: n.cfg.Limits.ZooKeeper.TreeBytesMax,
 		Ensemble: func() *ensemble.Ensemble { return n.ensemble },
-		Rooms: []spool.Room{
+		Subtrees: []spool.Subtree{
 			{Path: catalog.ACLsPath, Guarded: hasUsers}, {Path: catalog.QuotasPath},
 			{Path: accounts.UsersPath, Users: true, Guarded: hasUsers},
 		},
@@ -43,7 +43,7 @@ func (n *Node) openEnsemble() error {
 	deps := n.ensembleDeps()
 	deps.Rack, deps.Paused, deps.Duty = metastore.RackIn, metastore.PausedIn, metastore.DutyIn
 	if n.link != nil {
-		deps.Transport, deps.Ask = n.raft, n.raft.RequestAsync
+		deps.Transport, deps.Request = n.raft, n.raft.RequestAsync
 		deps.Peers, deps.Named = n.applyServers, n.cluster.SetEnsembleID
 	}
 	e, err := ensemble.Open(n.ensembleConfig(), deps)
@@ -65,7 +65,7 @@ func (n *Node) openEnsemble() error {
 }
 
 func (n *Node) ensembleConfig() ensemble.Config {
-	cfg := ensemble.Config{Dir: path.Join(n.cfg.Data, ensembleDir), Box: uint64(n.id.Number), Limits: n.cfg.Limits.ZooKeeper, Build: n.cfg.Version}
+	cfg := ensemble.Config{Dir: path.Join(n.cfg.Data, ensembleDir), NodeID: uint64(n.id.Number), Limits: n.cfg.Limits.ZooKeeper, Build: n.cfg.Version}
 	if e := n.cfg.Ensemble; e != nil {
 		cfg.Voters, cfg.Learners, cfg.Servers, cfg.Admit, cfg.HTTPData = e.Voters, e.Learners, e.Servers, e.Admit, n.id.HTTPData
 	}
@@ -98,8 +98,8 @@ func (n *Node) applyServers(c quorum.Config, changed bool) {
 	if !changed || e.Static {
 		return
 	}
-	initial, _ := e.Servers.Server(int64(e.Box))
-	current, ok := c.Server(int64(e.Box))
+	initial, _ := e.Servers.Server(int64(e.NodeID))
+	current, ok := c.Server(int64(e.NodeID))
 	if !ok {
 		return // the node was removed; its listeners stay where they are
 	}

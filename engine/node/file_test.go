@@ -19,7 +19,7 @@ import (
 	"cairn/platform/loopback"
 )
 
-// ofFile is a box as a zoo.cfg makes it, with lines added to it.
+// ofFile is a node as a zoo.cfg makes it, with lines added to it.
 func ofFile(t *testing.T, lines string) Config {
 	t.Helper()
 	dir := t.TempDir()

@@ -39,7 +39,7 @@ func TestFirstUserByTheSecret(t *testing.T) {
 		if _, err := Authority(t.Context(), dial, address, other); err == nil {
 			t.Error("anybody hears it, who could not tell it from another one")
 		}
-		if u, ok := s.nodes[1].accounts.Users.Find("anna"); !ok || u.Role() != access.Admin {
+		if u, ok := s.nodes[1].accounts.Users.Find("anna"); !ok || u.Role() != auth.Admin {
 			t.Errorf("%+v", u)
 		}
 		if _, err := CreateUser(t.Context(), dial, address, secret, q); err == nil || !strings.Contains(err.Error(), "already") {
@@ -52,8 +52,8 @@ func TestFirstUserByTheSecret(t *testing.T) {
 		if _, err := SetPassword(t.Context(), dial, address, secret, change); err != nil {
 			t.Fatal(err)
 		}
-		passwords := access.NewPasswords(s.nodes[1].accounts.Users, func() time.Duration { return 0 })
-		if who, err := passwords.Check(netip.Addr{}, "anna", change.Password); err != nil || passwords.RoleOf(who) != access.Admin {
+		passwords := auth.NewPasswords(s.nodes[1].accounts.Users, func() time.Duration { return 0 })
+		if who, err := passwords.Check(netip.Addr{}, "anna", change.Password); err != nil || passwords.RoleOf(who) != auth.Admin {
 			t.Errorf("the new password: %v, role %q", err, passwords.RoleOf(who))
 		}
 	})

@@ -10,9 +10,9 @@ import (
 	"cairn/engine/ensemble"
 )
 
-// strangers are three servers of which two lost their disks and founded an ensemble without the
+// unauthenticated are three servers of which two lost their disks and founded an ensemble without the
 // third, which has data and is started late.
-func strangers(t *testing.T) *servers {
+func unauthenticated(t *testing.T) *servers {
 	t.Helper()
 	s := threeServers(t)
 	c := s.client()
@@ -34,10 +34,10 @@ func strangers(t *testing.T) *servers {
 	s.write(c, "/new")
 	c.Close()
 	s.open(1)
-	deadline := time.Now().Add(patience)
-	for !strings.Contains(s.trouble(1), "belongs to ensemble") {
+	deadline := time.Now().Add(timeout)
+	for !strings.Contains(s.problem(1), "belongs to ensemble") {
 		if time.Now().After(deadline) {
-			t.Fatalf("the third says %q", s.trouble(1))
+			t.Fatalf("the third says %q", s.problem(1))
 		}
 		time.Sleep(10 * time.Millisecond)
 	}
@@ -50,10 +50,10 @@ func strangers(t *testing.T) *servers {
 	return s
 }
 
-func (s *servers) trouble(id uint64) string {
+func (s *servers) problem(id uint64) string {
 	got := make(chan ensemble.Cluster, 1)
 	s.nodes[id].ensemble.Cluster(func(c ensemble.Cluster, _ error) { got <- c })
-	return (<-got).Trouble
+	return (<-got).Problem
 }
 
 func (s *servers) discard(id uint64) {
@@ -67,7 +67,7 @@ func (s *servers) discard(id uint64) {
 func TestAStrangerIsDiscarded(t *testing.T) {
 	skipIfShort(t)
 	t.Parallel()
-	s := strangers(t)
+	s := unauthenticated(t)
 	s.discard(1)
 	s.open(1)
 	s.ready(1)
@@ -80,7 +80,7 @@ func TestAStrangerIsDiscarded(t *testing.T) {
 func TestAStrangerIsKept(t *testing.T) {
 	skipIfShort(t)
 	t.Parallel()
-	s := strangers(t)
+	s := unauthenticated(t)
 	if _, err := Recover(Config{Data: s.configs[1].Data, Limits: s.configs[1].Limits}, testDeps()); err != nil {
 		t.Fatal(err)
 	}

@@ -56,14 +56,14 @@ func TestAStrainedMachineIsSpared(t *testing.T) {
 			t.Errorf("memory is tight: %v, want %v; compaction is slow: %v, want %v", tight, wantTight, n.broker.Care().Cool.Load(), wantCool)
 		}
 	}
-	said := func(text string) bool { return strings.Contains(log.String(), text) }
+	reported := func(text string) bool { return strings.Contains(log.String(), text) }
 	metrics := func() string {
 		var out strings.Builder
 		n.host.WriteMetrics(&out)
 		return out.String()
 	}
 
-	if look(false, false); said("low memory") || said("°C") {
+	if look(false, false); reported("low memory") || reported("°C") {
 		t.Errorf("of a healthy machine: %s", log.String())
 	}
 	is(memory, "MemTotal: 1000000 kB\nMemAvailable: 50000 kB\n")

@@ -13,13 +13,13 @@ import (
 	"cairn/engine/ensemble"
 )
 
-// joined configures box id as one of several that name each other's addresses.
+// joined configures node id as one of several that name each other's addresses.
 func (s *servers) joined(id int, addresses ...string) {
 	s.t.Helper()
 	cfg, known := s.configs[uint64(id)]
 	if !known {
 		cfg = testConfig(filepath.Join(s.dir, fmt.Sprint(id)))
-		cfg.Kafka, cfg.ZooKeeper.Listen = &broker.Asked{Listen: s.reserve()}, s.reserve()
+		cfg.Kafka, cfg.ZooKeeper.Listen = &broker.OperatorSettings{Listen: s.reserve()}, s.reserve()
 	}
 	cfg.Ensemble = nil
 	if len(addresses) > 0 {
@@ -38,7 +38,7 @@ func (s *servers) cluster(id uint64) ensemble.Cluster {
 	return <-got
 }
 
-// A box that was alone becomes the first of a cluster and keeps what it has; the second listens,
+// A node that was alone becomes the first of a cluster and keeps what it has; the second listens,
 // and the third makes both vote. Then any one of them may go.
 func TestBoxesJoinByThemselves(t *testing.T) {
 	skipIfShort(t)

@@ -26,7 +26,7 @@ func (s *servers) manager(id uint64) *cluster.Manager { return s.nodes[id].clust
 // again opens a node that has another place, as its process does.
 func (s *servers) again(id uint64) {
 	s.t.Helper()
-	s.eventually("the node is to start anew", func() bool { return errors.Is(s.nodes[id].Failed(), ErrPlaced) })
+	s.eventually("the node is to start anew", func() bool { return errors.Is(s.nodes[id].Failed(), ErrMembershipChanged) })
 	if err := s.nodes[id].Close(); err != nil {
 		s.t.Fatal(err)
 	}
@@ -68,19 +68,19 @@ func portOf(t *testing.T, address string) int {
 	return port
 }
 
-// asks has a node that is alone, which is started where it is not, ask to join.
-func (s *servers) asks(id uint64, address string, secret identity.Secret) error {
+// requests has a node that is alone, which is started where it is not, ask to join.
+func (s *servers) requests(id uint64, address string, secret identity.Secret) error {
 	s.t.Helper()
 	if s.nodes[id] == nil {
 		s.joined(int(id))
 		s.open(id)
 		s.ready(id)
 	}
-	return s.asksFrom(id, s.reserve(), address, secret)
+	return s.requestsFrom(id, s.reserve(), address, secret)
 }
 
-// asksFrom has a node ask that will listen for the others at own.
-func (s *servers) asksFrom(id uint64, own, address string, secret identity.Secret) error {
+// requestsFrom has a node ask that will listen for the others at own.
+func (s *servers) requestsFrom(id uint64, own, address string, secret identity.Secret) error {
 	s.t.Helper()
 	return s.nodes[id].cluster.Join(s.t.Context(), Joining{Address: address, Port: portOf(s.t, own), Listen: own}, secret)
 }
@@ -100,7 +100,7 @@ func TestAMachineThatLostItsDisk(t *testing.T) {
 		s.ready(id)
 	}
 	for id, own := range map[uint64]string{2: s.reserve(), 3: at} {
-		if err := s.asksFrom(id, own, address, secret); err != nil {
+		if err := s.requestsFrom(id, own, address, secret); err != nil {
 			t.Fatal(err)
 		}
 		s.again(id)
@@ -108,7 +108,7 @@ func TestAMachineThatLostItsDisk(t *testing.T) {
 	s.voters(1, 2, 3)
 	key, number := s.nodes[3].key.Public(), uint64(s.nodes[3].id.Number)
 	s.stop(3)
-	s.eventually("it is taken in", func() bool { return s.asksFrom(4, at, address, secret) == nil })
+	s.eventually("it is taken in", func() bool { return s.requestsFrom(4, at, address, secret) == nil })
 	s.again(4)
 	s.eventually("it votes instead of the lost one", func() bool {
 		voting := 0
@@ -137,14 +137,14 @@ func TestMachinesJoinByASecret(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := s.asks(id, address, wrong); !errors.Is(err, identity.ErrSecret) {
+		if err := s.requests(id, address, wrong); !errors.Is(err, identity.ErrSecret) {
 			t.Fatalf("with a wrong secret: %v", err)
 		}
 		aside := filepath.Join(s.configs[id].Data, "aside-20261223", "box.toml") // as `cairn data take` leaves it
 		if err := errors.Join(os.Mkdir(filepath.Dir(aside), 0o750), os.WriteFile(aside, nil, 0o600)); err != nil {
 			t.Fatal(err)
 		}
-		if err := s.asks(id, address, secret); err != nil {
+		if err := s.requests(id, address, secret); err != nil {
 			t.Fatal(err)
 		}
 		s.again(id)
@@ -225,7 +225,7 @@ func TestAnEvictedNode(t *testing.T) {
 	t.Parallel()
 	s := newServers(t, 0)
 	secret, address := s.invited()
-	if err := s.asks(2, address, secret); err != nil {
+	if err := s.requests(2, address, secret); err != nil {
 		t.Fatal(err)
 	}
 	s.again(2)
@@ -242,12 +242,12 @@ func TestAnEvictedNode(t *testing.T) {
 		got := make(chan ensemble.Cluster, 1)
 		s.nodes[2].cluster.Status(func(c ensemble.Cluster, _ error) { got <- c })
 		c := <-got
-		return !c.Serving && c.Trouble == cluster.TroubleRejected
+		return !c.Serving && c.Problem == cluster.ProblemRejected
 	})
-	if err := s.asks(3, address, secret); !errors.Is(err, identity.ErrSecret) {
+	if err := s.requests(3, address, secret); !errors.Is(err, identity.ErrSecret) {
 		t.Errorf("with the old secret: %v", err)
 	}
-	if err := s.asks(3, address, next); err != nil {
+	if err := s.requests(3, address, next); err != nil {
 		t.Fatal(err)
 	}
 	s.again(3)
@@ -264,7 +264,7 @@ func TestEvictionRevokesUnstartedNodes(t *testing.T) {
 	s := newServers(t, 0)
 	secret, address := s.invited()
 	for id := uint64(2); id <= 3; id++ {
-		if err := s.asks(id, address, secret); err != nil {
+		if err := s.requests(id, address, secret); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -293,13 +293,13 @@ func TestAnEvictedLeader(t *testing.T) {
 	s := newServers(t, 0)
 	secret, address := s.invited()
 	for id := uint64(2); id <= 3; id++ {
-		if err := s.asks(id, address, secret); err != nil {
+		if err := s.requests(id, address, secret); err != nil {
 			t.Fatal(err)
 		}
 		s.again(id)
 	}
-	state := func(asked, id uint64) string {
-		for _, m := range s.cluster(asked).Members {
+	state := func(requested, id uint64) string {
+		for _, m := range s.cluster(requested).Members {
 			if m.Server == id && m.Alive {
 				return m.State
 			}

@@ -23,6 +23,6 @@ func PlanKafkaImport(ctx context.Context, source KafkaSource) (*KafkaImport, err
 }
 
 func (n *Node) protection() backup.Protection {
-	logins := slices.ContainsFunc(n.broker.Doors(), func(d broker.Door) bool { return d.Asks })
+	logins := slices.ContainsFunc(n.broker.Listeners(), func(d broker.OpenListener) bool { return d.RequiresLogin })
 	return backup.Protection{Logins: logins || n.policy.Get().Authentication == policy.Required, ACLs: broker.ServerOf(n.broker).EnforcesACLs()}
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// A box that stops has others lead what it led before it closes a connection, also when it is the
+// A node that stops has others lead what it led before it closes a connection, also when it is the
 // controller's; whoever produces sees no error, and it is in sync again when it is back.
 func TestABoxThatStopsHandsOver(t *testing.T) {
 	t.Parallel()
@@ -43,7 +43,7 @@ func TestABoxThatStopsHandsOver(t *testing.T) {
 				gone = gone%3 + 1
 			}
 			n := s.nodes[gone]
-			n.broker.Rooms(t).Leave()
+			n.broker.Components(t).Leave()
 			for id, other := range s.nodes {
 				s.eventually("the node that stops is nobody's leader", func() bool {
 					c := other.broker.Catalog()

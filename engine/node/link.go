@@ -19,8 +19,8 @@ import (
 // the methods. The simulation has its own.
 type Link interface {
 	Handle(p link.Protocol, h link.Handler)
-	// Door returns the listener for other nodes, or nil if the implementation needs none.
-	Door() *door.Door
+	// Listener returns the listener for other nodes, or nil if the implementation needs none.
+	Listener() *listen.Listener
 	Start()
 	SetPeers(peers link.Peers)
 	SetEnsemble(id string)
@@ -30,7 +30,7 @@ type Link interface {
 	Doubled() bool
 	Send(p link.Protocol, to uint64, message []byte, urgent bool)
 	Stream(p link.Protocol, to uint64, head []byte, size int64, r io.Reader) error
-	Ask(p link.Protocol, to uint64, request []byte) ([]byte, error)
+	Request(p link.Protocol, to uint64, request []byte) ([]byte, error)
 	Open(p link.Protocol, to uint64) (net.Conn, error)
 	Close() error
 }
@@ -47,13 +47,13 @@ func (n *Node) openLink() error {
 	}
 	bounds := n.ensembleConfig().Limits
 	peers := e.Peers
-	if n.membership.Place.Copy {
+	if n.membership.Membership.Copy {
 		// A node on a cloned disk has the original node's key, so it must not connect to other
 		// nodes.
 		peers = nil
 	}
 	l, err := n.newLink(link.Config{
-		Box: e.Box, Cluster: e.Cluster, Listen: e.Listen, Peers: peers, Key: &n.key,
+		NodeID: e.NodeID, Cluster: e.Cluster, Listen: e.Listen, Peers: peers, Key: &n.key,
 		MessageBytesMax: ensemble.MessageBytesMax(bounds), StreamBytesMax: 2 * bounds.TreeBytesMax,
 		QueueMax: 4 * bounds.ProposalsMax, QueueBytesMax: 2 * bounds.RaftInflightMax * int(bounds.RaftMessageBytesMax),
 	})
@@ -85,7 +85,7 @@ func (n *Node) openLink() error {
 		}
 		return err
 	})
-	if n.linkListener = l.Door(); n.linkListener == nil {
+	if n.linkListener = l.Listener(); n.linkListener == nil {
 		return nil
 	}
 	return n.binder().OpenEarly(n.linkListener)
@@ -98,7 +98,7 @@ func (n *Node) newLink(cfg link.Config) (Link, error) {
 	listen := func(network, address string) (net.Listener, error) {
 		l, err := n.binder().Listen(network, address)
 		if err != nil {
-			return nil, fmt.Errorf("listen for other nodes on %s, the address of node %d: %w", address, cfg.Box, err)
+			return nil, fmt.Errorf("listen for other nodes on %s, the address of node %d: %w", address, cfg.NodeID, err)
 		}
 		return l, nil
 	}

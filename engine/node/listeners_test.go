@@ -36,7 +36,7 @@ func (s *servers) listensAt(address string) bool {
 
 func (s *servers) until(what string, f func() bool) {
 	s.t.Helper()
-	for deadline := time.Now().Add(patience); !f(); time.Sleep(5 * time.Millisecond) {
+	for deadline := time.Now().Add(timeout); !f(); time.Sleep(5 * time.Millisecond) {
 		if time.Now().After(deadline) {
 			s.t.Fatalf("it does not come to pass: %s", what)
 		}

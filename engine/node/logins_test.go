@@ -25,7 +25,7 @@ func TestEveryPortUsesTheLoginBudget(t *testing.T) {
 	cfg.Kafka.Settings["listeners"], cfg.Kafka.Settings["sasl.enabled.mechanisms"] = loginAnywhere+",SSL://127.0.0.1:0", "PLAIN"
 	n := open(t, cfg)
 	defer closeNode(t, n)
-	must(n.accounts.Users.Create(t.Context(), "anna", "correct-horse", access.Admin, false))
+	must(n.accounts.Users.Create(t.Context(), "anna", "correct-horse", auth.Admin, false))
 	admitted := 0.0
 	counted := func(what string) {
 		t.Helper()
@@ -44,7 +44,7 @@ func TestEveryPortUsesTheLoginBudget(t *testing.T) {
 		t.Fatal(response.Status)
 	}
 	counted("HTTP Basic")
-	listeners := n.broker.Doors()
+	listeners := n.broker.Listeners()
 	for name, address := range map[string]string{
 		"Kafka": listeners[1].Address.String(), "ZooKeeper": n.zookeeper.Addr().String(), "HTTP": n.Addresses()["http"].String(), "syslog": syslog,
 	} {

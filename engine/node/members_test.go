@@ -36,7 +36,7 @@ func (s *servers) reconfigurable() {
 // voters waits until the servers that vote are these, as every open server sees it.
 func (s *servers) voters(want ...uint64) {
 	s.t.Helper()
-	deadline := time.Now().Add(patience)
+	deadline := time.Now().Add(timeout)
 	for {
 		agree := true
 		for _, id := range want {
@@ -63,7 +63,7 @@ const noQuorum = "unknown error: -13"
 // may take its answer, and the next leader has not heard the others yet.
 func (s *servers) change(f func() error) {
 	s.t.Helper()
-	for deadline := time.Now().Add(patience); ; time.Sleep(5 * time.Millisecond) {
+	for deadline := time.Now().Add(timeout); ; time.Sleep(5 * time.Millisecond) {
 		err := f()
 		if err == nil {
 			return
@@ -76,7 +76,7 @@ func (s *servers) change(f func() error) {
 
 func (s *servers) write(c *zk.Conn, path string) {
 	s.t.Helper()
-	for deadline := time.Now().Add(patience); ; time.Sleep(5 * time.Millisecond) {
+	for deadline := time.Now().Add(timeout); ; time.Sleep(5 * time.Millisecond) {
 		_, err := c.Create(path, []byte("x"), 0, zk.WorldACL(zk.PermAll))
 		if err == nil || err == zk.ErrNodeExists {
 			return
@@ -192,7 +192,7 @@ func TestAServerWhoseDiskWasLost(t *testing.T) {
 	})
 }
 
-// When the majority is lost for good, one box goes on from its own disk, and the others join it
+// When the majority is lost for good, one node goes on from its own disk, and the others join it
 // anew, whatever their directories hold.
 func TestRecoverFromOneBox(t *testing.T) {
 	skipIfShort(t)
@@ -217,7 +217,7 @@ func TestRecoverFromOneBox(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got.Box != 2 || got.Zxid < stat.Czxid+1<<32 || !slices.Equal(got.ServersAway, []uint64{1, 3}) {
+		if got.NodeID != 2 || got.Zxid < stat.Czxid+1<<32 || !slices.Equal(got.ServersAway, []uint64{1, 3}) {
 			t.Fatalf("%+v", got)
 		}
 	}
@@ -251,7 +251,7 @@ func TestRecoverFromOneBox(t *testing.T) {
 func failed(n *Node) <-chan struct{} {
 	done := make(chan struct{})
 	go func() {
-		for deadline := time.Now().Add(patience); n.Failed() == nil && time.Now().Before(deadline); {
+		for deadline := time.Now().Add(timeout); n.Failed() == nil && time.Now().Before(deadline); {
 			time.Sleep(5 * time.Millisecond)
 		}
 		close(done)

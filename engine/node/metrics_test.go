@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// metric is the sum of a series over all boxes, those with other labels included.
+// metric is the sum of a series over all nodes, those with other labels included.
 func (s *servers) metric(name string) (sum float64) {
 	s.t.Helper()
 	for _, n := range s.nodes {

@@ -62,7 +62,7 @@ type Node struct {
 	time         *clustertime.Keeper // also deps.Clock, once it is open
 	zookeeper    *zkservice.Service  // nil if ZooKeeper is disabled
 	link         Link                // nil on a standalone node
-	linkListener *door.Door          // nil on a standalone node and in the simulation
+	linkListener *listen.Listener    // nil on a standalone node and in the simulation
 	raft         *transport.Raft     // nil on a standalone node
 	pipes        *transport.Pipes    // nil on a standalone node
 	brokers      *peer.Peers         // nil on a standalone node, or if Kafka is disabled
@@ -85,9 +85,9 @@ type Node struct {
 	listeners    *listener.Set // of the services
 	// services is atomic because the disk guard may run before it is set.
 	services atomic.Pointer[services.Services]
-	// console is the HTTP server, or nil. It is atomic because HTTP handlers may run before it is
+	// httpServer is nil without an HTTP port. It is atomic because HTTP handlers may run before it is
 	// set.
-	console atomic.Pointer[console.Console]
+	httpServer atomic.Pointer[httpserver.Server]
 
 	started  atomic.Bool    // set just before the ready channel is closed
 	ready    chan struct{}  // closed when the node serves clients
@@ -104,9 +104,9 @@ type closer struct {
 var (
 	// ErrRejoin means that the node will rejoin its ensemble. The returned error wraps the reason.
 	ErrRejoin = ensemble.ErrRejoin
-	// ErrPlaced means that the node's membership has changed, for example because it has joined a
+	// ErrMembershipChanged means that the node's membership has changed, for example because it has joined a
 	// cluster.
-	ErrPlaced = cluster.ErrMembershipChanged
+	ErrMembershipChanged = cluster.ErrMembershipChanged
 )
 
 // ListenError reports an address on which the node cannot listen, and the flag that sets it.
@@ -143,7 +143,7 @@ func Open(cfg Config, deps Deps) (*Node, error) {
 		n.openSpool, n.openEnsemble, n.openFeatures, n.openAccounts, n.openSecurity, n.startLink, n.compareClocks,
 		n.publishWitness, n.claimLogDirs, n.startZooKeeper, n.openBroker,
 		n.openScrub, n.openHostMonitor, n.openReports, n.openBackups,
-		n.openServices, n.openConsole, n.openPrometheus, n.closeServicesFirst,
+		n.openServices, n.openHTTPServer, n.openPrometheus, n.closeServicesFirst,
 	)
 	if err != nil {
 		return nil, errors.Join(err, n.Close())
@@ -160,7 +160,7 @@ func (n *Node) Ready() <-chan struct{} { return n.ready }
 // Failed returns the error that has stopped the node from serving for good, or nil.
 func (n *Node) Failed() error {
 	if n.cluster.RestartNeeded() {
-		return ErrPlaced
+		return ErrMembershipChanged
 	}
 	return cmp.Or(n.ensemble.Failed(), n.broker.Interrupted())
 }
@@ -175,9 +175,9 @@ func (n *Node) Stalled() error { return n.disks.Stalled() }
 func (n *Node) Addresses() map[string]net.Addr {
 	m := map[string]net.Addr{}
 	if n.broker != nil {
-		for _, d := range n.broker.Doors() {
+		for _, d := range n.broker.Listeners() {
 			name := "kafka"
-			if d.Asks || n.Secured() {
+			if d.RequiresLogin || n.Secured() {
 				name = KafkaLogin
 			}
 			if m[name] != nil {
@@ -191,7 +191,7 @@ func (n *Node) Addresses() map[string]net.Addr {
 			m["zookeeper"] = at
 		}
 	}
-	if c := n.console.Load(); c != nil {
+	if c := n.httpServer.Load(); c != nil {
 		m["http"] = c.Addr()
 	}
 	for _, l := range n.listeners.Status() {
@@ -259,7 +259,7 @@ func (n *Node) awaitReady() {
 
 func (n *Node) markReady() {
 	if n.broker != nil {
-		n.broker.NameUnkept()
+		n.broker.LogIgnoredSettings()
 	}
 	n.started.Store(true)
 	close(n.ready)

@@ -32,14 +32,14 @@ import (
 
 const anyPort = "127.0.0.1:0"
 
-// patience is how long tests wait for what must come. Clusters need much of it under the race detector,
+// timeout is how long tests wait for what must come. Clusters need much of it under the race detector,
 // beside other tests on a busy machine.
-const patience = 2 * time.Minute
+const timeout = 2 * time.Minute
 
 func testConfig(dir string) Config {
 	return Config{
 		Version: "test", Data: dir, HTTP: anyPort, CPUs: 2, Limits: limits.Derive(256 << 20),
-		Kafka:     &broker.Asked{Listen: anyPort, Settings: map[string]string{"group.initial.rebalance.delay.ms": "0", "offsets.topic.num.partitions": "2"}},
+		Kafka:     &broker.OperatorSettings{Listen: anyPort, Settings: map[string]string{"group.initial.rebalance.delay.ms": "0", "offsets.topic.num.partitions": "2"}},
 		ZooKeeper: &ZooKeeper{Listen: anyPort},
 	}
 }
@@ -57,8 +57,8 @@ func open(t *testing.T, cfg Config) *Node {
 	}
 	select {
 	case <-n.Ready():
-	case <-time.After(patience):
-		t.Fatalf("not ready after %v", patience)
+	case <-time.After(timeout):
+		t.Fatalf("not ready after %v", timeout)
 	}
 	return n
 }
@@ -85,7 +85,7 @@ func kafkaClient(t *testing.T, n *Node, opts ...kgo.Opt) *kgo.Client {
 
 func inTime(t *testing.T) context.Context {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	t.Cleanup(cancel)
 	return ctx
 }
@@ -232,7 +232,7 @@ func TestStartsThatAreRefused(t *testing.T) {
 	}
 }
 
-// A box that is stopped at any moment of its start leaves nothing behind, and starts again.
+// A node that is stopped at any moment of its start leaves nothing behind, and starts again.
 func TestStopsAtEveryMomentOfTheStart(t *testing.T) {
 	dir := t.TempDir()
 	closeNode(t, open(t, testConfig(dir)))

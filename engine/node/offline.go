@@ -26,7 +26,7 @@ func offline(cfg Config, deps Deps, f func(*Node) error) error {
 // that in its data directory. It returns immediately in two cases: the node is already a member, or
 // the node holds user data, which joining would delete. In the second case the node stays
 // standalone.
-func Form(ctx context.Context, cfg Config, deps Deps, f Forming) error {
+func Form(ctx context.Context, cfg Config, deps Deps, f BootstrapConfig) error {
 	return offline(cfg, deps, func(n *Node) error {
 		_, err := deps.FS.Stat(path.Join(cfg.Data, ensembleDir))
 		ranBefore := err == nil

@@ -22,7 +22,7 @@ func joinedBySecret(t *testing.T) *servers {
 	s := newServers(t, 0)
 	secret, address := s.invited()
 	for id := uint64(2); id <= 3; id++ {
-		if err := s.asks(id, address, secret); err != nil {
+		if err := s.requests(id, address, secret); err != nil {
 			t.Fatal(err)
 		}
 		s.again(id)

@@ -23,7 +23,7 @@ func TestClientsOfOthersAreToldAHost(t *testing.T) {
 			t.Fatal(err)
 		}
 		_, port, _ := net.SplitHostPort(address)
-		cfg.Kafka = &broker.Asked{Listen: "0.0.0.0:" + port}
+		cfg.Kafka = &broker.OperatorSettings{Listen: "0.0.0.0:" + port}
 		own := *cfg.Ensemble
 		own.Servers.Servers = append(own.Servers.Servers[:0:0], own.Servers.Servers...)
 		own.Servers.Servers[id-1].Host = "0.0.0.0"

@@ -25,7 +25,7 @@ import (
 	"cairn/platform/vfs"
 )
 
-// servers are boxes of one ensemble in this process, with real sockets.
+// servers are nodes of one ensemble in this process, with real sockets.
 type servers struct {
 	t         *testing.T
 	dir       string
@@ -33,7 +33,7 @@ type servers struct {
 	listeners sync.Map // address → net.Listener that was opened to have the address
 	gone      sync.Map // addresses that no interface has
 	nodes     map[uint64]*Node
-	asked     atomic.Int64         // questions between boxes
+	requested atomic.Int64         // questions between nodes
 	disks     map[uint64]*vfs.Plan // what goes wrong with a server's files; nil: nothing
 }
 
@@ -52,7 +52,7 @@ func newServers(t *testing.T, n uint64) *servers {
 	for id := uint64(1); id <= n; id++ {
 		cfg := testConfig(filepath.Join(s.dir, fmt.Sprint(id)))
 		cfg.Kafka, cfg.ZooKeeper.Listen = nil, s.reserve()
-		cfg.Ensemble = &formation.Ensemble{Box: id, Voters: voters, Listen: addresses[id], Peers: link.Peers{}, Cluster: "test", Servers: lines}
+		cfg.Ensemble = &formation.Ensemble{NodeID: id, Voters: voters, Listen: addresses[id], Peers: link.Peers{}, Cluster: "test", Servers: lines}
 		for other, address := range addresses {
 			if other != id {
 				cfg.Ensemble.Peers[other] = []string{address}
@@ -129,7 +129,7 @@ func (s *servers) open(id uint64) {
 	}
 	deps.Link = func(cfg link.Config) (Link, error) {
 		l, err := link.New(cfg, link.Deps{Listen: deps.Listen, Dial: deps.Dial, Observer: deps.Observer})
-		return countedLink{l, &s.asked}, err
+		return countedLink{l, &s.requested}, err
 	}
 	if plan := s.disks[id]; plan != nil {
 		deps.FS = vfs.WithErrors(deps.FS, plan)
@@ -147,20 +147,20 @@ func (s *servers) open(id uint64) {
 // countedLink counts questions.
 type countedLink struct {
 	*link.Link
-	asked *atomic.Int64
+	requested *atomic.Int64
 }
 
-func (l countedLink) Ask(p link.Protocol, to uint64, question []byte) ([]byte, error) {
-	l.asked.Add(1)
-	return l.Link.Ask(p, to, question)
+func (l countedLink) Request(p link.Protocol, to uint64, request []byte) ([]byte, error) {
+	l.requested.Add(1)
+	return l.Link.Request(p, to, request)
 }
 
 func (s *servers) ready(id uint64) {
 	s.t.Helper()
 	select {
 	case <-s.nodes[id].Ready():
-	case <-time.After(patience):
-		s.t.Fatalf("server %d is not ready after %v: %+v", id, patience, s.nodes[id].ensemble.Status())
+	case <-time.After(timeout):
+		s.t.Fatalf("server %d is not ready after %v: %+v", id, timeout, s.nodes[id].ensemble.Status())
 	}
 }
 
@@ -188,8 +188,8 @@ func (s *servers) eventually(what string, f func() bool) {
 func eventually(t *testing.T, what string, f func() bool) {
 	t.Helper()
 	for began := time.Now(); !f(); time.Sleep(5 * time.Millisecond) {
-		if time.Since(began) > patience {
-			t.Fatalf("not within %v: %s", patience, what)
+		if time.Since(began) > timeout {
+			t.Fatalf("not within %v: %s", timeout, what)
 		}
 		if timetest.InBubble() { // a long wait in virtual time costs only its checks
 			time.Sleep(time.Since(began) / 20)

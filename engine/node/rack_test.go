@@ -27,7 +27,7 @@ func TestConsumersReadNearby(t *testing.T) {
 	produce(t, producer, "t", 0, 300)
 	s.whole("t")
 	replicaOf := func(id uint64, p int) *replica.Replica {
-		r, err := s.nodes[id].broker.Rooms(t).Topics.Lookup("t", int32(p))
+		r, err := s.nodes[id].broker.Components(t).Topics.Lookup("t", int32(p))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -57,7 +57,7 @@ func TestConsumersReadNearby(t *testing.T) {
 	}
 	elsewhere := s.kafka(kgo.ConsumeTopics("t"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.Rack("rack9"))
 	consumeAll(t, elsewhere, 330)
-	for id := range s.nodes { // a box that was late once may lead nothing now
+	for id := range s.nodes { // a node that was late once may lead nothing now
 		for p := range 3 {
 			r := replicaOf(id, p)
 			if bytes := r.Counts().ReadBytes - before[id][p]; (bytes > 0) != r.View().Leader {

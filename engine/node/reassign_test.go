@@ -39,7 +39,7 @@ func steady(t *testing.T, c *kgo.Client, topic string) (stop func() int) {
 	}
 }
 
-// partitionsOnDisk are the directories of a topic's partitions on a box.
+// partitionsOnDisk are the directories of a topic's partitions on a node.
 func (s *servers) partitionsOnDisk(id uint64, topic string) (names []string) {
 	entries, err := os.ReadDir(filepath.Join(s.configs[id].Data, "topics"))
 	if err != nil {
@@ -53,8 +53,8 @@ func (s *servers) partitionsOnDisk(id uint64, topic string) (names []string) {
 	return names
 }
 
-// Replicas move from one box to another while records come: all that were acknowledged are there,
-// and the box that gave them away keeps nothing.
+// Replicas move from one node to another while records come: all that were acknowledged are there,
+// and the node that gave them away keeps nothing.
 func TestReplicasMoveBetweenBoxes(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(t *testing.T) {
@@ -81,7 +81,7 @@ func TestReplicasMoveBetweenBoxes(t *testing.T) {
 				for p := range int32(4) {
 					var first []byte
 					for i, id := range brokers {
-						b := s.nodes[uint64(id)].broker.Rooms(t)
+						b := s.nodes[uint64(id)].broker.Components(t)
 						cp := b.Catalog.Current().Topic("t").Partition(p)
 						r, err := b.Topics.Lookup("t", p)
 						if err != nil || cp.Reassigning() || !slices.Equal(cp.Replicas, brokers) || len(cp.ISR) != len(brokers) {
@@ -121,7 +121,7 @@ func TestReplicasMoveBetweenBoxes(t *testing.T) {
 		s.eventually("node 1 keeps nothing", func() bool { return len(s.partitionsOnDisk(1, "t")) == 0 })
 		seen := map[string]int{}
 		reader := s.kafka(kgo.ConsumeTopics("t"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
-		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		ctx, cancel := context.WithTimeout(t.Context(), timeout)
 		defer cancel()
 		for records := 0; records < 440+n; {
 			fetches := reader.PollFetches(ctx)
@@ -146,7 +146,7 @@ func TestReplicasMoveBetweenBoxes(t *testing.T) {
 			t.Error("nothing was produced during the move")
 		}
 
-		// Nothing moves to a box that is away.
+		// Nothing moves to a node that is away.
 		if err := s.nodes[1].Close(); err != nil {
 			t.Fatal(err)
 		}

@@ -14,7 +14,7 @@ import (
 	"cairn/engine/kafka/catalog"
 )
 
-// rebalance asks a box's HTTP door how it stands.
+// rebalance asks a node's HTTP door how it stands.
 func (s *servers) rebalance(id uint64) (got controller.RebalanceStatus) {
 	s.t.Helper()
 	resp, err := httpClient().Get("http://" + s.nodes[id].Addresses()["http"].String() + "/rebalance")
@@ -44,14 +44,14 @@ func (s *servers) control(id uint64, what string) {
 	}
 }
 
-// What was made on two boxes grows to a third that joins, group offsets included, unless somebody
-// has paused it; every box says how it stands, whichever is the controller's.
+// What was made on two nodes grows to a third that joins, group offsets included, unless somebody
+// has paused it; every node says how it stands, whichever is the controller's.
 func TestTopicsGrowAsBoxesJoin(t *testing.T) {
 	skipIfShort(t)
 	t.Parallel()
 	s := newServers(t, 3)
 	for id, cfg := range s.configs {
-		cfg.Kafka = &broker.Asked{Listen: s.reserve()}
+		cfg.Kafka = &broker.OperatorSettings{Listen: s.reserve()}
 		s.configs[id] = cfg
 	}
 	s.open(1)

@@ -96,7 +96,7 @@ func TestRemovedMajorityIsFencedWhenItReturns(t *testing.T) {
 	s.start(3)
 	for id := uint64(1); id <= 2; id++ {
 		s.reopen(id)
-		if got := s.trouble(id); !strings.Contains(got, "that cluster has removed it") {
+		if got := s.problem(id); !strings.Contains(got, "that cluster has removed it") {
 			t.Errorf("node %d says %q", id, got)
 		}
 		s.eventually("the recovered node is a rival", func() bool {

@@ -28,7 +28,7 @@ func threeBrokersWith(t *testing.T, settings func(id uint64) map[string]string) 
 	t.Helper()
 	s := newServers(t, 3)
 	for id, cfg := range s.configs {
-		cfg.Kafka, cfg.ClockTrusted = &broker.Asked{Listen: s.reserve(), Settings: settings(id)}, true
+		cfg.Kafka, cfg.ClockTrusted = &broker.OperatorSettings{Listen: s.reserve(), Settings: settings(id)}, true
 		s.configs[id] = cfg
 	}
 	for id := uint64(1); id <= 3; id++ {
@@ -43,7 +43,7 @@ func threeBrokersWith(t *testing.T, settings func(id uint64) map[string]string) 
 	return s
 }
 
-// threeBrokersWritten are three with topic t, a replica of each of its partitions on every box, and
+// threeBrokersWritten are three with topic t, a replica of each of its partitions on every node, and
 // so many records in them.
 func threeBrokersWritten(t *testing.T, partitions int32, records int) (*servers, *kgo.Client) {
 	t.Helper()
@@ -89,7 +89,7 @@ func (s *servers) options(more ...kgo.Opt) []kgo.Opt {
 // produce sends numbered records with acks=all.
 func produce(t *testing.T, c *kgo.Client, topic string, from, n int) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), timeout)
 	defer cancel()
 	for i := from; i < from+n; i++ {
 		c.Produce(ctx, &kgo.Record{Topic: topic, Key: fmt.Append(nil, i), Value: fmt.Append(nil, i)}, func(_ *kgo.Record, err error) {
@@ -106,7 +106,7 @@ func produce(t *testing.T, c *kgo.Client, topic string, from, n int) {
 // consumeAll reads until n different records have come.
 func consumeAll(t *testing.T, c *kgo.Client, n int) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), timeout)
 	defer cancel()
 	seen := map[string]int{}
 	for len(seen) < n {
@@ -172,7 +172,7 @@ func (s *servers) lacks(topic string) string {
 	for i := range s.nodes[1].broker.Catalog().Topic(topic).Partitions {
 		var first []byte
 		for id := uint64(1); id <= 3; id++ {
-			b := s.nodes[id].broker.Rooms(s.t)
+			b := s.nodes[id].broker.Components(s.t)
 			p := b.Catalog.Current().Topic(topic).Partition(int32(i))
 			r, err := b.Topics.Lookup(topic, int32(i))
 			if err != nil {
@@ -183,7 +183,7 @@ func (s *servers) lacks(topic string) string {
 			if len(p.ISR) != 3 || v.HighWatermark != v.End || id > 1 && !bytes.Equal(first, all) {
 				return fmt.Sprintf("node %d: partition %d: leader %d, epoch %d, partition epoch %d, in sync %v, eligible %v; view leads %v, epoch %d, partition epoch %d, vouches %d, "+
 					"high watermark %d, end %d, lag %d, %d bytes, the first node's has %d", id, i, p.Leader, p.LeaderEpoch, p.PartitionEpoch, p.ISR, p.ELR, v.Leader, v.LeaderEpoch,
-					v.PartitionEpoch, v.Vouches, v.HighWatermark, v.End, r.Counts().Lag, len(all), len(first))
+					v.PartitionEpoch, v.DurableOffset, v.HighWatermark, v.End, r.Counts().Lag, len(all), len(first))
 			}
 			first = all
 		}
@@ -231,7 +231,7 @@ func TestARegistrationThatFailsIsTriedAgain(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(t *testing.T) {
 		s := threeBrokers(t)
-		b := s.nodes[1].broker.Rooms(t)
+		b := s.nodes[1].broker.Components(t)
 		var calls atomic.Int32
 		*b.Enroll = func(_ catalog.Registration, done func(error)) {
 			if calls.Add(1) < 3 {

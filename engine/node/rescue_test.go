@@ -20,7 +20,7 @@ func TestJoinSecretOpensARescueSession(t *testing.T) {
 	s.stop(1)
 	cfg, deps := s.configs[1], testDeps()
 	cfg.HTTP, deps.Listen = "127.0.0.1:0", s.listen
-	deps.Sections = []console.Section{{Path: status.Machine, Handler: status.MachineHandler{Operations: status.Operations{Secure: true}}}}
+	deps.Sections = []httpserver.Section{{Path: status.Machine, Handler: status.MachineHandler{Operations: status.Operations{Secure: true}}}}
 	n, err := Open(cfg, deps)
 	if err != nil {
 		t.Fatal(err)
@@ -50,8 +50,8 @@ func TestJoinSecretOpensARescueSession(t *testing.T) {
 	want(403, "GET", "/topics", "")
 	want(200, "GET", "/cluster/recovery", "")
 
-	hash, _ := access.HashPassword("anna", "her password")
-	if err := n.accounts.Users.CreateHashed(inTime(t), "anna", hash, access.Admin); err != nil {
+	hash, _ := auth.HashPassword("anna", "her password")
+	if err := n.accounts.Users.CreateHashed(inTime(t), "anna", hash, auth.Admin); err != nil {
 		t.Fatal(err)
 	}
 	want(200, "POST", "/session", `{"user":"anna","password":"her password"}`)

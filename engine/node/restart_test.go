@@ -22,7 +22,7 @@ func TestNodesRestartInTurn(t *testing.T) {
 	waits := make(chan string, 100)
 	for id := uint64(1); id <= 3; id++ {
 		n := s.nodes[id]
-		go func() { turns <- turn{id, n.AwaitTurn(t.Context(), func(why string) { waits <- why })} }()
+		go func() { turns <- turn{id, n.AcquireRestartLock(t.Context(), func(why string) { waits <- why })} }()
 	}
 	for i := range 3 {
 		now := <-turns
@@ -46,7 +46,7 @@ func TestNodesRestartInTurn(t *testing.T) {
 		s.stop(now.id)
 		s.open(now.id)
 		s.ready(now.id)
-		s.nodes[now.id].EndTurn(t.Context())
+		s.nodes[now.id].ReleaseRestartLock(t.Context())
 	}
 	ctx, cancel := context.WithCancelCause(t.Context())
 	over := errors.New("stopped")
@@ -54,7 +54,7 @@ func TestNodesRestartInTurn(t *testing.T) {
 		t.Fatal(err)
 	}
 	time.AfterFunc(0, func() { cancel(over) })
-	if err := s.nodes[2].AwaitTurn(ctx, func(string) {}); !errors.Is(err, over) {
+	if err := s.nodes[2].AcquireRestartLock(ctx, func(string) {}); !errors.Is(err, over) {
 		t.Errorf("who waits and is stopped is told %v", err)
 	}
 }

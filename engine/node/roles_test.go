@@ -20,7 +20,7 @@ func taking(t *testing.T, racks ...string) *servers {
 	t.Helper()
 	s := newServers(t, uint64(len(racks)))
 	for id, cfg := range s.configs {
-		cfg.Kafka = &broker.Asked{Listen: s.reserve(), Settings: map[string]string{"broker.rack": racks[id-1], "cairn.rebalance.away.ms": "1000"}}
+		cfg.Kafka = &broker.OperatorSettings{Listen: s.reserve(), Settings: map[string]string{"broker.rack": racks[id-1], "cairn.rebalance.away.ms": "1000"}}
 		e := cfg.Ensemble
 		e.Admit, e.Voters = true, []uint64{1, 2, 3}
 		e.Servers.Servers = slices.Clone(e.Servers.Servers[:3])

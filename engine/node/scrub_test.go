@@ -91,7 +91,7 @@ func TestFetchFindsDamageAndLeadershipMoves(t *testing.T) {
 			return uint64(p.Leader), p.LeaderEpoch
 		}
 		leader, epoch := state()
-		r, err := s.nodes[leader].broker.Rooms(t).Topics.Lookup("t", 0)
+		r, err := s.nodes[leader].broker.Components(t).Topics.Lookup("t", 0)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -118,7 +118,7 @@ func TestScrubVerifiesAPartitionThatIsBeingRepaired(t *testing.T) {
 	s := threeBrokersWith(t, func(uint64) map[string]string { return nil })
 	writeSingly(t, s.kafka(), 3, 20)
 	n, cause := s.nodes[1], &seglog.CorruptionError{File: "t-0/00000000000000000000.index", Err: seglog.ErrCorrupt}
-	logs := n.broker.Rooms(t).Topics
+	logs := n.broker.Components(t).Topics
 	for delay := 100 * time.Microsecond; delay < 100*time.Millisecond; delay += delay / 2 {
 		s.whole("t")
 		report := time.AfterFunc(delay, func() { logs.Corrupt(seglog.TopicPartition{Topic: "t"}, cause) })
@@ -148,8 +148,8 @@ func TestRepairWaitsForTheOnlyGoodCopy(t *testing.T) {
 			t.Fatalf("%+v", status)
 		}
 	}
-	if said := problems(s.nodes[1]); !strings.Contains(said, "node 2: corruption in partition t-0") || !strings.Contains(said, "offset 7; node 3 may have one") {
-		t.Errorf("the doctor says %q", said)
+	if reported := problems(s.nodes[1]); !strings.Contains(reported, "node 2: corruption in partition t-0") || !strings.Contains(reported, "offset 7; node 3 may have one") {
+		t.Errorf("the doctor says %q", reported)
 	}
 	produce(t, s.kafka(), "t", 20, 1)
 	s.open(3)
@@ -201,16 +201,16 @@ func TestLossIsReportedUntilAccepted(t *testing.T) {
 	produce(t, kafkaClient(t, n), "t", 20, 1)
 	closeNode(t, n)
 	n = open(t, cfg)
-	if said := problems(n); !strings.Contains(said, "partition t-0") || !strings.Contains(said, "lost offset 7.") || !strings.Contains(said, "cairn scrub --accept-loss t") {
-		t.Fatalf("the doctor says %q", said)
+	if reported := problems(n); !strings.Contains(reported, "partition t-0") || !strings.Contains(reported, "lost offset 7.") || !strings.Contains(reported, "cairn scrub --accept-loss t") {
+		t.Fatalf("the doctor says %q", reported)
 	}
 	if status := scrubbed(t, n, scrub.Request{Topic: "t", AcceptLoss: true}); len(status.Accepted) != 1 || len(status.Damage) != 0 {
 		t.Fatalf("%+v", status)
 	}
 	closeNode(t, n)
 	n = open(t, cfg)
-	if said := problems(n); strings.Contains(said, "t-0") {
-		t.Errorf("the doctor says %q", said)
+	if reported := problems(n); strings.Contains(reported, "t-0") {
+		t.Errorf("the doctor says %q", reported)
 	}
 }
 

@@ -42,7 +42,7 @@ func TestServedGroups(t *testing.T) {
 	all := func(n int) {
 		t.Helper()
 		produce(t, c, "t", len(read), n)
-		for end := time.After(patience); len(read) < n; {
+		for end := time.After(timeout); len(read) < n; {
 			select {
 			case value := <-seen:
 				read[value] = true

@@ -77,9 +77,9 @@ func TestListenersOfKafka(t *testing.T) {
 		}
 		n := open(t, cfg)
 		s := n.broker.Catalog()
-		told, named := s.Broker(1).Endpoints[0], fmt.Sprint(n.broker.Unkept())
-		if at := n.Addresses()["kafka"].String(); (at == address) != c.heeded || (told.Host == "n1.example" && told.Port == 19092) != c.heeded {
-			t.Errorf("%s: listens on %s, tells %+v", name, at, told)
+		reported, named := s.Broker(1).Endpoints[0], fmt.Sprint(n.broker.IgnoredSettings())
+		if at := n.Addresses()["kafka"].String(); (at == address) != c.heeded || (reported.Host == "n1.example" && reported.Port == 19092) != c.heeded {
+			t.Errorf("%s: listens on %s, tells %+v", name, at, reported)
 		}
 		if strings.Contains(named, "{listeners ") == c.heeded || strings.Contains(named, "{advertised.listeners ") == c.heeded {
 			t.Errorf("%s: named as without effect: %s", name, named)
@@ -107,7 +107,7 @@ func TestMinInSyncReplicasIsTheClusters(t *testing.T) {
 				t.Errorf("node %d goes by %d, node 1 by %d", id, got, is)
 			}
 			file := map[uint64]int{1: 3, 2: 3, 3: 1}[id]
-			named := strings.Contains(fmt.Sprint(n.broker.Unkept()), "min.insync.replicas")
+			named := strings.Contains(fmt.Sprint(n.broker.IgnoredSettings()), "min.insync.replicas")
 			if named != (file != is) {
 				t.Errorf("node %d, whose file says %d of the cluster's %d, names it: %v", id, file, is, named)
 			}

@@ -22,7 +22,7 @@ func (s *servers) speak(id uint64, protocol, path string) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return console.Speak(c, protocol, path, 10*time.Second)
+	return httpserver.Speak(c, protocol, path, 10*time.Second)
 }
 
 // A Kafka client of one node's unix socket reaches what the others lead, though each asks everybody
@@ -32,7 +32,7 @@ func TestTheSocketReachesAllBrokers(t *testing.T) {
 	t.Parallel()
 	s := threeBrokersWith(t, func(uint64) map[string]string { return map[string]string{"listeners": loginAnywhere} })
 	s.eventually("a user", func() bool {
-		return s.nodes[2].accounts.Users.Create(t.Context(), "anna", "correct horse", access.NoRole, false) == nil
+		return s.nodes[2].accounts.Users.Create(t.Context(), "anna", "correct horse", auth.NoRole, false) == nil
 	})
 	cl, err := kgo.NewClient(kgo.SeedBrokers("node-0:1"), kgo.ConsumeTopics("t"), kgo.Dialer(func(_ context.Context, _, address string) (net.Conn, error) {
 		return s.speak(1, "kafka", LocalKafka+strings.TrimSuffix(strings.TrimPrefix(address, "node-"), ":1"))
@@ -60,11 +60,11 @@ func TestTheSocketReachesAllBrokers(t *testing.T) {
 	produce(t, cl, "t", 0, 60)
 	consumeAll(t, cl, 60)
 
-	for _, c := range []struct{ protocol, path, says string }{
+	for _, c := range []struct{ protocol, path, reports string }{
 		{"kafka", LocalKafka + "9", "node 9"}, {"kafka", LocalKafka + "x", "invalid"}, {"smtp", LocalZooKeeper, "changes the protocol"},
 	} {
-		if got, err := s.speak(1, c.protocol, c.path); err == nil || !strings.Contains(err.Error(), c.says) {
-			t.Errorf("%s: %v %v, want %q", c.path, got, err, c.says)
+		if got, err := s.speak(1, c.protocol, c.path); err == nil || !strings.Contains(err.Error(), c.reports) {
+			t.Errorf("%s: %v %v, want %q", c.path, got, err, c.reports)
 		}
 	}
 }
@@ -74,7 +74,7 @@ func TestLoginsWithoutAQuorum(t *testing.T) {
 	t.Parallel()
 	s := threeServers(t)
 	s.eventually("a user", func() bool {
-		return s.nodes[1].accounts.Users.Create(t.Context(), "eve", "correct horse", access.Viewer, false) == nil
+		return s.nodes[1].accounts.Users.Create(t.Context(), "eve", "correct horse", auth.Viewer, false) == nil
 	})
 	s.stop(2)
 	s.stop(3)
@@ -87,13 +87,13 @@ func TestLoginsWithoutAQuorum(t *testing.T) {
 		if as != "" {
 			r.SetBasicAuth("eve", as)
 		}
-		answer, err := http.DefaultClient.Do(r)
+		response, err := http.DefaultClient.Do(r)
 		if err != nil {
 			t.Fatal(err)
 		}
-		_ = answer.Body.Close()
-		if answer.StatusCode != want {
-			t.Errorf("with %q: %d, want %d", as, answer.StatusCode, want)
+		_ = response.Body.Close()
+		if response.StatusCode != want {
+			t.Errorf("with %q: %d, want %d", as, response.StatusCode, want)
 		}
 	}
 }

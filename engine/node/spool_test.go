@@ -23,8 +23,8 @@ import (
 	"cairn/platform/vfs"
 )
 
-// ask calls one of the AdminServer's commands.
-func ask(t *testing.T, n *Node, method, command string, body io.Reader) (int, []byte) {
+// request calls one of the AdminServer's commands.
+func request(t *testing.T, n *Node, method, command string, body io.Reader) (int, []byte) {
 	t.Helper()
 	r, err := http.NewRequestWithContext(inTime(t), method, "http://"+n.Addresses()["http"].String()+"/commands/"+command, body)
 	if err != nil {
@@ -32,16 +32,16 @@ func ask(t *testing.T, n *Node, method, command string, body io.Reader) (int, []
 	}
 	r.SetBasicAuth("anna", "correct horse") // where there are users
 	r.Header["Authorization"] = []string{"ip", r.Header.Get("Authorization")}
-	answer, err := http.DefaultClient.Do(r)
+	response, err := http.DefaultClient.Do(r)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer answer.Body.Close()
-	b, err := io.ReadAll(answer.Body)
+	defer response.Body.Close()
+	b, err := io.ReadAll(response.Body)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return answer.StatusCode, b
+	return response.StatusCode, b
 }
 
 func zkClient(t *testing.T, n *Node) *zk.Conn {
@@ -70,7 +70,7 @@ func spoolIsEmpty(t *testing.T, n *Node) {
 	}
 }
 
-// A box serves Kafka while its users' znodes are backed up, lost and brought back, in both formats;
+// A node serves Kafka while its users' znodes are backed up, lost and brought back, in both formats;
 // the broker's own are what they were.
 func TestBackupAndRestoreBesideKafka(t *testing.T) {
 	t.Parallel()
@@ -85,7 +85,7 @@ func TestBackupAndRestoreBesideKafka(t *testing.T) {
 		}
 	}
 	produce("before")
-	if err := n.accounts.Users.Create(ctx, "anna", "correct horse", access.Admin, false); err != nil {
+	if err := n.accounts.Users.Create(ctx, "anna", "correct horse", auth.Admin, false); err != nil {
 		t.Fatal(err)
 	}
 	c := zkClient(t, n)
@@ -99,7 +99,7 @@ func TestBackupAndRestoreBesideKafka(t *testing.T) {
 	}
 	before := state()
 	for _, format := range []string{"cairn", "zookeeper"} {
-		code, tree := ask(t, n, "GET", "snapshot?format="+format, nil)
+		code, tree := request(t, n, "GET", "snapshot?format="+format, nil)
 		if code != 200 {
 			t.Fatalf("%d %s", code, tree)
 		}
@@ -116,8 +116,8 @@ func TestBackupAndRestoreBesideKafka(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		code, said := ask(t, n, "POST", "restore", bytes.NewReader(tree))
-		m := decode(t, said)
+		code, reported := request(t, n, "POST", "restore", bytes.NewReader(tree))
+		m := decode(t, reported)
 		if code != 200 || m["error"] != nil || m["last_zxid"].(float64) < float64(last.Czxid+1<<32) {
 			t.Fatalf("%d %v after zxid %x", code, m, last.Czxid)
 		}
@@ -151,7 +151,7 @@ func TestRestoreRefusals(t *testing.T) {
 	defer closeNode(t, n)
 	c := zkClient(t, n)
 	mustCreate(t, c, "/app", "one", 0)
-	_, tree := ask(t, n, "GET", "snapshot?format=cairn", nil)
+	_, tree := request(t, n, "GET", "snapshot?format=cairn", nil)
 	large := znode.NewBackup(7, 0)
 	for _, node := range []znode.Node{{Path: "/", Kind: znode.Persistent}, {Path: "/x", Kind: znode.Persistent, Data: make([]byte, 1200<<10)}} {
 		if err := large.Add(node); err != nil {
@@ -159,7 +159,7 @@ func TestRestoreRefusals(t *testing.T) {
 		}
 	}
 	var beyond bytes.Buffer
-	if err := carry.Write(&beyond, large); err != nil {
+	if err := dump.Write(&beyond, large); err != nil {
 		t.Fatal(err)
 	}
 	flipped := bytes.Clone(tree)
@@ -171,8 +171,8 @@ func TestRestoreRefusals(t *testing.T) {
 		"nothing": {nil, 400}, "text": {[]byte("hello"), 400}, "cut short": {tree[:len(tree)-3], 400}, "a wrong bit": {flipped, 400},
 		"beyond the budget": {beyond.Bytes(), 413}, "beyond all bounds": {make([]byte, 2<<20+1), 413},
 	} {
-		code, said := ask(t, n, "POST", "restore", bytes.NewReader(x.body))
-		if m := decode(t, said); code != x.code || m["error"] == nil || m["error"] == "" {
+		code, reported := request(t, n, "POST", "restore", bytes.NewReader(x.body))
+		if m := decode(t, reported); code != x.code || m["error"] == nil || m["error"] == "" {
 			t.Errorf("%s: %d %v, want %d", name, code, m, x.code)
 		}
 		spoolIsEmpty(t, n)
@@ -188,18 +188,18 @@ func TestRestoreRefusals(t *testing.T) {
 		over <- err
 	}()
 	<-under.begun
-	if code, said := ask(t, n, "POST", "restore", bytes.NewReader(tree)); code != 429 {
-		t.Errorf("%d %s", code, said)
+	if code, reported := request(t, n, "POST", "restore", bytes.NewReader(tree)); code != 429 {
+		t.Errorf("%d %s", code, reported)
 	}
-	if code, _ := ask(t, n, "GET", "snapshot", nil); code != 200 {
+	if code, _ := request(t, n, "GET", "snapshot", nil); code != 200 {
 		t.Errorf("a backup beside a restore: %d", code)
 	}
 	close(under.end)
 	if err := <-over; err == nil {
 		t.Error("nothing was restored")
 	}
-	if code, said := ask(t, n, "POST", "restore", bytes.NewReader(tree)); code != 200 {
-		t.Errorf("%d %s", code, said)
+	if code, reported := request(t, n, "POST", "restore", bytes.NewReader(tree)); code != 200 {
+		t.Errorf("%d %s", code, reported)
 	}
 }
 
@@ -212,8 +212,8 @@ func (b *slowBody) Read([]byte) (int, error) {
 	return 0, io.EOF
 }
 
-// A backup goes into the directory of a box that does not run, if nobody uses its tree yet, and the
-// box starts with it.
+// A backup goes into the directory of a node that does not run, if nobody uses its tree yet, and the
+// node starts with it.
 func TestRestoreOffline(t *testing.T) {
 	t.Parallel()
 	b := znode.NewBackup(0x500000009, 0)
@@ -241,7 +241,7 @@ func TestRestoreOffline(t *testing.T) {
 		t.Errorf("while the node runs: %v", err)
 	}
 	closeNode(t, n)
-	// A box that has only registered its broker has no tree of users.
+	// A node that has only registered its broker has no tree of users.
 	other := testConfig(t.TempDir())
 	closeNode(t, open(t, other))
 	if _, err := RestoreOffline(other, testDeps(), b); err != nil {

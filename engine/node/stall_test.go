@@ -39,7 +39,7 @@ func TestAHungStatfsOnTheRaftLeader(t *testing.T) {
 	s := newServers(t, 3)
 	var disks [4]sync.Mutex
 	for id, cfg := range s.configs {
-		cfg.Kafka, cfg.DiskTimeout = &broker.Asked{Listen: s.reserve()}, 5*time.Second
+		cfg.Kafka, cfg.DiskTimeout = &broker.OperatorSettings{Listen: s.reserve()}, 5*time.Second
 		deps := testDeps()
 		deps.Listen, deps.FS = s.listen, hangingStatfs{deps.FS, &disks[id]}
 		n, err := Open(cfg, deps)

@@ -37,7 +37,7 @@ func deleteRecords(t *testing.T, admin *kadm.Client, partitions int32, at int64,
 }
 
 // What was deleted is gone on every replica when the answer comes, so that no leader after this one
-// brings it back. A follower that does not follow holds the answer up; a box that is not there does
+// brings it back. A follower that does not follow holds the answer up; a node that is not there does
 // not, and follows when it is back.
 func TestRecordsAreDeletedOnAllReplicas(t *testing.T) {
 	skipIfShort(t)
@@ -46,7 +46,7 @@ func TestRecordsAreDeletedOnAllReplicas(t *testing.T) {
 	admin := kadm.NewClient(producer)
 	remove := func(at int64, timeout int32) error { return deleteRecords(t, admin, 3, at, timeout) }
 	replicaOn := func(id uint64, partition int32) *replica.Replica {
-		r, err := s.nodes[id].broker.Rooms(t).Topics.Lookup("t", partition)
+		r, err := s.nodes[id].broker.Components(t).Topics.Lookup("t", partition)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -70,7 +70,7 @@ func TestRecordsAreDeletedOnAllReplicas(t *testing.T) {
 	}
 
 	deaf := uint64(s.nodes[1].broker.Catalog().Topic("t").Partition(0).Leader)%3 + 1 // follows at least there
-	s.nodes[deaf].broker.Rooms(t).Fetcher.Close()
+	s.nodes[deaf].broker.Components(t).Fetcher.Close()
 	if err := remove(30, 500); !errors.Is(err, kerr.RequestTimedOut) {
 		t.Fatalf("one replica has not followed, and the answer is %v", err)
 	}
@@ -124,7 +124,7 @@ func TestADeletionWaitsForWhoMayLead(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, id := range p.Replicas {
-		r, err := s.nodes[uint64(id)].broker.Rooms(t).Topics.Lookup("t", 0)
+		r, err := s.nodes[uint64(id)].broker.Components(t).Topics.Lookup("t", 0)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -134,7 +134,7 @@ func TestADeletionWaitsForWhoMayLead(t *testing.T) {
 	}
 }
 
-// Where there is no other replica nothing is waited for, neither a box nor the ensemble.
+// Where there is no other replica nothing is waited for, neither a node nor the ensemble.
 func TestADeletionOfAnOnlyReplicaWaitsForNobody(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(t *testing.T) {
@@ -145,7 +145,7 @@ func TestADeletionOfAnOnlyReplicaWaitsForNobody(t *testing.T) {
 		}
 		produce(t, producer, "t", 0, 50)
 		snapshot := s.nodes[1].broker.Catalog()
-		b := s.nodes[uint64(snapshot.LeaderOf(snapshot.Topic("t").Partition(0)))].broker.Rooms(t).Trim
+		b := s.nodes[uint64(snapshot.LeaderOf(snapshot.Topic("t").Partition(0)))].broker.Components(t).Trim
 		b.Recent = func(func(error)) { t.Error("the ensemble is asked") }
 		for range 100 {
 			got := make(chan []bool, 1)
@@ -161,58 +161,58 @@ func part(topic catalog.UUID, partition int32, offset int64) trim.Part {
 	return trim.Part{Topic: topic, Partition: partition, Offset: offset}
 }
 
-// askStarts asks as another broker does. What comes is who is late, or an error's code as a
+// requestStarts asks as another broker does. What comes is who is late, or an error's code as a
 // negative number.
-func askStarts(t *testing.T, b *trim.Trim, answers chan<- []int, wait int64, parts ...trim.Part) {
+func requestStarts(t *testing.T, b *trim.Trim, responses chan<- []int, wait int64, parts ...trim.Part) {
 	t.Helper()
-	var q trim.Question
+	var q trim.Request
 	q.Starts.Parts, q.Starts.WaitMs = parts, wait
-	b.Followed(9, q, func(a trim.Answer, err error) {
+	b.Followed(9, q, func(a trim.Response, err error) {
 		if refused := controller.AsError(err); refused != nil {
 			a.Late = []int{-int(refused.Kind.Code)}
 		}
-		answers <- a.Late
+		responses <- a.Late
 	})
 }
 
-// What a box says of the replicas that it is asked about: those that have followed are not held up
-// by one that has not, and a box that stops, or a partition that is closed, is an end of the wait
+// What a node says of the replicas that it is asked about: those that have followed are not held up
+// by one that has not, and a node that stops, or a partition that is closed, is an end of the wait
 // and no more.
 func TestWhatABoxSaysOfItsStarts(t *testing.T) {
 	skipIfShort(t)
 	t.Parallel()
 	s, _ := threeBrokersWritten(t, 3, 30)
-	b := s.nodes[1].broker.Rooms(t)
+	b := s.nodes[1].broker.Components(t)
 	id := b.Catalog.Current().Topic("t").ID
 	const never = int64(1) << 40
-	answers := make(chan []int, 300)
-	ask := func(wait int64, parts ...trim.Part) { askStarts(t, b.Trim, answers, wait, parts...) }
+	responses := make(chan []int, 300)
+	request := func(wait int64, parts ...trim.Part) { requestStarts(t, b.Trim, responses, wait, parts...) }
 	for _, first := range []trim.Part{part(id, 0, never), part(id, 0, 0)} {
-		ask(200, first, part(id, 1, 0), part(catalog.UUID{1}, 1, never), part(id, 2, never), part(id, 99, never))
+		request(200, first, part(id, 1, 0), part(catalog.UUID{1}, 1, never), part(id, 2, never), part(id, 99, never))
 		want := []int{3, 4} // of a partition that is nowhere it knows less than whoever asks
 		if first.Offset == never {
 			want = []int{0, 3, 4}
 		}
-		if late := <-answers; !slices.Equal(late, want) {
+		if late := <-responses; !slices.Equal(late, want) {
 			t.Errorf("late: %v, want %v", late, want)
 		}
 	}
-	ask(0, make([]trim.Part, trim.PartsMax+1)...)
-	if late := <-answers; late[0] != -int(kerr.InvalidRequest.Code) {
+	request(0, make([]trim.Part, trim.PartsMax+1)...)
+	if late := <-responses; late[0] != -int(kerr.InvalidRequest.Code) {
 		t.Errorf("a question about %d partitions is answered %v", trim.PartsMax+1, late)
 	}
 
 	registered := b.Epoch.Swap(0) // as before its logs are open
-	ask(0, part(catalog.UUID{1}, 0, 0), part(id, 0, 0), part(id, 99, 0))
-	if late := <-answers; !slices.Equal(late, []int{0, 1, 2}) {
+	request(0, part(catalog.UUID{1}, 0, 0), part(id, 0, 0), part(id, 99, 0))
+	if late := <-responses; !slices.Equal(late, []int{0, 1, 2}) {
 		t.Errorf("late where the node is not registered: %v", late)
 	}
 	b.Epoch.Store(registered)
 
-	const questions = 2 * 100
-	for range questions / 2 {
-		ask(60_000, part(id, 1, 0), part(id, 0, never))
-		ask(60_000, part(id, 2, never), part(id, 1, 0))
+	const requests = 2 * 100
+	for range requests / 2 {
+		request(60_000, part(id, 1, 0), part(id, 0, never))
+		request(60_000, part(id, 2, never), part(id, 1, 0))
 	}
 	r, err := b.Topics.Lookup("t", 2)
 	if err != nil {
@@ -222,32 +222,32 @@ func TestWhatABoxSaysOfItsStarts(t *testing.T) {
 	r.Close(false, func(err error) { closed <- err })
 	<-closed
 	s.stop(1)
-	for range questions {
-		if late := <-answers; len(late) == 0 {
+	for range requests {
+		if late := <-responses; len(late) == 0 {
 			t.Fatal("a replica has followed to where no record is")
 		}
 	}
 }
 
-// A box that stops has closed its logs before it hears no more: they are there all the same.
+// A node that stops has closed its logs before it hears no more: they are there all the same.
 func TestABoxThatStopsHasFollowedNothing(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(t *testing.T) {
 		s, _ := threeBrokersWritten(t, 2, 30)
-		b := s.nodes[1].broker.Rooms(t)
+		b := s.nodes[1].broker.Components(t)
 		id := b.Catalog.Current().Topic("t").ID
 		if err := b.Topics.Close(); err != nil {
 			t.Fatal(err)
 		}
-		answers := make(chan []int, 1)
-		askStarts(t, b.Trim, answers, 100, trim.Part{Topic: id, Offset: 5}, trim.Part{Topic: id, Partition: 1})
-		if late := <-answers; !slices.Equal(late, []int{0, 1}) {
+		responses := make(chan []int, 1)
+		requestStarts(t, b.Trim, responses, 100, trim.Part{Topic: id, Offset: 5}, trim.Part{Topic: id, Partition: 1})
+		if late := <-responses; !slices.Equal(late, []int{0, 1}) {
 			t.Errorf("late: %v", late)
 		}
 	})
 }
 
-// A box that cannot follow is asked in peace, a request's wait ends when it says, and with the box.
+// A node that cannot follow is asked in peace, a request's wait ends when it says, and with the node.
 func TestAWaitForStartsEnds(t *testing.T) {
 	skipIfShort(t)
 	t.Parallel()
@@ -255,15 +255,15 @@ func TestAWaitForStartsEnds(t *testing.T) {
 	snapshot := s.nodes[1].broker.Catalog()
 	lead := uint64(snapshot.LeaderOf(snapshot.Topic("t").Partition(0)))
 	other := lead%3 + 1
-	r, err := s.nodes[other].broker.Rooms(t).Topics.Lookup("t", 0)
+	r, err := s.nodes[other].broker.Components(t).Topics.Lookup("t", 0)
 	if err != nil {
 		t.Fatal(err)
 	}
 	closed := make(chan error, 1)
 	r.Close(false, func(err error) { closed <- err }) // from now on it says at once that it does not follow
 	<-closed
-	before := s.asked.Load()
-	leader := s.nodes[lead].broker.Rooms(t).Trim
+	before := s.requested.Load()
+	leader := s.nodes[lead].broker.Components(t).Trim
 	wait := func(ctx context.Context, d time.Duration) chan []bool {
 		got := make(chan []bool, 1)
 		leader.Await(ctx, []kafkaserver.LogStart{{Topic: "t", Offset: 5}}, d, func(late []bool) { got <- late })
@@ -276,7 +276,7 @@ func TestAWaitForStartsEnds(t *testing.T) {
 	if took := time.Since(began); took < time.Second {
 		t.Errorf("a wait of a second has ended after %v", took)
 	}
-	if n := s.asked.Load() - before; n > 2*int64(time.Since(began)/trim.Again+1) { // two boxes are asked
+	if n := s.requested.Load() - before; n > 2*int64(time.Since(began)/trim.Again+1) { // two nodes are asked
 		t.Errorf("%d questions in a second", n)
 	}
 	ctx, cancel := context.WithCancel(t.Context())

@@ -114,7 +114,7 @@ func TestAccessTokens(t *testing.T) {
 		t.Error("a key that is not published counts")
 	}
 	published.Store(second)
-	for deadline := time.Now().Add(patience); with(second, nil) != nil; time.Sleep(50 * time.Millisecond) {
+	for deadline := time.Now().Add(timeout); with(second, nil) != nil; time.Sleep(50 * time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatal("the new key does not count")
 		}

@@ -42,7 +42,7 @@ func brokersSeen(t *testing.T, at net.Addr, m ...sasl.Mechanism) (int, error) {
 		t.Fatal(err)
 	}
 	defer cl.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), timeout)
 	defer cancel()
 	got, err := kadm.NewClient(cl).ListBrokers(ctx)
 	return len(got), err
@@ -59,12 +59,12 @@ func TestListenerWithLogin(t *testing.T) {
 		cfg := testConfig(t.TempDir())
 		cfg.Kafka.Settings["listeners"], cfg.Kafka.Settings["sasl.enabled.mechanisms"] = listeners, "SCRAM-SHA-512"
 		n := open(t, cfg)
-		if err := n.accounts.Users.Create(t.Context(), "anna", anna.Pass, access.NoRole, false); err != nil {
+		if err := n.accounts.Users.Create(t.Context(), "anna", anna.Pass, auth.NoRole, false); err != nil {
 			t.Fatal(err)
 		}
 		at := n.Addresses()[KafkaLogin]
-		if doors := n.Addresses(); (doors["kafka"] != nil) != both || doors[KafkaLogin] != at {
-			t.Errorf("%s: %v", listeners, doors)
+		if addresses := n.Addresses(); (addresses["kafka"] != nil) != both || addresses[KafkaLogin] != at {
+			t.Errorf("%s: %v", listeners, addresses)
 		}
 		if seen, err := brokersSeen(t, at, anna.AsSha512Mechanism()); seen != 1 || err != nil {
 			t.Errorf("%s: %d brokers, %v", listeners, seen, err)
@@ -78,8 +78,8 @@ func TestListenerWithLogin(t *testing.T) {
 			}
 		}
 		set := n.broker.Catalog().Settings
-		if got := set.Text("listeners") + " " + set.Text("sasl.enabled.mechanisms"); got != listeners+" SCRAM-SHA-512" || len(n.broker.Unkept()) != 0 {
-			t.Errorf("%s: described as %s, without effect: %v", listeners, got, n.broker.Unkept())
+		if got := set.Text("listeners") + " " + set.Text("sasl.enabled.mechanisms"); got != listeners+" SCRAM-SHA-512" || len(n.broker.IgnoredSettings()) != 0 {
+			t.Errorf("%s: described as %s, without effect: %v", listeners, got, n.broker.IgnoredSettings())
 		}
 		closeNode(t, n)
 	}
@@ -92,9 +92,9 @@ func TestPortThatAsksForALogin(t *testing.T) {
 	cfg.Kafka.Secure, cfg.Kafka.Settings["advertised.listeners"] = true, "PLAINTEXT://n1.example:19092"
 	n := open(t, cfg)
 	defer closeNode(t, n)
-	doors := n.broker.Doors()
-	if len(doors) != 1 || doors[0].Protocol != "SASL_SSL" || !doors[0].Asks || doors[0].AdvertisedHost != "n1.example" {
-		t.Errorf("%+v", doors)
+	listeners := n.broker.Listeners()
+	if len(listeners) != 1 || listeners[0].Protocol != "SASL_SSL" || !listeners[0].RequiresLogin || listeners[0].AdvertisedHost != "n1.example" {
+		t.Errorf("%+v", listeners)
 	}
 	if _, err := brokersSeen(t, n.Addresses()[KafkaLogin]); err == nil {
 		t.Error("a stranger is served")
@@ -126,7 +126,7 @@ func TestLoginThatCannotBeHonoured(t *testing.T) {
 		t.Fatal(err)
 	}
 	n := open(t, cfg)
-	if named := fmt.Sprint(n.broker.Unkept()); n.Addresses()[KafkaLogin] != nil || !strings.Contains(named, "{listeners ") || !strings.Contains(named, "{sasl.enabled.mechanisms ") {
+	if named := fmt.Sprint(n.broker.IgnoredSettings()); n.Addresses()[KafkaLogin] != nil || !strings.Contains(named, "{listeners ") || !strings.Contains(named, "{sasl.enabled.mechanisms ") {
 		t.Errorf("older data: %v, named: %s", n.Addresses()[KafkaLogin], named)
 	}
 	closeNode(t, n)
@@ -142,7 +142,7 @@ func TestUsersAreTheClusters(t *testing.T) {
 		as := func(password string) sasl.Mechanism {
 			return scram.Auth{User: "anna", Pass: password}.AsSha256Mechanism()
 		}
-		if err := here.accounts.Users.Create(t.Context(), "anna", "correct horse", access.NoRole, false); err != nil {
+		if err := here.accounts.Users.Create(t.Context(), "anna", "correct horse", auth.NoRole, false); err != nil {
 			t.Fatal(err)
 		}
 		s.eventually("the user logs in on another node", func() bool {
@@ -176,14 +176,14 @@ func TestUsersAreTheClusters(t *testing.T) {
 func TestOlderDataHeedSettings(t *testing.T) {
 	t.Parallel()
 	cfg := testConfig(t.TempDir())
-	cfg.HeedSettings, cfg.Kafka.Settings["listeners"] = true, loginAnywhere
+	cfg.EnforceSettings, cfg.Kafka.Settings["listeners"] = true, loginAnywhere
 	if err := os.WriteFile(filepath.Join(cfg.Data, datadir.File), []byte("format = 1\nid = 1\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	n := open(t, cfg)
 	defer closeNode(t, n)
-	if doors := n.broker.Doors(); len(doors) != 1 || !doors[0].Asks || len(n.broker.Unkept()) != 0 {
-		t.Errorf("%+v, without effect: %v", doors, n.broker.Unkept())
+	if listeners := n.broker.Listeners(); len(listeners) != 1 || !listeners[0].RequiresLogin || len(n.broker.IgnoredSettings()) != 0 {
+		t.Errorf("%+v, without effect: %v", listeners, n.broker.IgnoredSettings())
 	}
 }
 
@@ -194,8 +194,8 @@ func TestPlainListenerIsOpenBesideCertificates(t *testing.T) {
 	cfg.Kafka.Settings["listeners"], cfg.Kafka.Settings["ssl.client.auth"] = "PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0", "required"
 	n := open(t, cfg)
 	defer closeNode(t, n)
-	if doors := n.broker.Doors(); doors[0].Asks || !doors[1].Asks || n.Addresses()["kafka"] != doors[0].Address {
-		t.Errorf("%+v", doors)
+	if listeners := n.broker.Listeners(); listeners[0].RequiresLogin || !listeners[1].RequiresLogin || n.Addresses()["kafka"] != listeners[0].Address {
+		t.Errorf("%+v", listeners)
 	}
 }
 
@@ -205,7 +205,7 @@ func TestChangedUsersAreShown(t *testing.T) {
 	n := open(t, testConfig(t.TempDir()))
 	defer closeNode(t, n)
 	for i := range 100 {
-		if err := n.accounts.Users.Create(t.Context(), "anna", "correct horse", access.NoRole, false); err != nil {
+		if err := n.accounts.Users.Create(t.Context(), "anna", "correct horse", auth.NoRole, false); err != nil {
 			t.Fatal(err)
 		}
 		if _, ok := n.accounts.Users.Find("anna"); !ok {

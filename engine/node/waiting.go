@@ -15,27 +15,27 @@ import (
 )
 
 // ConsoleFiles is the route of the web console's files below /ui/, for a machine that runs no node yet.
-func ConsoleFiles() console.Section { return services.ConsoleSections()[0] }
+func ConsoleFiles() httpserver.Section { return services.ConsoleSections()[0] }
 
 // serveBootstrapStatus opens the Unix socket and the HTTP port, so that operators can see what the
 // node is waiting for.
 func (n *Node) serveBootstrapStatus(waitingFor func() string, refused func() bool) {
-	trouble := func() error { return admin.NoCluster(waitingFor()) }
-	sections := admin.Bootstrap(waitingFor, refused, api.Unavailable)
+	problem := func() error { return admin.NoCluster(waitingFor()) }
+	sections := admin.Bootstrap(waitingFor, refused, route.Unavailable)
 	for i := range sections {
-		sections[i].For = console.Everybody
+		sections[i].For = httpserver.Everybody
 	}
 	n.serveSocket(append(sections, admin.BootstrapDrain(waitingFor)), local.Deps{
 		RequiresLogin: func() bool { return true }, // commands avoid the ports, which are about to reopen
-		Unavailable:   trouble,
+		Unavailable:   problem,
 	})
 	if n.cfg.HTTP == "" {
 		return
 	}
 	cfg := n.httpConfig(n.cfg.HTTP, slices.Concat(sections, services.ConsoleSections()))
 	cfg.TLS = rescue.TemporaryTLS(n.hostNames)
-	n.addRescue(&cfg, trouble)
-	c, err := console.Open(cfg)
+	n.addRescue(&cfg, problem)
+	c, err := httpserver.Open(cfg)
 	if err != nil {
 		n.deps.Observer.Log.Warn("cannot serve the bootstrap status over HTTP", "address", n.cfg.HTTP, "error", err)
 		return
@@ -44,7 +44,7 @@ func (n *Node) serveBootstrapStatus(waitingFor func() string, refused func() boo
 }
 
 // addRescue lets an admin manage a waiting machine with the cairn image, which has no shell.
-func (n *Node) addRescue(cfg *console.Config, trouble func() error) {
+func (n *Node) addRescue(cfg *httpserver.Config, problem func() error) {
 	machine, log := n.appliance(), n.deps.Observer.Log
 	if machine == nil || machine.Admin == nil || n.cfg.Secret == nil {
 		return
@@ -54,9 +54,9 @@ func (n *Node) addRescue(cfg *console.Config, trouble func() error) {
 	if err != nil {
 		log.Warn("the admin of the settings cannot log in", "error", err)
 	}
-	cfg.Passwords = access.NewPasswords(users, func() time.Duration { return n.deps.Clock.Now().Mono })
+	cfg.Passwords = auth.NewPasswords(users, func() time.Duration { return n.deps.Clock.Now().Mono })
 	cfg.LoginRequired = func() bool { return true }
-	routes := services.RescueSections(machine, users, n.deps.Clock, log, trouble)
+	routes := services.RescueSections(machine, users, n.deps.Clock, log, problem)
 	cfg.Sections = slices.Concat(cfg.Sections, n.deps.Sections, routes)
 	rescue.AcceptSecret(cfg, func() (identity.Secret, bool) { return *n.cfg.Secret, true })
 }

@@ -26,7 +26,7 @@ func TestWaitingMachineServesOnlyItsAdmin(t *testing.T) {
 	other, _ := identity.NewSecret(rand.Reader)
 	n := &Node{cfg: testConfig(t.TempDir()), deps: testDeps()}
 	n.cfg.HTTP, n.cfg.Secret = address, &secret
-	n.deps.Sections = []console.Section{{Path: status.Machine, Handler: status.MachineHandler{
+	n.deps.Sections = []httpserver.Section{{Path: status.Machine, Handler: status.MachineHandler{
 		Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "the status") }),
 		Operations: status.Operations{
 			Log:     func() ([]byte, error) { return []byte("the log"), nil },

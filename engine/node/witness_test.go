@@ -29,7 +29,7 @@ func withWitness(t *testing.T) *servers {
 		if id == 1 {
 			cfg.Witness = &Witness{}
 		} else {
-			cfg.Kafka = &broker.Asked{Listen: s.reserve(), Settings: testConfig("").Kafka.Settings}
+			cfg.Kafka = &broker.OperatorSettings{Listen: s.reserve(), Settings: testConfig("").Kafka.Settings}
 		}
 		s.configs[id] = cfg
 	}
@@ -129,7 +129,7 @@ func TestWitnessUpdatesALaggingDataNode(t *testing.T) {
 		s.awaitReplicas(2, 2)
 		s.stop(3)
 		produce(t, kafkaClient(t, s.nodes[2]), "t", 10, 10)
-		if err := s.nodes[1].accounts.Users.Create(inTime(t), "anna", "correct horse", access.Admin, false); err != nil {
+		if err := s.nodes[1].accounts.Users.Create(inTime(t), "anna", "correct horse", auth.Admin, false); err != nil {
 			t.Fatal(err)
 		}
 		s.stop(2)

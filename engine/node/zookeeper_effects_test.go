@@ -152,7 +152,7 @@ func TestEveryKeyOfZooCfgHasItsEffect(t *testing.T) {
 	}
 }
 
-// assembled is what a box is made of, or the error that the file gives.
+// assembled is what a node is made of, or the error that the file gives.
 func assembled(file, flags string) string {
 	f, err := zoocfg.Load(zoocfg.Source{File: "zoo.cfg", JVMFlags: []string{flags}, ReadFile: func(name string) ([]byte, error) {
 		text, ok := map[string]string{"zoo.cfg": file, "dynamic": "server.1=a:1:2\nserver.2=b:1:2\n", "/d/myid": "1", "/e/myid": "1",

@@ -24,12 +24,12 @@ func overTLS(t *testing.T, address string, cfg *tls.Config) (*zk.Conn, bool) {
 	dial := func(network, address string, timeout time.Duration) (net.Conn, error) {
 		return tls.DialWithDialer(&net.Dialer{Timeout: timeout}, network, address, cfg)
 	}
-	c, events, err := zk.Connect([]string{address}, patience, zk.WithDialer(dial), zk.WithLogger(quiet{}))
+	c, events, err := zk.Connect([]string{address}, timeout, zk.WithDialer(dial), zk.WithLogger(quiet{}))
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(c.Close)
-	for late := time.After(patience); ; {
+	for late := time.After(timeout); ; {
 		select {
 		case e := <-events:
 			if e.State == zk.StateHasSession {
@@ -58,7 +58,7 @@ func TestZooKeeperOverTLSWithTheClustersOwnCertificates(t *testing.T) {
 	n := open(t, c)
 	defer closeNode(t, n)
 	ctx := inTime(t)
-	if err := n.accounts.Users.Create(ctx, "anna", "correct horse", access.Admin, false); err != nil {
+	if err := n.accounts.Users.Create(ctx, "anna", "correct horse", auth.Admin, false); err != nil {
 		t.Fatal(err)
 	}
 	anna, err := n.accounts.IssueCertificate(ctx, UserChange{Name: "anna"})
@@ -102,7 +102,7 @@ func TestZooKeeperOverTLSWithTheClustersOwnCertificates(t *testing.T) {
 	if err := n.accounts.Users.Delete(ctx, "anna"); err != nil {
 		t.Fatal(err)
 	}
-	for ended := time.Now().Add(patience); gone.State() == zk.StateHasSession; time.Sleep(time.Millisecond) {
+	for ended := time.Now().Add(timeout); gone.State() == zk.StateHasSession; time.Sleep(time.Millisecond) {
 		if time.Now().After(ended) {
 			t.Fatal("a user who was deleted keeps the connection")
 		}
@@ -146,10 +146,10 @@ func TestZooKeeperTellsStrangersNothing(t *testing.T) {
 		if _, err := c.Write([]byte(word)); err != nil {
 			t.Fatal(err)
 		}
-		said, _ := io.ReadAll(c)
+		reported, _ := io.ReadAll(c)
 		_ = c.Close()
-		if !strings.Contains(string(said), want) {
-			t.Errorf("%s: %q", word, said)
+		if !strings.Contains(string(reported), want) {
+			t.Errorf("%s: %q", word, reported)
 		}
 	}
 	if _, _, err := zkClient(t, n).Children("/"); err == nil {
@@ -171,8 +171,8 @@ func TestZooKeeperKeysThatCannotBeRead(t *testing.T) {
 			closeNode(t, n)
 		}
 	}
-	box := filepath.Join(c.Data, "box.toml")
-	text, err := os.ReadFile(box)
+	node := filepath.Join(c.Data, "box.toml")
+	text, err := os.ReadFile(node)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -180,7 +180,7 @@ func TestZooKeeperKeysThatCannotBeRead(t *testing.T) {
 	if bytes.Equal(older, text) {
 		t.Fatalf("box.toml is %s", text)
 	}
-	if err := os.WriteFile(box, older, 0o600); err != nil {
+	if err := os.WriteFile(node, older, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	n := open(t, c)

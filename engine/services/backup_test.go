@@ -13,7 +13,7 @@ import (
 func TestBackupLeavesOutAPartlyRestoredTopic(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, clusterOptions{})
-	store := metastore.New(c.node(1).Rooms(t).Ensemble)
+	store := metastore.New(c.node(1).Components(t).Ensemble)
 	must(0, store.Write(t.Context(), metastore.Upsert("/cairn/restoring/partial", nil)...))(t) // as an interrupted restore leaves it
 	for _, name := range []string{"partial", "closed"} {
 		c.owner().do("POST", "/topics", fields{"name": name, "settings": fields{"max.message.bytes": "0"}}).want(201)

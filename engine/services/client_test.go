@@ -91,7 +91,7 @@ func (h client) send(method, path string, body any) *http.Response {
 		request.SetBasicAuth(h.user, h.password)
 	}
 	transport := &http.Transport{DialContext: h.dial, DisableKeepAlives: true, TLSClientConfig: h.tls}
-	return must((&http.Client{Transport: transport, Timeout: patience}).Do(request))(t)
+	return must((&http.Client{Transport: transport, Timeout: timeout}).Do(request))(t)
 }
 
 // result is a complete response.
@@ -106,7 +106,7 @@ type result struct {
 // do sends a request to a path below /api/v1.
 func (h client) do(method, path string, body any) *result {
 	h.c.t.Helper()
-	return h.released(method, api.Prefix+path, body)
+	return h.released(method, route.Prefix+path, body)
 }
 
 // released sends a request to an absolute path, such as that of a route outside the API.
@@ -133,9 +133,9 @@ func (r *result) into(v any) {
 	}
 }
 
-func (r *result) wantError(status int, code string) api.Problem {
+func (r *result) wantError(status int, code string) route.Problem {
 	r.t.Helper()
-	var p api.Problem
+	var p route.Problem
 	r.want(status).into(&p)
 	if p.Code != code || int(p.Status) != status || p.Message == "" || r.Header.Get("Content-Type") != "application/problem+json" {
 		r.t.Fatalf("%s: got %.1000s of type %s, want the code %s", r.what, r.Body, r.Header.Get("Content-Type"), code)
@@ -154,7 +154,7 @@ type lines struct {
 func (h client) stream(path string) *lines {
 	t := h.c.t
 	t.Helper()
-	r := h.send("GET", api.Prefix+path, nil)
+	r := h.send("GET", route.Prefix+path, nil)
 	s := &lines{t, r.Body, bufio.NewReader(r.Body)}
 	t.Cleanup(s.close)
 	if r.StatusCode != 200 {

@@ -50,7 +50,7 @@ func (c *cluster) greet(secure *tls.Config, login, want string) net.Conn {
 // exchangeLine sends a line and checks the response, which is "" on a closed connection.
 func exchangeLine(t *testing.T, conn net.Conn, line, want string) {
 	t.Helper()
-	_ = conn.SetDeadline(time.Now().Add(patience))
+	_ = conn.SetDeadline(time.Now().Add(timeout))
 	_, _ = fmt.Fprintln(conn, line)
 	if got, err := bufio.NewReader(conn).ReadString('\n'); strings.TrimSpace(got) != want || os.IsTimeout(err) {
 		t.Fatalf("%q: got %q, %v; want %q", line, got, err, want)
@@ -165,7 +165,7 @@ func TestServiceListenersObeyTheSecurityPolicy(t *testing.T) {
 	}
 	listed(false)
 	page("", 200)
-	guest := c.greet(nil, "", "guest")
+	conn := c.greet(nil, "", "guest")
 	c.createUser("admin", "admin", false)
 	c.createUser("alice", "", false)
 	secure := &tls.Config{RootCAs: x509.NewCertPool(), ServerName: "localhost"}
@@ -177,9 +177,9 @@ func TestServiceListenersObeyTheSecurityPolicy(t *testing.T) {
 		t.Fatalf("the guest should hold up the change: %+v", change)
 	}
 	h.do("PUT", "/security/policy", fields{"transition": true}).want(200)
-	exchangeLine(t, guest, "", "guest")
+	exchangeLine(t, conn, "", "guest")
 	h.do("PUT", "/security/policy", fields{"force": true}).want(200)
-	awaitClosed(t, guest)
+	awaitClosed(t, conn)
 	exchangeLine(t, alice, "", "alice")
 	listed(true)
 	page("", 401)

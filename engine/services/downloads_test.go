@@ -13,8 +13,8 @@ import (
 // link returns the path of a new download ticket.
 func (h client) link(method, path string) string {
 	h.c.t.Helper()
-	var ticket api.DownloadTicket
-	h.do("POST", "/downloads", api.DownloadRequest{Method: method, Path: path}).want(201).into(&ticket)
+	var ticket route.DownloadTicket
+	h.do("POST", "/downloads", route.DownloadRequest{Method: method, Path: path}).want(201).into(&ticket)
 	return "/" + ticket.URL
 }
 
@@ -24,7 +24,7 @@ func TestALinkDownloadsAFileOnceWithTheSameLogin(t *testing.T) {
 	page, path := c.anonymous().loggedIn("alice"), newZnode()
 	c.owner().createZnode(path, "precious", onlyFor("sasl", "alice")...)
 	export := "/znodes/export?path=" + path
-	browser := page.with(api.SecretHeader, "").with("Accept-Language", "en") // a link sends only the cookie
+	browser := page.with(route.SecretHeader, "").with("Accept-Language", "en") // a link sends only the cookie
 	browser.do("GET", export, nil).wantError(401, "unauthenticated")
 
 	link := page.link("GET", export)
@@ -47,7 +47,7 @@ func TestALinkToAnExportThatFailsMidwayGivesNoCompleteFile(t *testing.T) {
 	alice, path := c.as("alice"), newZnode()
 	c.owner().createZnode(path, strings.Repeat("x", 32<<10), onlyFor("sasl", "alice")...) // more than the server buffers
 	c.owner().createZnode(path+"/hidden", "", onlyFor("sasl", "bob")...)
-	r := alice.send("GET", api.Prefix+alice.link("GET", "/znodes/export?path="+path), nil)
+	r := alice.send("GET", route.Prefix+alice.link("GET", "/znodes/export?path="+path), nil)
 	defer r.Body.Close()
 	if body, err := io.ReadAll(r.Body); err == nil {
 		t.Errorf("a browser would save %d bytes as a complete file", len(body))
@@ -57,7 +57,7 @@ func TestALinkToAnExportThatFailsMidwayGivesNoCompleteFile(t *testing.T) {
 func TestLinksAreOnlyForFiles(t *testing.T) {
 	t.Parallel()
 	h := openCluster(t).anonymous()
-	for _, q := range []api.DownloadRequest{
+	for _, q := range []route.DownloadRequest{
 		{Path: "/topics"}, {Path: "/backup"}, {Method: "POST", Path: "/appliance/reboot"}, {Path: "/downloads/x"}, {Path: "*"}, {Path: "znodes/export?path=/"},
 		{Path: "/x/../znodes/export?path=/"}, {Path: "http://127.0.0.1/znodes/export?path=/"}, {Path: "/znodes/export"}, {Path: "/topics/t/export?format=xls"}, {Path: "/%"},
 	} {
@@ -72,7 +72,7 @@ func TestALinkDownloadsABackup(t *testing.T) {
 	skipIfShort(t)
 	t.Parallel()
 	page := newCluster(t, clusterOptions{Users: true}).anonymous().loggedIn("admin")
-	browser := page.with(api.SecretHeader, "").with("Accept-Language", "en")
+	browser := page.with(route.SecretHeader, "").with("Accept-Language", "en")
 	browser.with("Sec-Fetch-Site", "cross-site").do("GET", page.link("POST", "/backup"), nil).wantError(403, "forbidden")
 	r := browser.do("GET", page.link("POST", "/backup"), nil).want(200)
 	if must(archive.Open(bytes.NewReader(r.Body), 16<<20))(t); !strings.HasPrefix(r.Header.Get("Content-Disposition"), "attachment") {

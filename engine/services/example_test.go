@@ -33,29 +33,29 @@ func Open(_ service.Config, env *service.Env) (service.Service, error) {
 	return service.Service{Routes: p.addRoutes, Findings: p.findings, Backup: store, Kinds: store.Kinds()}, nil
 }
 
-func (p probe) addRoutes(t *api.Table) {
-	api.Handle(t, api.Route{
+func (p probe) addRoutes(t *route.Table) {
+	route.Handle(t, route.Route{
 		ID: "setProbe", Method: http.MethodPut, Path: "/probe",
-		Tag: "Probe", Summary: "Set the probe's settings", Access: api.Admins,
+		Tag: "Probe", Summary: "Set the probe's settings", Access: route.Admins,
 	}, p.set)
-	api.Handle(t, api.Route{
+	route.Handle(t, route.Route{
 		ID: "runProbe", Method: http.MethodPost, Path: "/probe/run",
-		Tag: "Probe", Summary: "Request the probe's URL", Access: api.Admins,
+		Tag: "Probe", Summary: "Request the probe's URL", Access: route.Admins,
 	}, p.run)
 }
 
-func (p probe) set(ctx context.Context, in *struct{ Body probeSettings }) (api.None, error) {
+func (p probe) set(ctx context.Context, in *struct{ Body probeSettings }) (route.None, error) {
 	err := p.store.Put(ctx, "", in.Body.Config)
-	return api.None{}, api.ChangeProblem(api.SettingsProblem(err))
+	return route.None{}, route.ChangeProblem(route.SettingsProblem(err))
 }
 
-func (p probe) run(ctx context.Context, _ *struct{}) (api.None, error) {
+func (p probe) run(ctx context.Context, _ *struct{}) (route.None, error) {
 	config, err := p.store.Config("")
 	if err == nil {
 		remote := p.env.Remote(config)
 		err = remote.Send(ctx, http.MethodGet, config.String("url"), nil, nil)
 	}
-	return api.None{}, api.ChangeProblem(err)
+	return route.None{}, route.ChangeProblem(err)
 }
 
 func (p probe) findings() []doctor.Finding {

@@ -38,12 +38,12 @@ func openGreeter(_ service.Config, env *service.Env) (service.Service, error) {
 	g := &greeter{store: &table.Table[string]{
 		Ensemble: env.Ensemble, Path: greeterPath, Single: "text", Encode: table.EncodeJSON[string], Decode: table.DecodeJSON[string],
 	}}
-	page := console.Section{Path: "/greeting", For: console.Users, Handler: g}
+	page := httpserver.Section{Path: "/greeting", For: httpserver.Users, Handler: g}
 	return service.Service{
 		Routes: g.addRoutes,
 		Listeners: []listener.Spec{
 			{Name: "greeter", Flag: "greeter-listen", Address: "127.0.0.1:0", Protocol: "greet", Serve: g.serve, ConnectionsMax: 4},
-			{Name: "greeter-http", Flag: "greeter-http-listen", Address: "127.0.0.1:0", Protocol: policy.HTTP, Sections: []console.Section{page}},
+			{Name: "greeter-http", Flag: "greeter-http-listen", Address: "127.0.0.1:0", Protocol: policy.HTTP, Sections: []httpserver.Section{page}},
 		},
 		Metrics:  func(w io.Writer) { _, _ = fmt.Fprintln(w, "greeter_clients_total", g.greeted.Load()) },
 		Findings: g.findings,
@@ -51,10 +51,10 @@ func openGreeter(_ service.Config, env *service.Env) (service.Service, error) {
 	}, nil
 }
 
-func (g *greeter) addRoutes(t *api.Table) {
-	route := api.Route{ID: "setGreeting", Method: http.MethodPut, Path: "/greeting", Tag: "Greeter", Summary: "Set the greeting", Access: api.Admins}
-	api.Handle(t, route, func(ctx context.Context, in *struct{ Body greeting }) (api.None, error) {
-		return api.None{}, g.store.Put(ctx, "", in.Body.Text)
+func (g *greeter) addRoutes(t *route.Table) {
+	base := route.Route{ID: "setGreeting", Method: http.MethodPut, Path: "/greeting", Tag: "Greeter", Summary: "Set the greeting", Access: route.Admins}
+	route.Handle(t, base, func(ctx context.Context, in *struct{ Body greeting }) (route.None, error) {
+		return route.None{}, g.store.Put(ctx, "", in.Body.Text)
 	})
 }
 

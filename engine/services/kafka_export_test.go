@@ -68,7 +68,7 @@ func TestAnExportCountsWhatItLeavesOut(t *testing.T) {
 		"&format=csv&all_fields=true": {header: three},
 		"":                            {trailer: three},
 	} {
-		r := h.send("GET", api.Prefix+export+"&skip_unreadable=true"+query, nil)
+		r := h.send("GET", route.Prefix+export+"&skip_unreadable=true"+query, nil)
 		_, err := io.Copy(io.Discard, r.Body)
 		r.Body.Close()
 		header, trailer := r.Header.Get("Warning"), r.Trailer.Get("Warning")

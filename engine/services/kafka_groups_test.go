@@ -54,7 +54,7 @@ func TestResetAndDeleteOffsets(t *testing.T) {
 		h.do("POST", group+"/reset", body).wantError(400, "invalid_request")
 	}
 	h.do("POST", topic+"/trim", `{"partitions":[0],"before_offset":6}`).want(200)
-	awaitJSON(h, "/groups?filter="+id, func(p api.Page[kafkaapi.Group]) bool {
+	awaitJSON(h, "/groups?filter="+id, func(p route.Page[kafkaapi.Group]) bool {
 		return p.Total == 1 && isInt64(p.Items[0].Lag, 8) && isInt64(p.Items[0].DeletedUnread, 4) && p.Items[0].State == "Empty" && slices.Equal(p.Items[0].Topics, []string{name})
 	})
 
@@ -70,15 +70,15 @@ func TestAResetCoversPartitionsWithoutAnOffset(t *testing.T) {
 	h := openCluster(t).anonymous()
 	name, topic := h.newTopic(2, nil)
 	h.produceNumbers(topic, 1, 10)
-	for body, want := range map[string][]api.Int64{
+	for body, want := range map[string][]route.Int64{
 		`{"to":"latest"}`: {0, 10}, `{"to":"earliest"}`: {0, 0}, `{"to":"offset","offset":7}`: {0, 7}, `{"to":"shift","shift":1}`: {0, -1},
 		fmt.Sprintf(`{"to":"time","timestamp_ms":%d}`, firstTimestamp+4500): {0, 5},
 	} {
 		group := "/groups/" + uniqueName()
 		h.retry("POST", group+"/reset", `{"to":"earliest","topics":[{"topic":"`+name+`","partitions":[0]}]}`).want(200)
 		h.do("POST", group+"/reset", body).want(200)
-		got := api.Convert(fetchJSON[kafkaapi.GroupDetail](h, "GET", group, nil).Partitions, func(p kafkaapi.GroupPartition) api.Int64 {
-			return *cmp.Or(p.CommittedOffset, new(api.Int64(-1)))
+		got := route.Convert(fetchJSON[kafkaapi.GroupDetail](h, "GET", group, nil).Partitions, func(p kafkaapi.GroupPartition) route.Int64 {
+			return *cmp.Or(p.CommittedOffset, new(route.Int64(-1)))
 		})
 		if !slices.Equal(got, want) {
 			t.Errorf("%s commits %v, want %v", body, got, want)
@@ -137,7 +137,7 @@ func TestShareGroupRoutes(t *testing.T) {
 	if p := g.Partitions[0]; g.Type != "share" || !isInt64(p.CommittedOffset, 1) || !slices.Equal(p.Members, []string{g.Members[0].ID}) {
 		t.Fatalf("%+v", g)
 	}
-	awaitJSON(h, "/groups?topic="+name, func(p api.Page[kafkaapi.Group]) bool { return p.Total == 1 && isInt64(p.Items[0].Lag, 2) })
+	awaitJSON(h, "/groups?topic="+name, func(p route.Page[kafkaapi.Group]) bool { return p.Total == 1 && isInt64(p.Items[0].Lag, 2) })
 	if lags := (kafkaapi.LagSource{Client: c.kafka()}).Lags(t.Context(), []string{name}); lags[name][name] != 2 {
 		t.Errorf("the history samples %v", lags)
 	}
@@ -162,7 +162,7 @@ func TestAbortTransaction(t *testing.T) {
 	h.do("POST", topic+"/value", "1").want(200)
 	h.wantValues(topic+"/records?isolation=read_committed", "")
 
-	list := fetchJSON[api.Page[kafkaapi.Transaction]](h, "GET", "/transactions?open=true&filter="+name, nil).Items
+	list := fetchJSON[route.Page[kafkaapi.Transaction]](h, "GET", "/transactions?open=true&filter="+name, nil).Items
 	if len(list) != 1 || list[0].State != "Ongoing" || list[0].Topics[0].Topic != name || list[0].StartedMs == nil {
 		t.Fatalf("%+v", list)
 	}
@@ -295,8 +295,8 @@ func TestKafkaRoutesOnThreeNodesWhileOneStops(t *testing.T) {
 			seen[r.Partition] = true
 		}
 	}
-	awaitJSON(h, "/groups", func(p api.Page[kafkaapi.Group]) bool { return p.Items[0].Lag != nil && *p.Items[0].Lag >= 6 })
-	awaitJSON(h, "/topics", func(p api.Page[kafkaapi.Topic]) bool {
+	awaitJSON(h, "/groups", func(p route.Page[kafkaapi.Group]) bool { return p.Items[0].Lag != nil && *p.Items[0].Lag >= 6 })
+	awaitJSON(h, "/topics", func(p route.Page[kafkaapi.Topic]) bool {
 		lonely, spread := p.Items[0], p.Items[1]
 		return lonely.Offline == 1 && lonely.Records == nil && spread.Offline == 0 && spread.UnderReplicated == 3 && spread.Records != nil
 	})

@@ -52,7 +52,7 @@ func TestGroupsOfATopic(t *testing.T) {
 	both := uniqueName()
 	h.retry("POST", "/groups/"+both+"/reset", `{"to":"earliest","topics":[{"topic":"`+first+`"},{"topic":"`+second+`"}]}`).want(200)
 	h.retry("POST", "/groups/"+uniqueName()+"/reset", `{"to":"earliest","topics":[{"topic":"`+first+`"}]}`).want(200)
-	awaitJSON(h, "/groups?topic="+second, func(p api.Page[kafkaapi.Group]) bool {
+	awaitJSON(h, "/groups?topic="+second, func(p route.Page[kafkaapi.Group]) bool {
 		return p.Total == 1 && p.Items[0].Name == both && isInt64(p.Items[0].Lag, 3)
 	})
 }

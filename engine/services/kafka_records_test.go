@@ -29,7 +29,7 @@ func (h client) produceNumbers(topic string, partition int32, n int) {
 	var batch kafkaapi.RecordBatch
 	for i := range n {
 		batch.Records = append(batch.Records, kafkaapi.NewRecord{
-			Partition: &partition, TimestampMs: new(api.Int64(firstTimestamp + 1000*int64(i) + int64(partition))), Value: api.NewBytes([]byte(strconv.Itoa(i))),
+			Partition: &partition, TimestampMs: new(route.Int64(firstTimestamp + 1000*int64(i) + int64(partition))), Value: route.NewBytes([]byte(strconv.Itoa(i))),
 		})
 	}
 	h.do("POST", topic+"/records", batch).want(200)
@@ -110,8 +110,8 @@ func TestAwkwardRecordsSurviveProduceReadAndExport(t *testing.T) {
 	for _, v := range values {
 		short := v[:min(len(v), 50)]
 		batch.Records = append(batch.Records, kafkaapi.NewRecord{
-			Key: api.NewBytes(short), Value: api.NewBytes(v), Tombstone: v == nil,
-			Headers: []v1.RecordHeader{{Key: *api.NewBytes([]byte("h")), Value: api.NewBytes(short)}, {Key: *api.NewBytes([]byte{0xfe})}},
+			Key: route.NewBytes(short), Value: route.NewBytes(v), Tombstone: v == nil,
+			Headers: []v1.RecordHeader{{Key: *route.NewBytes([]byte("h")), Value: route.NewBytes(short)}, {Key: *route.NewBytes([]byte{0xfe})}},
 		})
 	}
 	produced := fetchJSON[kafkaapi.Produced](h, "POST", topic+"/records", batch).Records
@@ -130,11 +130,11 @@ func TestAwkwardRecordsSurviveProduceReadAndExport(t *testing.T) {
 		line := must(recordfmt.Unmarshal(text))(t)
 		exported := line.Value
 		sent, got := batch.Records[i], read[i]
-		decode := func(b *api.Bytes) []byte { return must(b.Decode())(t) }
+		decode := func(b *route.Bytes) []byte { return must(b.Decode())(t) }
 		key, h := decode(sent.Key), got.Headers
 		if !reflect.DeepEqual([][]byte{consumed[i].Value, exported, decode(got.Value)}, [][]byte{v, v, v}) ||
 			!reflect.DeepEqual([][]byte{decode(got.Key), decode(h[0].Value), decode(&h[1].Key), decode(h[1].Value)}, [][]byte{key, key, {0xfe}, nil}) ||
-			produced[i].Offset != api.Int64(i) || produced[i].TimestampMs != got.TimestampMs || *line.Timestamp != consumed[i].Timestamp.UnixMilli() {
+			produced[i].Offset != route.Int64(i) || produced[i].TimestampMs != got.TimestampMs || *line.Timestamp != consumed[i].Timestamp.UnixMilli() {
 			t.Errorf("record %d (%.40q) has changed", i, v)
 		}
 	}
@@ -248,7 +248,7 @@ func TestTailResumesAndFollowsNewPartitions(t *testing.T) {
 	h.do("POST", topic+"/value?partition=1", "7").want(200)
 	want(tail, "7")
 	h.do("DELETE", topic, nil).want(204)
-	var last struct{ Error api.Problem }
+	var last struct{ Error route.Problem }
 	if tail.next(&last); last.Error.Status != 404 || tail.next(&last) {
 		t.Fatalf("the tail of a deleted topic ends with %+v", last)
 	}
@@ -267,12 +267,12 @@ func TestSeriesOfCompressedRecords(t *testing.T) {
 	list[2].Value = []byte("offline")
 	must(c.kafka(kgo.ProducerBatchCompression(kgo.ZstdCompression())).ProduceSync(t.Context(), list...).First())(t)
 	s := awaitJSON(h, topic+"/series?field=air.t&key=a&points=10", func(s kafkaapi.Series) bool { return !s.Sampled })
-	var count api.Int64
+	var count route.Int64
 	for _, p := range s.Points {
 		count += p.Count
 	}
 	if n := len(s.Points); n < 5 || n > 10 || count != 49 || s.SkippedRecords != 1 || s.Points[0].Min != 0 || s.Points[n-1].Max != 98 ||
-		s.Points[0].TimestampMs != api.Int64(firstTimestamp) {
+		s.Points[0].TimestampMs != route.Int64(firstTimestamp) {
 		t.Fatalf("%+v", s)
 	}
 }

@@ -102,7 +102,7 @@ func sortedBySensor(h client) string {
 	for i, key := range []string{"press", "oven", "chiller"} {
 		for second := range int64(10) {
 			batch.Records = append(batch.Records, kafkaapi.NewRecord{
-				Key: api.NewBytes([]byte(key)), Value: api.NewBytes(fmt.Append(nil, i)), TimestampMs: new(api.Int64(firstTimestamp + 1000*second)),
+				Key: route.NewBytes([]byte(key)), Value: route.NewBytes(fmt.Append(nil, i)), TimestampMs: new(route.Int64(firstTimestamp + 1000*second)),
 			})
 		}
 	}
@@ -115,7 +115,7 @@ func TestPagesAndExportsHaveAllRecordsOfAPeriod(t *testing.T) {
 	topic := sortedBySensor(h)
 	times := fmt.Sprintf("from_time=%d&to_time=%d", firstTimestamp+2000, firstTimestamp+4000)
 	for order, want := range map[string]string{"oldest": "[2 3 12 13 22 23]", "newest": "[23 22 13 12 3 2]"} {
-		var offsets []api.Int64
+		var offsets []route.Int64
 		for query := times; query != "after="; {
 			page := fetchJSON[kafkaapi.RecordPage](h, "GET", topic+"/records?limit=3&order="+order+"&"+query, nil)
 			for _, r := range page.Items {

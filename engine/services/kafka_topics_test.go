@@ -55,7 +55,7 @@ func awaitJSON[T any](h client, path string, accept func(T) bool) (v T) {
 	return v
 }
 
-func isInt64(p *api.Int64, want int64) bool { return p != nil && int64(*p) == want }
+func isInt64(p *route.Int64, want int64) bool { return p != nil && int64(*p) == want }
 
 func TestTopicLifecycle(t *testing.T) {
 	h := openCluster(t).anonymous()
@@ -77,7 +77,7 @@ func TestTopicLifecycle(t *testing.T) {
 
 	for _, c := range []struct {
 		body           string
-		start, deleted api.Int64
+		start, deleted route.Int64
 	}{
 		{`{"all":true,"dry_run":true}`, 10, 10},
 		{`{"partitions":[2],"before_offset":2}`, 2, 2},
@@ -109,8 +109,8 @@ func TestTopicListIsFilteredAndPaginated(t *testing.T) {
 	}
 	h.produceNumbers("/topics/"+prefix+"b", 0, 4)
 	query := "/topics?limit=2&filter=" + strings.ToUpper(prefix)
-	first := awaitJSON(h, query, func(p api.Page[kafkaapi.Topic]) bool { return isInt64(p.Items[1].Records, 4) })
-	second := fetchJSON[api.Page[kafkaapi.Topic]](h, "GET", query+"&after="+first.Next, nil)
+	first := awaitJSON(h, query, func(p route.Page[kafkaapi.Topic]) bool { return isInt64(p.Items[1].Records, 4) })
+	second := fetchJSON[route.Page[kafkaapi.Topic]](h, "GET", query+"&after="+first.Next, nil)
 	if first.Total != 3 || len(first.Items) != 2 || len(second.Items) != 1 || second.Items[0].Name != prefix+"c" || second.Next != "" {
 		t.Fatalf("%+v, then %+v", first, second)
 	}
@@ -157,7 +157,7 @@ func TestACLsDecideWhatAUserCanDoOverHTTP(t *testing.T) {
 	admin, alice := c.as("admin"), c.as("alice")
 	name, path := admin.newTopic(1, nil)
 	list := "/topics?filter=" + name
-	if page := fetchJSON[api.Page[kafkaapi.Topic]](alice, "GET", list, nil); page.Total != 0 {
+	if page := fetchJSON[route.Page[kafkaapi.Topic]](alice, "GET", list, nil); page.Total != 0 {
 		t.Fatalf("alice sees %+v", page)
 	}
 	grant := func(operation string) {
@@ -172,13 +172,13 @@ func TestACLsDecideWhatAUserCanDoOverHTTP(t *testing.T) {
 	}
 	alice.do("POST", path+"/value", "7").want(200)
 	alice.do("POST", path+"/trim", `{"all":true}`).wantError(403, "topic_authorization_failed")
-	awaitJSON(alice, list, func(p api.Page[kafkaapi.Topic]) bool {
+	awaitJSON(alice, list, func(p route.Page[kafkaapi.Topic]) bool {
 		return isInt64(p.Items[0].Records, 1) && p.Items[0].SizeBytes == nil
 	})
 
 	grant("read")
 	alice.wantValues(path+"/records", "7")
-	acls := fetchJSON[api.Page[kafkaapi.KafkaACL]](admin, "GET", "/acls?principal=alice&resource_name="+name, nil).Items
+	acls := fetchJSON[route.Page[kafkaapi.KafkaACL]](admin, "GET", "/acls?principal=alice&resource_name="+name, nil).Items
 	want := kafkaapi.KafkaACL{Principal: "User:alice", Operation: "read", ResourceType: "topic", ResourceName: name[:10], Pattern: "prefixed", Permission: "allow", Host: "*"}
 	if len(acls) != 2 || acls[0] != want {
 		t.Fatalf("%+v", acls)
@@ -187,7 +187,7 @@ func TestACLsDecideWhatAUserCanDoOverHTTP(t *testing.T) {
 	tail := alice.stream(path + "/tail")
 	var line struct {
 		kafkaapi.TailEvent
-		Error *api.Problem
+		Error *route.Problem
 	}
 	tail.next(&line)
 	revoke := "/acls?principal=alice&operation=read&resource_type=topic&resource_name=" + name[:10]
@@ -205,7 +205,7 @@ func TestQuotas(t *testing.T) {
 	h, user := openCluster(t).anonymous(), uniqueName()
 	entity := kafkaapi.QuotaEntity{User: user, ClientID: "*"}
 	limits := func() map[string]float64 {
-		for _, q := range fetchJSON[api.Page[kafkaapi.Quota]](h, "GET", "/quotas", nil).Items {
+		for _, q := range fetchJSON[route.Page[kafkaapi.Quota]](h, "GET", "/quotas", nil).Items {
 			if q.QuotaEntity == entity {
 				return q.Limits
 			}

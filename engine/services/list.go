@@ -32,7 +32,7 @@ import (
 func List() []service.Entry {
 	named := func(name string, open service.Open) []service.Entry { return []service.Entry{{Name: name, Open: open}} }
 	return slices.Concat(
-		named("web console", ui.Open),
+		named("web console", console.Open),
 		named("API", serveAPI),
 		named("node API", nodeapi.Open),
 		named("admin API", adminapi.Open),

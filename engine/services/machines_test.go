@@ -128,7 +128,7 @@ func TestTheImagesRoutesReachTheMachine(t *testing.T) {
 		Move:        func(q status.MoveRequest) error { return record("move %v", q) },
 	}
 	c := newCluster(t, clusterOptions{Configure: func(_ int, _ *node.Config, deps *node.Deps) {
-		deps.Sections = []console.Section{{Path: status.Machine, Handler: status.MachineHandler{Handler: http.NotFoundHandler(), Operations: machine}}}
+		deps.Sections = []httpserver.Section{{Path: status.Machine, Handler: status.MachineHandler{Handler: http.NotFoundHandler(), Operations: machine}}}
 	}})
 	h, update := c.anonymous(), make([]byte, 5<<20)
 	for _, x := range []struct {

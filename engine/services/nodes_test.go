@@ -112,7 +112,7 @@ func TestManagingUsers(t *testing.T) {
 	if admin.do("PATCH", path, fields{"zookeeper": false}).want(200).into(&u); u.Role != "viewer" || u.ZooKeeper {
 		t.Errorf("%+v", u)
 	}
-	var page api.Page[nodeapi.User]
+	var page route.Page[nodeapi.User]
 	if admin.do("GET", "/users?limit=2", nil).want(200).into(&page); len(page.Items) != 2 || page.Items[0].Name >= page.Items[1].Name || page.Next == "" {
 		t.Errorf("%+v", page)
 	}
@@ -204,7 +204,7 @@ func TestStatusWorksWithoutAQuorum(t *testing.T) {
 	h := c.anonymous().loggedIn("admin")
 	eventually(t, "the quorum is reported as lost", func() bool {
 		s := h.clusterStatus()
-		return !s.Quorum && !s.Ready && s.Trouble != "" && len(s.Nodes) == 3 && s.Nodes[0].Summary != nil
+		return !s.Quorum && !s.Ready && s.Problem != "" && len(s.Nodes) == 3 && s.Nodes[0].Summary != nil
 	})
 	var report v1.DoctorReport
 	if h.do("GET", "/doctor", nil).want(200).into(&report); report.Healthy || report.Findings[0].Grade != "bad" {

@@ -14,11 +14,11 @@ import (
 var update = flag.Bool("update", false, "rewrite docs/reference/http-api.md")
 
 type openAPI struct {
-	Paths      map[string]map[string]route
+	Paths      map[string]map[string]operation
 	Components struct{ Schemas map[string]*schema }
 }
 
-type route struct {
+type operation struct {
 	method, path                      string
 	OperationID, Summary, Description string
 	Tags                              []string
@@ -50,7 +50,7 @@ func readOpenAPI(c *cluster) (doc openAPI) {
 }
 
 // routes returns all operations, sorted by tag, path and method.
-func (doc openAPI) routes() (all []route) {
+func (doc openAPI) routes() (all []operation) {
 	for path, methods := range doc.Paths {
 		for method, r := range methods {
 			r.method, r.path = strings.ToUpper(method), path
@@ -58,7 +58,7 @@ func (doc openAPI) routes() (all []route) {
 		}
 	}
 	order := []string{"GET", "POST", "PUT", "PATCH", "DELETE"}
-	slices.SortFunc(all, func(a, b route) int {
+	slices.SortFunc(all, func(a, b operation) int {
 		return cmp.Or(cmp.Compare(a.Tags[0], b.Tags[0]), cmp.Compare(a.path, b.path), slices.Index(order, a.method)-slices.Index(order, b.method))
 	})
 	return all
@@ -66,7 +66,7 @@ func (doc openAPI) routes() (all []route) {
 
 var wildcard = regexp.MustCompile(`\{\w+\}`)
 
-func (r route) matches(path string) bool {
+func (r operation) matches(path string) bool {
 	return regexp.MustCompile("^" + wildcard.ReplaceAllString(r.path, "[^/]+") + "$").MatchString(path)
 }
 

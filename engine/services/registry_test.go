@@ -52,7 +52,7 @@ func TestLostSchemasAreReportedUntilAcknowledged(t *testing.T) {
 	}
 	h.do("POST", "/schemas/subjects/a/versions", v1.NewSchema{Schema: `"int"`}).want(200)
 	issued := jute.Op{Type: jute.OpSetData, Path: "/cairn/highest-schema-id", Data: []byte("7"), Version: -1}
-	if err := metastore.New(c.node(1).Rooms(t).Ensemble).Write(t.Context(), issued); err != nil {
+	if err := metastore.New(c.node(1).Components(t).Ensemble).Write(t.Context(), issued); err != nil {
 		t.Fatal(err)
 	}
 	h.do("POST", "/schemas/subjects/b/versions", v1.NewSchema{Schema: `"long"`}).want(200)

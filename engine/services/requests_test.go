@@ -85,11 +85,11 @@ func TestStreamsAreLimitedAndReleased(t *testing.T) {
 	for _, s := range streams {
 		s.close()
 	}
-	sessions := c.node(1).Rooms(t).Ensemble.LocalSessions
+	sessions := c.node(1).Components(t).Ensemble.LocalSessions
 	eventually(t, "the closed streams have released their sessions", func() bool { return sessions() == 1 })
 	c.as("alice").stream(watch)
 	c.stop(1)
-	var line struct{ Error api.Problem }
+	var line struct{ Error route.Problem }
 	if last.next(&line); !strings.Contains(line.Error.Message, "shutting down") {
 		t.Errorf("%+v", line)
 	}

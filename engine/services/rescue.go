@@ -15,20 +15,20 @@ import (
 )
 
 // ConsoleSections returns the routes of the web console, which need no node. The first has its files.
-func ConsoleSections() []console.Section { return ui.Sections() }
+func ConsoleSections() []httpserver.Section { return console.Sections() }
 
 // RescueSections returns the part of the API that works on a machine that has no cluster yet.
 func RescueSections(
-	machine *status.Operations, users *access.Users, wall clock.Clock, log *slog.Logger, trouble func() error,
-) (sections []console.Section) {
-	routes := api.New(api.Config{
-		Appliance: true, Waiting: trouble, Routes: func(t *api.Table) { nodeapi.AddApplianceRoutes(t, machine, wall) },
-	}, api.Deps{
+	machine *status.Operations, users *auth.Users, wall clock.Clock, log *slog.Logger, problem func() error,
+) (sections []httpserver.Section) {
+	routes := route.New(route.Config{
+		Appliance: true, Waiting: problem, Routes: func(t *route.Table) { nodeapi.AddApplianceRoutes(t, machine, wall) },
+	}, route.Deps{
 		Host: host.New(host.Config{}, host.Deps{Users: users}), Users: users, Log: log,
 		Now: func() time.Duration { return wall.Now().Mono },
 	})
 	for _, path := range []string{"/session", "/session/", "/appliance", "/appliance/", "/downloads", "/downloads/"} {
-		sections = append(sections, console.Section{Path: api.Prefix + path, Router: routes})
+		sections = append(sections, httpserver.Section{Path: route.Prefix + path, Router: routes})
 	}
 	return sections
 }

@@ -21,8 +21,8 @@ import (
 	"cairn/platform/unixsocket"
 )
 
-// patience is how long a test waits for something that must happen, even on an overloaded machine.
-const patience = nodetest.Timeout
+// timeout is how long a test waits for something that must happen, even on an overloaded machine.
+const timeout = nodetest.Timeout
 
 // password is the password of every user that the rig creates.
 const password = "correct horse"
@@ -149,7 +149,7 @@ func (c *cluster) kafka(opts ...kgo.Opt) *kgo.Client {
 		if err != nil {
 			return nil, err
 		}
-		return console.Speak(conn, "kafka", node.LocalKafka+"0", patience)
+		return httpserver.Speak(conn, "kafka", node.LocalKafka+"0", timeout)
 	}
 	client := must(kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers("node-1:1"), kgo.Dialer(dial), kgo.MetadataMinAge(20 * time.Millisecond)}, opts...)...))(c.t)
 	c.t.Cleanup(client.Close)

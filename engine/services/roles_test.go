@@ -28,7 +28,7 @@ var coreRows = []row{
 	{ID: "getOpenAPI", Path: "/openapi.json", Want: statuses{200, 200, 200, 200}},
 	{ID: "getSession", Path: "/session", Want: statuses{401, 200, 200, 200}},
 	{ID: "getLoginState", Path: "/session/state", Want: statuses{200, 200, 200, 200}},
-	{ID: "logIn", Path: "/session", Body: api.Login{User: "bob", Password: password}, Want: statuses{200, 200, 200, 200}},
+	{ID: "logIn", Path: "/session", Body: route.Login{User: "bob", Password: password}, Want: statuses{200, 200, 200, 200}},
 	{ID: "createDownload", Path: "/downloads", Body: fields{"method": "POST", "path": "/backup"}, Want: forAdmins(201)},
 	{ID: "download", Path: "/downloads/unknown", Want: statuses{404, 404, 404, 404}},
 	{ID: "logOut", Path: "/session", Want: statuses{204, 204, 204, 204}},
@@ -36,7 +36,7 @@ var coreRows = []row{
 
 // checkDeclaredAccess verifies that a route without a row refuses exactly the callers that its access
 // rule excludes. The other rules leave the decision to the handler, so those routes need a row.
-func (c *cluster) checkDeclaredAccess(r route) {
+func (c *cluster) checkDeclaredAccess(r operation) {
 	c.t.Helper()
 	refusals := map[string][]int{"admin": {401, 403, 403, 0}, "viewer": {401, 403, 0, 0}, "user": {401, 0, 0, 0}}[r.Access]
 	if refusals == nil {
@@ -44,7 +44,7 @@ func (c *cluster) checkDeclaredAccess(r route) {
 		return
 	}
 	for i, h := range []client{c.anonymous(), c.as("bob"), c.as("viewer"), c.as("admin")} {
-		response := h.send(r.method, api.Prefix+wildcard.ReplaceAllString(r.path, "unknown"), nil)
+		response := h.send(r.method, route.Prefix+wildcard.ReplaceAllString(r.path, "unknown"), nil)
 		_ = response.Body.Close()
 		refusal := 0
 		if response.StatusCode == 401 || response.StatusCode == 403 {
@@ -60,7 +60,7 @@ func TestEachRoleOnEachRoute(t *testing.T) {
 	rows := slices.Concat(coreRows, nodeRows, adminRows, siteRows, registryRows, mqttACLRows, mqttAPIRows, notifyRows, fleetRows, znodeRows, kafkaRows, auditRows, connectorRows, transformRows)
 	// The rows create fixed names, so repeated runs need a node of their own.
 	c := newCluster(t, clusterOptions{Settings: authorizer, Users: true})
-	routes := map[string]route{}
+	routes := map[string]operation{}
 	for _, r := range readOpenAPI(c).routes() {
 		routes[r.OperationID] = r
 		if !slices.ContainsFunc(rows, func(x row) bool { return x.ID == r.OperationID }) {
@@ -78,10 +78,10 @@ func TestEachRoleOnEachRoute(t *testing.T) {
 			}
 			wants := []int{x.Want.Anonymous, x.Want.User, x.Want.Viewer, x.Want.Admin}
 			for i, h := range []client{c.anonymous(), c.as("bob"), c.as("viewer"), c.as("admin")} {
-				response := h.send(r.method, api.Prefix+x.Path, x.Body)
+				response := h.send(r.method, route.Prefix+x.Path, x.Body)
 				if response.StatusCode != wants[i] {
 					body := []byte("a stream")
-					if response.Header.Get("Content-Type") != api.LinesType {
+					if response.Header.Get("Content-Type") != route.LinesType {
 						body, _ = io.ReadAll(response.Body)
 					}
 					t.Errorf("%s %s as %q: status %d, want %d: %.500s", r.method, x.Path, h.user, response.StatusCode, wants[i], body)

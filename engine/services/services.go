@@ -45,9 +45,9 @@ func Open(list []service.Entry, cfg service.Config, env service.Env, listeners *
 	env.Shutdowns = shutdowns.New(cfg.NodeID, shutdowns.Deps{
 		Host: env.Host, Clock: env.Clock, Members: env.Members, Ready: env.Ready, CheckReady: env.Health.CheckReady,
 	})
-	env.API = api.New(api.Config{
+	env.API = route.New(route.Config{
 		NodeID: cfg.NodeID, ClusterID: cfg.ClusterID, Appliance: env.Appliance != nil, DataForAll: dataForAll(&cfg, &env), Routes: s.addRoutes,
-	}, api.Deps{
+	}, route.Deps{
 		Host: env.Host, Users: env.Accounts.Users, Log: env.Observer.Log, Now: func() time.Duration { return env.Clock.Now().Mono },
 		AwaitElection: metastore.NewGate(env.Ensemble.Status).Admit, JoinSecret: env.Cluster.LastSecret,
 	})
@@ -83,7 +83,7 @@ func Open(list []service.Entry, cfg service.Config, env service.Env, listeners *
 }
 
 // Sections returns the services' HTTP routes, including /api/v1.
-func (s *Services) Sections() (all []console.Section) {
+func (s *Services) Sections() (all []httpserver.Section) {
 	for _, opened := range s.open {
 		all = append(all, opened.Sections...)
 	}
@@ -131,7 +131,7 @@ func (s *Services) drain() {
 	}
 }
 
-func (s *Services) addRoutes(t *api.Table) {
+func (s *Services) addRoutes(t *route.Table) {
 	for _, opened := range s.open {
 		if opened.Routes != nil {
 			opened.Routes(t)
@@ -148,7 +148,7 @@ func (s *Services) kinds() (all []*resource.Kind) {
 
 // serveAPI is the service that serves the routes of all others.
 func serveAPI(_ service.Config, env *service.Env) (service.Service, error) {
-	return service.Service{Sections: []console.Section{env.API.Section()}}, nil
+	return service.Service{Sections: []httpserver.Section{env.API.Section()}}, nil
 }
 
 func newHost(cfg *service.Config, env *service.Env) *host.Host {

@@ -23,11 +23,11 @@ import (
 // loggedIn returns a client that has the session cookie and secret of a user.
 func (h client) loggedIn(user string) client {
 	h.c.t.Helper()
-	r := h.do("POST", "/session", api.Login{User: user, Password: password}).want(200)
+	r := h.do("POST", "/session", route.Login{User: user, Password: password}).want(200)
 	cookie := must(http.ParseSetCookie(r.Header.Get("Set-Cookie")))(h.c.t)
-	var s api.Session
+	var s route.Session
 	r.into(&s)
-	return h.with("Cookie", cookie.Name+"="+cookie.Value).with(api.SecretHeader, s.Secret)
+	return h.with("Cookie", cookie.Name+"="+cookie.Value).with(route.SecretHeader, s.Secret)
 }
 
 // overTLS returns a client that uses HTTPS, and verifies the node with the cluster's CA.
@@ -38,7 +38,7 @@ func (h client) overTLS() client {
 	return h
 }
 
-func (h client) session() (s api.Session) {
+func (h client) session() (s route.Session) {
 	h.c.t.Helper()
 	h.do("GET", "/session", nil).want(200).into(&s)
 	return s
@@ -55,7 +55,7 @@ func (c *cluster) newUser() string {
 // wantEnd reads a stream to its end, which must be an error with the given code.
 func (s *lines) wantEnd(code string) {
 	s.t.Helper()
-	var last struct{ Error api.Problem }
+	var last struct{ Error route.Problem }
 	for s.next(&last) {
 		continue
 	}
@@ -73,13 +73,13 @@ func TestLoggingInAndOut(t *testing.T) {
 		t.Error("a script gets a challenge, which opens the browser's dialog")
 	}
 	// The login's own credentials count, not those of the request.
-	c.as("admin").do("POST", "/session", api.Login{User: c.newUser(), Password: "wrong"}).wantError(401, "unauthenticated")
-	cookie := must(http.ParseSetCookie(c.anonymous().overTLS().do("POST", "/session", api.Login{User: "bob", Password: password}).Header.Get("Set-Cookie")))(t)
+	c.as("admin").do("POST", "/session", route.Login{User: c.newUser(), Password: "wrong"}).wantError(401, "unauthenticated")
+	cookie := must(http.ParseSetCookie(c.anonymous().overTLS().do("POST", "/session", route.Login{User: "bob", Password: password}).Header.Get("Set-Cookie")))(t)
 	if !cookie.HttpOnly || !cookie.Secure || cookie.SameSite != http.SameSiteStrictMode {
 		t.Errorf("%v", cookie)
 	}
 	h := c.anonymous().loggedIn("viewer")
-	if s := h.session(); s != (api.Session{User: "viewer", Role: "viewer", Method: "cookie", Local: true, Node: 1}) {
+	if s := h.session(); s != (route.Session{User: "viewer", Role: "viewer", Method: "cookie", Local: true, Node: 1}) {
 		t.Errorf("%+v", s)
 	}
 	h.do("GET", "/users", nil).wantError(403, "forbidden")
@@ -92,7 +92,7 @@ func TestLoggingInAndOut(t *testing.T) {
 	if s := c.owner().session(); s.Method != "socket" || s.Role != "admin" {
 		t.Errorf("%+v", s)
 	}
-	openCluster(t).anonymous().do("POST", "/session", api.Login{User: "admin", Password: password}).wantError(409, "no_login_needed")
+	openCluster(t).anonymous().do("POST", "/session", route.Login{User: "admin", Password: password}).wantError(409, "no_login_needed")
 }
 
 // Browsers send the cookie to every server on the node's host, so it must be of no use alone.
@@ -100,9 +100,9 @@ func TestASessionNeedsItsCookieAndItsSecret(t *testing.T) {
 	t.Parallel()
 	c := securedCluster(t)
 	admin, bob := c.anonymous().loggedIn("admin"), c.anonymous().loggedIn("bob")
-	for _, half := range []client{admin.with(api.SecretHeader, ""), admin.with("Cookie", ""), admin.with(api.SecretHeader, bob.header.Get(api.SecretHeader))} {
+	for _, half := range []client{admin.with(route.SecretHeader, ""), admin.with("Cookie", ""), admin.with(route.SecretHeader, bob.header.Get(route.SecretHeader))} {
 		half.do("GET", "/session", nil).wantError(401, "unauthenticated")
-		var state api.LoginState
+		var state route.LoginState
 		if half.do("GET", "/session/state", nil).want(200).into(&state); !state.LoginRequired || state.Session != nil {
 			t.Errorf("%+v", state)
 		}
@@ -179,7 +179,7 @@ func TestOtherSitesAreRefused(t *testing.T) {
 			h.with("Accept-Language", "en"), h.with("Host", "rebound.example").with("Sec-Fetch-Site", "same-origin"),
 		} {
 			foreign.do("POST", "/znodes", fields{"path": newZnode()}).wantError(403, "forbidden")
-			foreign.do("POST", "/session", api.Login{User: "admin", Password: password}).wantError(403, "forbidden")
+			foreign.do("POST", "/session", route.Login{User: "admin", Password: password}).wantError(403, "forbidden")
 			foreign.do("DELETE", "/session", nil).wantError(403, "forbidden")
 		}
 		h.with("Sec-Fetch-Site", "cross-site").with("Sec-Fetch-Mode", "cors").do("GET", "/znodes?path=/", nil).wantError(403, "forbidden")
@@ -198,10 +198,10 @@ func TestASessionWorksBelowAProxysSubPath(t *testing.T) {
 	defer proxy.Close()
 	browser := proxy.Client()
 	browser.Jar = must(cookiejar.New(nil))(t)
-	var login api.Session
+	var login route.Session
 	send := func(method, path, body string) string {
 		request := must(http.NewRequest(method, proxy.URL+"/site/7/api/v1"+path, strings.NewReader(body)))(t)
-		request.Header = http.Header{"Content-Type": {"application/json"}, "Origin": {proxy.URL}, "Sec-Fetch-Site": {"same-origin"}, api.SecretHeader: {login.Secret}}
+		request.Header = http.Header{"Content-Type": {"application/json"}, "Origin": {proxy.URL}, "Sec-Fetch-Site": {"same-origin"}, route.SecretHeader: {login.Secret}}
 		r := must(browser.Do(request))(t)
 		defer r.Body.Close()
 		return fmt.Sprint(r.StatusCode, " ", string(must(io.ReadAll(r.Body))(t)))

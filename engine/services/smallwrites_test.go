@@ -22,7 +22,7 @@ func TestSmallWritesDoNotWaitForEachOther(t *testing.T) {
 	for range limits.ServicesOf(smallest).SmallWritesMax - 1 {
 		conn := must(h.dial(t.Context(), "", ""))(t)
 		defer conn.Close()
-		conn.SetDeadline(time.Now().Add(patience))
+		conn.SetDeadline(time.Now().Add(timeout))
 		reader := bufio.NewReader(conn)
 		send := func(text string, want int) {
 			must(fmt.Fprint(conn, text))(t)

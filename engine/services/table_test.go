@@ -108,25 +108,25 @@ func TestFindingsAndShutdownsOfOtherNodes(t *testing.T) {
 		}
 		return found == 3
 	})
-	for _, r := range host.AskOthers[fields](ctx, envs[1].Host, envs[1].Members(), "fleet-health", nil) {
+	for _, r := range host.QueryOthers[fields](ctx, envs[1].Host, envs[1].Members(), "fleet-health", nil) {
 		if r.Err != nil || r.Value["version"] != "test" || r.Value["disk_used_percent"] == nil || strings.Contains(fmt.Sprint(r.Value["findings"]), "fleet-own") {
 			t.Errorf("fleet-health: %+v", r)
 		}
 	}
 
 	var mu sync.Mutex
-	heard := map[string][]string{}
+	received := map[string][]string{}
 	for _, query := range []string{"notify-shutdown", "fleet-shutdown"} {
 		for _, down := range []bool{true, false} {
-			err := envs[2].Host.Ask(ctx, 1, query, fields{"node": 2, "down": down}, new(any))
+			err := envs[2].Host.Query(ctx, 1, query, fields{"node": 2, "down": down}, new(any))
 			if got := envs[1].Shutdowns.Within(time.Hour); err != nil || slices.Contains(got, 2) != down {
 				t.Fatalf("after %s with %v, the nodes are %v: %v", query, down, got, err)
 			}
 		}
-		envs[2].Host.Answer(query, func(request json.RawMessage) (any, error) {
+		envs[2].Host.Handle(query, func(request json.RawMessage) (any, error) {
 			mu.Lock()
 			defer mu.Unlock()
-			heard[query] = append(heard[query], string(request))
+			received[query] = append(received[query], string(request))
 			return struct{}{}, nil
 		})
 	}
@@ -134,7 +134,7 @@ func TestFindingsAndShutdownsOfOtherNodes(t *testing.T) {
 		return func() bool {
 			mu.Lock()
 			defer mu.Unlock()
-			return slices.Equal(heard["notify-shutdown"], want) && slices.Equal(heard["fleet-shutdown"], want)
+			return slices.Equal(received["notify-shutdown"], want) && slices.Equal(received["fleet-shutdown"], want)
 		}
 	}
 	const ready, down = `{"node":3,"down":false}`, `{"node":3,"down":true}`

@@ -95,7 +95,7 @@ func TestWindowsSurviveAddedPartitions(t *testing.T) {
 	}
 	grow := func(partitions int) {
 		must(admin.UpdatePartitions(t.Context(), partitions, "in"))(t)
-		catalog := c.node(1).Rooms(t).Catalog
+		catalog := c.node(1).Components(t).Catalog
 		eventually(t, "the node knows the partitions", func() bool { return len(catalog().Topic("in").Partitions) == partitions })
 	}
 	h.do("POST", "/transforms", fields{"name": "t", "from": "in", "to": "out", "steps": minuteCounts("")}).want(201)

@@ -91,7 +91,7 @@ func TestUsersAreKeptApart(t *testing.T) {
 		t.Errorf("a viewer sees %+v", s)
 	}
 	for _, path := range []string{"/transforms", "/models"} {
-		var page api.Page[v1.Model]
+		var page route.Page[v1.Model]
 		if bob.do("GET", path, nil).want(200).into(&page); len(page.Items) != 0 {
 			t.Errorf("another user sees %s: %+v", path, page.Items)
 		}

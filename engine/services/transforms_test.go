@@ -51,7 +51,7 @@ func (c *cluster) committed(topic string, n int) (records []*kgo.Record) {
 	c.t.Helper()
 	client := c.kafka(kgo.ConsumeTopics(topic), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMaxWait(100*time.Millisecond))
 	defer client.Close()
-	ctx, cancel := context.WithTimeout(c.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(c.t.Context(), timeout)
 	defer cancel()
 	for len(records) < n {
 		if records = append(records, client.PollFetches(ctx).Records()...); ctx.Err() != nil {
@@ -91,7 +91,7 @@ func (h client) awaitTransform(name string, done func(*v1.Transform) bool) (s v1
 		if h.do("GET", "/transforms/"+name, nil).want(200).into(&s); s.Progress != nil && done(&s) {
 			return s
 		}
-		if time.Since(began) > patience {
+		if time.Since(began) > timeout {
 			h.c.t.Fatalf("timed out waiting for transform %s: %+v, with the progress %+v", name, s, s.Progress)
 		}
 	}
@@ -273,7 +273,7 @@ func TestModelIsReplacedWhileRunning(t *testing.T) {
 	c.newTopic("in", 1)
 	create := fields{"name": "t", "from": "in", "to": "out", "steps": "[[step]]\ntype='model'\nmodel='m'\nfields=['a','b','c','d','e','f']"}
 	for id := 1; id <= 3; id++ { // a request may ask any broker for metadata
-		catalog := c.node(id).Rooms(t).Catalog
+		catalog := c.node(id).Components(t).Catalog
 		eventually(t, "every node knows the topic", func() bool { return catalog().Topic("in") != nil })
 	}
 	wantMessage(t, h.do("POST", "/transforms", create), 400, "invalid_transform", "no model")

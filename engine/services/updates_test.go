@@ -70,7 +70,7 @@ func newFlashedSite(t *testing.T) *flashedSite {
 			s.reboots <- id
 			return nil
 		}}
-		deps.Sections = []console.Section{{Path: status.Machine, Handler: status.MachineHandler{Handler: http.NotFoundHandler(), Operations: do}}}
+		deps.Sections = []httpserver.Section{{Path: status.Machine, Handler: status.MachineHandler{Handler: http.NotFoundHandler(), Operations: do}}}
 	}})
 	return s
 }
@@ -166,7 +166,7 @@ func TestAnOrderedUpdateIsDownloadedOnce(t *testing.T) {
 	}})
 	owner := centre.kafka(kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerLinger(0))
 	for name, settings := range map[string]map[string]string{fleet.TopicPrefix + "a": fleet.TopicSettings(), order.TopicPrefix + "a": order.TopicSettings(), order.BlobTopic: order.BlobSettings()} {
-		must(0, kafkaadmin.CreateTopic(t.Context(), owner, kafkaadmin.NewTopic(name, 1, 1, settings), patience, false))(t)
+		must(0, kafkaadmin.CreateTopic(t.Context(), owner, kafkaadmin.NewTopic(name, 1, 1, settings), timeout, false))(t)
 	}
 	write := func(topic, key string, value []byte) {
 		must(owner.ProduceSync(t.Context(), &kgo.Record{Topic: topic, Key: []byte(key), Value: value}).First())(t)

@@ -49,7 +49,7 @@ func newZnode() string { return "/" + rand.Text() }
 
 func (h client) createZnode(path, text string, acl ...znodeapi.ZnodeACE) {
 	h.c.t.Helper()
-	h.do("POST", "/znodes", znodeapi.ZnodeCreation{Path: path, Data: api.NewBytes([]byte(text)), ACL: acl}).want(201)
+	h.do("POST", "/znodes", znodeapi.ZnodeCreation{Path: path, Data: route.NewBytes([]byte(text)), ACL: acl}).want(201)
 }
 
 func (h client) getZnode(path string) (z znodeapi.Znode) {
@@ -60,7 +60,7 @@ func (h client) getZnode(path string) (z znodeapi.Znode) {
 
 func (c *cluster) zooKeeper() *zk.Conn {
 	c.t.Helper()
-	conn, _, err := zk.Connect([]string{c.node(1).Addresses()["zookeeper"].String()}, patience, zk.WithLogInfo(false))
+	conn, _, err := zk.Connect([]string{c.node(1).Addresses()["zookeeper"].String()}, timeout, zk.WithLogInfo(false))
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -76,7 +76,7 @@ func TestZnodesAreThoseOfZooKeeperClients(t *testing.T) {
 		"null": nil, "empty": {}, "<b>é & ?#%": []byte("<script>\x1b[2J\u009b\x00"), "binary": {0xff, 0xfe, 0}, "large": bytes.Repeat([]byte{0xff}, 1_000_000),
 	} {
 		path := root + "/" + name
-		h.do("POST", "/znodes", znodeapi.ZnodeCreation{Path: path, Data: api.NewBytes(data)}).want(201)
+		h.do("POST", "/znodes", znodeapi.ZnodeCreation{Path: path, Data: route.NewBytes(data)}).want(201)
 		stored, stat, err := conn.Get(path)
 		z := h.getZnode(path)
 		if read := must(z.Data.Decode())(t); err != nil || !reflect.DeepEqual(stored, data) || !reflect.DeepEqual(read, data) || int64(z.Stat.Czxid) != stat.Czxid {
@@ -132,7 +132,7 @@ func TestChangingZnodes(t *testing.T) {
 func TestReadingZnodesWritesNothing(t *testing.T) {
 	skipIfShort(t)
 	c := newCluster(t, clusterOptions{Configure: withoutKafka})
-	e := c.node(1).Rooms(t).Ensemble
+	e := c.node(1).Components(t).Ensemble
 	c.anonymous().createZnode("/a", "")
 	created := c.anonymous().getZnode("/a")
 	eventually(t, "the status includes the write", func() bool { return e.Status().Zxid >= int64(created.Stat.Czxid) })
@@ -169,10 +169,10 @@ func TestListingManyChildren(t *testing.T) {
 		want = append(want, fmt.Sprint(i))
 	}
 	slices.Sort(want)
-	var page api.Page[znodeapi.ZnodeChild]
+	var page route.Page[znodeapi.ZnodeChild]
 	for range 3 {
 		next := page.Next
-		page = api.Page[znodeapi.ZnodeChild]{}
+		page = route.Page[znodeapi.ZnodeChild]{}
 		h.do("GET", "/znodes/children?limit=1000&path="+root+"&after="+next, nil).want(200).into(&page)
 		for _, child := range page.Items {
 			if got = append(got, child.Name); child.Stat == nil {
@@ -206,7 +206,7 @@ func TestZnodeACLsApplyToTheCaller(t *testing.T) {
 	alice.do("PUT", "/znodes/acl?path="+root+"/private", znodeapi.ZnodeACL{ACL: acl.ACL, Version: 7}).wantError(409, "bad_version")
 	bob.do("GET", "/znodes?path="+root+"/private", nil).wantError(403, "no_auth")
 
-	var page api.Page[znodeapi.ZnodeChild]
+	var page route.Page[znodeapi.ZnodeChild]
 	if bob.do("GET", "/znodes/children?path="+root, nil).want(200).into(&page); page.Items[0].Stat != nil || page.Items[1].Stat == nil {
 		t.Errorf("%+v", page)
 	}
@@ -382,7 +382,7 @@ func TestAFaultyImportWritesNothing(t *testing.T) {
 		`{"path":"/a","acl":[{"scheme":"digest","id":"app:x","permissions":["read"]}]}`: "is hidden",
 		`{"path":"/a","data":{"text":"` + strings.Repeat("x", 1<<20) + `"}}`:            "jute.maxbuffer",
 	} {
-		var p api.Problem
+		var p route.Problem
 		if h.do("POST", "/znodes/import?path="+root, "{\"path\":\"/\"}\n"+line).into(&p); p.Status/100 != 4 || !strings.Contains(p.Message, want) {
 			t.Errorf("%.80s: %+v", line, p)
 		}

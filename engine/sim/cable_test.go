@@ -2,7 +2,7 @@ package sim
 
 import "time"
 
-// cable is one connection between two boxes. What is on its way on a link that is cut waits until
+// cable is one connection between two nodes. What is on its way on a link that is cut waits until
 // it is open again, as TCP's repetitions do.
 type cable struct {
 	n    *network
@@ -21,8 +21,8 @@ type plug struct {
 func newCable(n *network, from, to *process) *cable {
 	c := &cable{n: n}
 	for i, p := range []*process{from, to} {
-		c.ends[i] = &plug{p: p, pipe: newPipe(boxAddress([]uint64{to.box.id, from.box.id}[i]))}
-		c.ends[i].pipe.local = boxAddress(p.box.id)
+		c.ends[i] = &plug{p: p, pipe: newPipe(nodeAddress([]uint64{to.nodeID.id, from.nodeID.id}[i]))}
+		c.ends[i].pipe.local = nodeAddress(p.nodeID.id)
 	}
 	return c
 }
@@ -34,7 +34,7 @@ func (c *cable) collect() {
 		}
 		b, closed := e.pipe.take()
 		if len(b) > 0 {
-			c.n.w.trace("cable box %d to %d %d bytes %x", e.p.box.id, c.ends[1-i].p.box.id, len(b), sum(b))
+			c.n.w.trace("cable box %d to %d %d bytes %x", e.p.nodeID.id, c.ends[1-i].p.nodeID.id, len(b), sum(b))
 			c.put(1-i, b)
 		}
 		if closed {
@@ -47,7 +47,7 @@ func (c *cable) collect() {
 // put puts a chunk on its way to an end.
 func (c *cable) put(to int, b []byte) {
 	c.ends[to].coming = append(c.ends[to].coming, b)
-	c.n.w.sched.After(c.n.latency()+c.n.resendDelay(c.ends[to], c.ends[0].p.box.id, c.ends[1].p.box.id), "cable", func() { c.arrive(to) })
+	c.n.w.sched.After(c.n.latency()+c.n.resendDelay(c.ends[to], c.ends[0].p.nodeID.id, c.ends[1].p.nodeID.id), "cable", func() { c.arrive(to) })
 }
 
 func (c *cable) arrive(to int) {
@@ -59,27 +59,27 @@ func (c *cable) arrive(to int) {
 		c.n.w.sched.After(retransmitEvery, "cable", func() { c.arrive(to) })
 		return
 	}
-	if c.n.state(from.p.box.id, e.p.box.id) != open || e.p.box.paused {
+	if c.n.state(from.p.nodeID.id, e.p.nodeID.id) != open || e.p.nodeID.paused {
 		c.n.w.sched.After(5*time.Millisecond, "cable", func() { c.arrive(to) })
 		return
 	}
 	b := e.coming[0]
 	e.coming = e.coming[1:]
-	c.n.w.trace("cable box %d reads %d bytes", e.p.box.id, len(b))
+	c.n.w.trace("cable box %d reads %d bytes", e.p.nodeID.id, len(b))
 	e.pipe.deliver(b, b == nil)
 }
 
 // ended is the end of a process. A killed one leaves a kernel that says so; after a power cut
 // nobody says anything.
-func (c *cable) ended(p *process, told bool) {
+func (c *cable) ended(p *process, reported bool) {
 	for i, e := range c.ends {
 		if e.p != p || e.hung {
 			continue
 		}
-		if told {
+		if reported {
 			c.collect()
 		}
-		if !e.hung && told {
+		if !e.hung && reported {
 			c.put(1-i, nil)
 		}
 		e.hung = true

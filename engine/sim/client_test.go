@@ -33,11 +33,11 @@ type client struct {
 	xid      int32
 	order    int
 	pending  []*pending
-	heard    time.Duration
+	received time.Duration
 	sent     time.Duration
 	deadline time.Duration // of the handshake
 	retry    time.Duration // when to connect again
-	lastBox  uint64
+	lastNode uint64
 
 	// The watches that it believes to have, by path (ZooKeeper's ZKWatchManager).
 	data, exist, child map[string]bool
@@ -90,7 +90,7 @@ func (c *client) turn() {
 		if now >= c.deadline {
 			c.drop("the handshake takes too long")
 		}
-	case now-c.heard > c.timeout*2/3:
+	case now-c.received > c.timeout*2/3:
 		c.drop("the server is silent")
 	default:
 		if now-c.sent > c.timeout/3 {
@@ -102,15 +102,15 @@ func (c *client) turn() {
 	c.w.sched.After(c.w.pace(3*time.Millisecond+time.Duration(c.w.rand().Int64N(int64(50*time.Millisecond)))), "client", c.turn)
 }
 
-// connect dials some box, mostly another one than the last.
+// connect dials some node, mostly another one than the last.
 func (c *client) connect() {
 	r := c.w.rand()
 	id := c.w.ids[r.IntN(len(c.w.ids))]
-	if id == c.lastBox {
+	if id == c.lastNode {
 		id = c.w.ids[r.IntN(len(c.w.ids))]
 	}
-	c.lastBox = id
-	x, err := c.w.dial(c, c.w.boxes[id], zookeeperPort)
+	c.lastNode = id
+	x, err := c.w.dial(c, c.w.nodes[id], zookeeperPort)
 	if err != nil {
 		c.retry = c.w.now() + 20*time.Millisecond + time.Duration(r.Int64N(int64(100*time.Millisecond)))
 		return
@@ -142,7 +142,7 @@ func (c *client) lost(x *wire, why string) {
 	if x != c.wire {
 		return
 	}
-	c.w.trace("client %d has lost box %d: %s", c.id, x.box.id, why)
+	c.w.trace("client %d has lost box %d: %s", c.id, x.node.id, why)
 	if c.ready {
 		c.observe(history.Event{Kind: history.Disconnected})
 	}
@@ -164,7 +164,7 @@ func (c *client) begin() {
 }
 
 func (c *client) observe(e history.Event) {
-	e.Client, e.Session, e.Conn, e.Box = c.id, c.session, c.conns, c.lastBox
+	e.Client, e.Session, e.Conn, e.NodeID = c.id, c.session, c.conns, c.lastNode
 	c.w.record.Observe(e)
 }
 
@@ -173,7 +173,7 @@ func (c *client) receive(x *wire, b []byte) {
 	if x != c.wire {
 		return
 	}
-	c.heard = c.w.now()
+	c.received = c.w.now()
 	c.in = append(c.in, b...)
 	for c.wire == x && len(c.in) >= 4 {
 		n := int(binary.BigEndian.Uint32(c.in))
@@ -265,7 +265,7 @@ func (c *client) flush() {
 // request sends one. Each is answered in the order of sending.
 func (c *client) request(o history.Op, op jute.OpCode, body []byte, reply func(jute.ReplyHeader, *jute.Reader) history.Result, then func(history.Result)) {
 	c.order++
-	o.Client, o.Session, o.Conn, o.Order, o.Box = c.id, c.session, c.conns, c.order, c.lastBox
+	o.Client, o.Session, o.Conn, o.Order, o.NodeID = c.id, c.session, c.conns, c.order, c.lastNode
 	token := c.w.record.Invoke(o)
 	if o.Kind == history.SyncRead && !c.w.linearizable {
 		c.xid++

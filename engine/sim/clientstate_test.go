@@ -158,7 +158,7 @@ func (c *churn) retry(k *kafkaClient, p partitionName, number int, first int64, 
 
 // produce sends a job's only batch once.
 func (c *churn) produce(k *kafkaClient, p partitionName, number int, done func(offset int64, ok bool)) {
-	box, ok := k.leader(p)
+	nodeID, ok := k.leader(p)
 	if !ok {
 		done(0, false)
 		return
@@ -172,7 +172,7 @@ func (c *churn) produce(k *kafkaClient, p partitionName, number int, done func(o
 	}
 	part := kmsg.ProduceRequestTopicPartition{Partition: p.partition, Records: records}
 	req := &kmsg.ProduceRequest{Acks: -1, TimeoutMillis: 1500, Topics: []kmsg.ProduceRequestTopic{{Topic: p.topic, Partitions: []kmsg.ProduceRequestTopicPartition{part}}}}
-	k.ask(box, req, 9, func(resp kmsg.Response, err error) {
+	k.request(nodeID, req, 9, func(resp kmsg.Response, err error) {
 		if err == nil {
 			r := resp.(*kmsg.ProduceResponse).Topics[0].Partitions[0]
 			if e := kerr.TypedErrorForCode(r.ErrorCode); e == nil {
@@ -203,7 +203,7 @@ func (c *churn) nextID(x *transactor) {
 	c.names++
 	id := fmt.Sprint("sink ", c.names)
 	req := &kmsg.InitProducerIDRequest{TransactionalID: &id, TransactionTimeoutMillis: 60_000, ProducerID: -1, ProducerEpoch: -1}
-	c.askCoordinator(x, id, req, 4, func(resp kmsg.Response) {
+	c.requestCoordinator(x, id, req, 4, func(resp kmsg.Response) {
 		if r, ok := resp.(*kmsg.InitProducerIDResponse); ok && r.ErrorCode == 0 {
 			c.idle = append(c.idle, idleID{id, r.ProducerID, r.ProducerEpoch})
 		}
@@ -214,7 +214,7 @@ func (c *churn) nextID(x *transactor) {
 // returnTo has the producer of an idle id abort an empty transaction, which only it may do.
 func (c *churn) returnTo(x *transactor, old idleID) {
 	req := &kmsg.EndTxnRequest{TransactionalID: old.id, ProducerID: old.producer, ProducerEpoch: old.epoch}
-	c.askCoordinator(x, old.id, req, 5, func(resp kmsg.Response) {
+	c.requestCoordinator(x, old.id, req, 5, func(resp kmsg.Response) {
 		if r, ok := resp.(*kmsg.EndTxnResponse); ok {
 			if e := kerr.TypedErrorForCode(r.ErrorCode); e == nil {
 				c.returns++
@@ -226,15 +226,15 @@ func (c *churn) returnTo(x *transactor, old idleID) {
 	})
 }
 
-// askCoordinator sends a request once. The response is nil if there was none.
-func (c *churn) askCoordinator(x *transactor, id string, req kmsg.Request, version int16, done func(kmsg.Response)) {
+// requestCoordinator sends a request once. The response is nil if there was none.
+func (c *churn) requestCoordinator(x *transactor, id string, req kmsg.Request, version int16, done func(kmsg.Response)) {
 	x.at = 0
 	x.find(1, id, &x.at, func() {
 		if x.at == 0 {
 			done(nil)
 			return
 		}
-		x.ask(x.at, req, version, func(resp kmsg.Response, _ error) { done(resp) })
+		x.request(x.at, req, version, func(resp kmsg.Response, _ error) { done(resp) })
 	})
 }
 

@@ -26,7 +26,7 @@ func (w *world) awaitClosed() {
 		if took := w.now() - began; took > closeMax || steps > closeStepsMax {
 			stacks := make([]byte, 1<<20)
 			panic(fmt.Sprintf("seed %d: node %d has not closed after %v and %d steps; earlier failure: %q\n\n%s",
-				w.cfg.seed, w.ending[0].box.id, took, steps, w.failure, stacks[:runtime.Stack(stacks, true)]))
+				w.cfg.seed, w.ending[0].nodeID.id, took, steps, w.failure, stacks[:runtime.Stack(stacks, true)]))
 		}
 		w.step()
 	}
@@ -35,7 +35,7 @@ func (w *world) awaitClosed() {
 func TestTheLastProcessMayWaitForATimeout(t *testing.T) {
 	var last process
 	w := simulate(t, config{seed: 1, calm: true, amid: func(w *world) {
-		last.box = w.boxes[1]
+		last.nodeID = w.nodes[1]
 		w.ending = append(w.ending, &last)
 		time.AfterFunc(closeMax/2, func() {
 			w.sched.Pass()

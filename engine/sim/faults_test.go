@@ -15,7 +15,7 @@ type faults struct {
 	kinds []func()
 	every time.Duration
 	// partitions: links are cut in this run, so that a session may end though its client is
-	// answered by some box.
+	// answered by some node.
 	partitions bool
 	ended      bool
 	counts     map[string]int
@@ -73,7 +73,7 @@ func (f *faults) schedule() {
 	})
 }
 
-// calmDown ends all faults: links are open, boxes run, disks work.
+// calmDown ends all faults: links are open, nodes run, disks work.
 func (w *world) calmDown() {
 	w.faults.ended = true
 	w.net.loss, w.net.delay = 0, 2*time.Millisecond
@@ -82,7 +82,7 @@ func (w *world) calmDown() {
 		x.stalled = false
 	}
 	for _, id := range w.ids {
-		b := w.boxes[id]
+		b := w.nodes[id]
 		b.power = nil
 		if b.proc == nil {
 			w.restart(b)
@@ -98,7 +98,7 @@ func (w *world) calmDown() {
 	}
 }
 
-// expirySlack is what the rule about sessions must allow for. A box that is cut off from the leader
+// expirySlack is what the rule about sessions must allow for. A node that is cut off from the leader
 // answers its clients and reports to nobody.
 func (w *world) expirySlack() time.Duration {
 	if w.faults.partitions || w.net.loss > 0 || w.faults.w == nil {
@@ -115,11 +115,11 @@ func (f *faults) count(name string, args ...any) {
 	}
 }
 
-// someBox is one that runs.
-func (f *faults) someBox() *box {
-	var up []*box
+// someNode is one that runs.
+func (f *faults) someNode() *nodeID {
+	var up []*nodeID
 	for _, id := range f.w.ids {
-		if b := f.w.boxes[id]; b.proc != nil {
+		if b := f.w.nodes[id]; b.proc != nil {
 			up = append(up, b)
 		}
 	}
@@ -142,24 +142,24 @@ func (f *faults) duration(most time.Duration) time.Duration {
 }
 
 func (f *faults) kill() {
-	if b := f.someBox(); b != nil {
+	if b := f.someNode(); b != nil {
 		f.count("kill", b.id)
 		b.kill()
 		f.w.restart(b)
 	}
 }
 
-// powerCut takes the power of one box. It comes back by itself: watchPower kills it, and then it is
+// powerCut takes the power of one node. It comes back by itself: watchPower kills it, and then it is
 // down.
 func (f *faults) powerCut() {
-	if b := f.someBox(); b != nil {
+	if b := f.someNode(); b != nil {
 		f.count("power", b.id)
 		b.armPowerCut()
 		f.awaitPower(b)
 	}
 }
 
-func (f *faults) awaitPower(b *box) {
+func (f *faults) awaitPower(b *nodeID) {
 	f.w.sched.After(400*time.Millisecond, "power", func() {
 		if b.proc == nil {
 			f.w.restart(b)
@@ -176,7 +176,7 @@ func (f *faults) blackout() {
 	}
 	f.count("blackout")
 	for _, id := range f.w.ids {
-		b := f.w.boxes[id]
+		b := f.w.nodes[id]
 		if b.proc == nil {
 			continue
 		}
@@ -222,7 +222,7 @@ func (f *faults) heal(a, b uint64, after time.Duration) {
 		f.w.trace("healed %d %d", a, b)
 		if both && after > time.Second {
 			for _, pair := range [][2]uint64{{a, b}, {b, a}} {
-				if p := f.w.boxes[pair[0]].proc; p != nil {
+				if p := f.w.nodes[pair[0]].proc; p != nil {
 					p.link.gone(pair[1])
 				}
 			}
@@ -230,9 +230,9 @@ func (f *faults) heal(a, b uint64, after time.Duration) {
 	})
 }
 
-// isolate cuts one box off from all others.
+// isolate cuts one node off from all others.
 func (f *faults) isolate() {
-	b := f.someBox()
+	b := f.someNode()
 	if b == nil {
 		return
 	}
@@ -273,7 +273,7 @@ func (f *faults) flap() {
 }
 
 func (f *faults) pause() {
-	if b := f.someBox(); b != nil {
+	if b := f.someNode(); b != nil {
 		f.count("pause", b.id)
 		b.pause(f.duration(2500 * time.Millisecond))
 	}
@@ -281,29 +281,29 @@ func (f *faults) pause() {
 
 // stop is an orderly stop and a start.
 func (f *faults) stop() {
-	if b := f.someBox(); b != nil {
+	if b := f.someNode(); b != nil {
 		f.count("stop", b.id)
 		b.stop(func() { f.w.restart(b) })
 	}
 }
 
-// resign lets another box lead, while this one goes on.
+// resign lets another node lead, while this one goes on.
 func (f *faults) resign() {
-	if b := f.someBox(); b != nil && !b.stopping {
+	if b := f.someNode(); b != nil && !b.stopping {
 		f.count("resign", b.id)
 		b.proc.Ensemble.Resign(func() {})
 	}
 }
 
-// loseDisk takes a box's directory away while all others are well: once in a run, since nobody
+// loseDisk takes a node's directory away while all others are well: once in a run, since nobody
 // promises anything when the next disk goes before the ensemble is whole again.
 func (f *faults) loseDisk() {
-	b := f.someBox()
+	b := f.someNode()
 	if b == nil || f.counts["lost disk"] > 0 || f.own.garbled != nil || f.logs.f != nil { // the disk may have the only good copy
 		return
 	}
 	for _, id := range f.w.ids {
-		if _, serves := f.w.boxes[id].appliedIndex(); !serves || f.w.boxes[id].proc.jobs.stalled {
+		if _, serves := f.w.nodes[id].appliedIndex(); !serves || f.w.nodes[id].proc.jobs.stalled {
 			return
 		}
 	}
@@ -326,11 +326,11 @@ func (w *world) era() time.Time {
 	return []time.Time{time.Unix(0, 0), time.Date(2090, 1, 1, 0, 0, 0, 0, time.UTC), w.clock.Now().Wall}[w.rand().IntN(3)]
 }
 
-// jump sets a box's wall clock by some hours, or that of one or all to when clocks begin, to when
+// jump sets a node's wall clock by some hours, or that of one or all to when clocks begin, to when
 // nobody will be here, or right.
 func (f *faults) jump() {
 	r := f.w.rand()
-	b := f.someBox()
+	b := f.someNode()
 	if b == nil || f.w.cfg.outages { // trusted clocks would remove what the clients expect
 		return
 	}
@@ -345,12 +345,12 @@ func (f *faults) jump() {
 	case 2:
 		f.count("all clocks", to.Year())
 		for _, id := range f.w.ids {
-			f.w.boxes[id].wall.off = off
+			f.w.nodes[id].wall.off = off
 		}
 	}
 }
 
-// year has all boxes be without power for a year. Their clients do not wait so long. More years
+// year has all nodes be without power for a year. Their clients do not wait so long. More years
 // would bring the clocks to the day of this binary, from which on retention by time may believe
 // them.
 func (f *faults) year() {
@@ -359,7 +359,7 @@ func (f *faults) year() {
 	}
 	f.count("year")
 	for _, id := range f.w.ids {
-		b := f.w.boxes[id]
+		b := f.w.nodes[id]
 		b.wall.off += 365 * 24 * time.Hour
 		if b.proc != nil {
 			b.crash(powercut.Tail{}, powercut.Damage{}, false)
@@ -368,9 +368,9 @@ func (f *faults) year() {
 	}
 }
 
-// slowDisk makes everything that touches a box's disk slow.
+// slowDisk makes everything that touches a node's disk slow.
 func (f *faults) slowDisk() {
-	b := f.someBox()
+	b := f.someNode()
 	if b == nil {
 		return
 	}
@@ -378,7 +378,7 @@ func (f *faults) slowDisk() {
 	f.slowDown(b, f.duration(300*time.Millisecond))
 }
 
-func (f *faults) slowDown(b *box, most time.Duration) {
+func (f *faults) slowDown(b *nodeID, most time.Duration) {
 	p := b.proc
 	p.group.Delay = func(string) time.Duration { return time.Duration(f.w.rand().Int64N(int64(most))) }
 	f.w.sched.After(f.duration(3*time.Second), "disk", func() { p.group.Delay = nil })
@@ -387,7 +387,7 @@ func (f *faults) slowDown(b *box, most time.Duration) {
 // badDisk makes a flush fail: that of a directory, which the log asks for when it begins another
 // file.
 func (f *faults) badDisk() {
-	b := f.someBox()
+	b := f.someNode()
 	if b == nil {
 		return
 	}

@@ -19,7 +19,7 @@ type journals struct {
 	interval time.Duration // the minimum time between two commits
 	counts   map[string]int
 	// damaged is the node whose journal has lost a commit to corruption, or nil.
-	damaged *box
+	damaged *nodeID
 }
 
 // newJournals chooses the journal's limits. Files of a few blocks are switched and retired many
@@ -74,14 +74,14 @@ func (j *journals) faults(f *faults) []func() {
 // cutAtSync cuts a node's power at one of its next syncs, when the write is not durable yet. That may
 // be in the middle of a commit, a journal checkpoint, a truncation or a shutdown.
 func (j *journals) cutAtSync() {
-	if b := j.w.faults.someBox(); b != nil {
+	if b := j.w.faults.someNode(); b != nil {
 		j.armSyncCut(b.proc, j.w.rand().IntN(20), func(string) bool { return true })
 	}
 }
 
 // cutInJournal cuts a node's power while it writes a frame or a header of its journal.
 func (j *journals) cutInJournal() {
-	if b := j.w.faults.someBox(); b != nil {
+	if b := j.w.faults.someNode(); b != nil {
 		j.armSyncCut(b.proc, j.w.rand().IntN(10), func(name string) bool { return strings.Contains(name, journal.Name) })
 	}
 }
@@ -90,7 +90,7 @@ func (j *journals) cutInJournal() {
 func (j *journals) cutAfterRevoke() {
 	sprung := false
 	for _, id := range j.w.ids {
-		if p := j.w.boxes[id].proc; p != nil && p.logDir != nil {
+		if p := j.w.nodes[id].proc; p != nil && p.logDir != nil {
 			before, mine := p.logDir.Journal.Stats().Revokes, false
 			j.armSyncCut(p, j.w.rand().IntN(16), func(string) bool {
 				if !sprung && p.logDir.Journal.Stats().Revokes > before {
@@ -110,7 +110,7 @@ func (j *journals) armSyncCut(p *process, syncs int, when func(name string) bool
 		}
 		return syncs < 0
 	})
-	mem := p.box.mem
+	mem := p.nodeID.mem
 	mem.OnSync(func(_ int, name string) {
 		if !p.dead && !j.w.faults.ended && slices.ContainsFunc(p.syncCuts, func(due func(string) bool) bool { return due(name) }) {
 			p.doomed, p.cutAt = true, name
@@ -122,7 +122,7 @@ func (j *journals) armSyncCut(p *process, syncs int, when func(name string) bool
 // finishSyncCuts ends the processes whose disks have lost power during the last step.
 func (j *journals) finishSyncCuts() {
 	for _, id := range j.w.ids {
-		b := j.w.boxes[id]
+		b := j.w.nodes[id]
 		if b.proc == nil || b.proc.cutAt == "" {
 			continue
 		}
@@ -135,7 +135,7 @@ func (j *journals) finishSyncCuts() {
 }
 
 // openLogDir opens a node's log directory on a disk as the node would, which replays the journal.
-func (j *journals) openLogDir(b *box, deps seglog.Deps) (*seglog.Dir, error) {
+func (j *journals) openLogDir(b *nodeID, deps seglog.Deps) (*seglog.Dir, error) {
 	cfg := seglog.DirConfig{Path: topicsDir, NodeID: int32(b.id), Limits: j.w.limits.Storage}
 	var adjust node.Adjust
 	if j.w.cfg.bug != nil {
@@ -149,7 +149,7 @@ func (j *journals) openLogDir(b *box, deps seglog.Deps) (*seglog.Dir, error) {
 }
 
 // afterPowerCut may cut the power again during the replay, and then checks what the disk has kept.
-func (j *journals) afterPowerCut(b *box, p *process) {
+func (j *journals) afterPowerCut(b *nodeID, p *process) {
 	if p.logDir == nil || j.w.cfg.flipsLogs() {
 		return
 	}
@@ -210,7 +210,7 @@ func TestJournalBugsAreFound(t *testing.T) {
 		"unsalted frames":    inLogs(seglog.UnsaltedFrames),
 		"a small append is journaled after an unsynced large one": inLogs(seglog.JournalAfterGap),
 		"a follower answers before the commit": func(a *node.Adjust) {
-			a.Broker.Shards = func(c *replica.ShardsConfig) { *c = c.WithBug(t, replica.VouchByPosition) }
+			a.Broker.Shards = func(c *replica.ShardsConfig) { *c = c.WithBug(t, replica.ReportUnflushed) }
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

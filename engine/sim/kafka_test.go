@@ -8,8 +8,8 @@ import (
 	"cairn/engine/node"
 )
 
-// Whole boxes with brokers die, lose power, are cut off, stand still and come back, while producers
-// and consumers work: nothing that was acknowledged is lost, doubled or out of order, no two boxes
+// Whole nodes with brokers die, lose power, are cut off, stand still and come back, while producers
+// and consumers work: nothing that was acknowledged is lost, doubled or out of order, no two nodes
 // lead in one epoch or disagree on a byte, and all replicas are whole when it is over.
 func TestBrokers(t *testing.T) {
 	eachSeed(t, config{brokers: true}, func(w *world, total map[string]int) {
@@ -32,7 +32,7 @@ func TestBrokerBugsAreFound(t *testing.T) {
 	skipIfShort(t)
 	for name, bug := range map[string]func(*node.Adjust){
 		"a follower's fetch position moves the high watermark": func(a *node.Adjust) {
-			a.Broker.Shards = func(c *replica.ShardsConfig) { *c = c.WithBug(t, replica.VouchByPosition) }
+			a.Broker.Shards = func(c *replica.ShardsConfig) { *c = c.WithBug(t, replica.ReportUnflushed) }
 		},
 		"a restarted leader leads in its old epoch": func(a *node.Adjust) {
 			a.Broker.Shards = func(c *replica.ShardsConfig) { *c = c.WithBug(t, replica.LeadOldEpochs) }

@@ -9,7 +9,7 @@ import (
 )
 
 // admin makes the topics, deletes records of some, and moves their partitions about where there are
-// more boxes than replicas.
+// more nodes than replicas.
 type admin struct {
 	*kafkaClient
 	ready bool // the topics are there
@@ -38,7 +38,7 @@ func (a *admin) create() {
 		t.Configs = append(t.Configs, a.w.single.topicConfigs(name)...)
 		req.Topics = append(req.Topics, t)
 	}
-	a.ask(a.pick(), req, 7, func(resp kmsg.Response, err error) {
+	a.request(a.pick(), req, 7, func(resp kmsg.Response, err error) {
 		if err == nil {
 			made := 0
 			for _, t := range resp.(*kmsg.CreateTopicsResponse).Topics {
@@ -88,7 +88,7 @@ func (a *admin) move() {
 	}
 	t.Partitions = append(t.Partitions, part)
 	req.Topics = append(req.Topics, t)
-	a.ask(a.pick(), req, 0, func(resp kmsg.Response, err error) {
+	a.request(a.pick(), req, 0, func(resp kmsg.Response, err error) {
 		if err == nil && resp.(*kmsg.AlterPartitionAssignmentsResponse).ErrorCode == 0 {
 			a.moves++
 		}
@@ -100,7 +100,7 @@ func (a *admin) deleteRecords() {
 	k, r := a.w.kafka, a.w.rand()
 	p := k.deletes[r.IntN(len(k.deletes))]
 	t := k.truth[p]
-	box, ok := a.leader(p)
+	nodeID, ok := a.leader(p)
 	if !ok || t.deleted >= t.end() {
 		return
 	}
@@ -117,7 +117,7 @@ func (a *admin) deleteRecords() {
 	topic.Partitions = append(topic.Partitions, part)
 	req.Topics = append(req.Topics, topic)
 	t.deleting = max(t.deleting, to)
-	a.ask(box, req, 2, func(resp kmsg.Response, err error) {
+	a.request(nodeID, req, 2, func(resp kmsg.Response, err error) {
 		if err != nil {
 			a.refresh()
 			return
@@ -129,7 +129,7 @@ func (a *admin) deleteRecords() {
 			return
 		}
 		if got.LowWatermark < to {
-			a.w.failf("%v: records before %d are deleted at box %d, and the log begins at %d", p, to, box, got.LowWatermark)
+			a.w.failf("%v: records before %d are deleted at box %d, and the log begins at %d", p, to, nodeID, got.LowWatermark)
 		}
 		a.w.trace("%v is deleted before %d", p, to)
 		k.deletions++

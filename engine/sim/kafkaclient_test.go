@@ -32,20 +32,20 @@ type kafkaClient struct {
 	timedOut map[uint64]time.Duration
 
 	// The client's metadata, of kafka.topics and extraTopics. See kafkametadata_test.go.
-	extraTopics      []string
-	leaders          map[partitionName]leaderInfo
-	topicPartitions  map[string][]partitionName
-	topicIDs         map[string][16]byte // by incarnationName
-	topicNames       map[[16]byte]string // the reverse
-	asking           bool
-	asked, refreshed time.Duration // the times of the last request and response
-	metadataAgeMax   time.Duration
+	extraTopics          []string
+	leaders              map[partitionName]leaderInfo
+	topicPartitions      map[string][]partitionName
+	topicIDs             map[string][16]byte // by incarnationName
+	topicNames           map[[16]byte]string // the reverse
+	requesting           bool
+	requested, refreshed time.Duration // the times of the last request and response
+	metadataAgeMax       time.Duration
 }
 
 // kafkaConn is a client's connection to one broker.
 type kafkaConn struct {
 	k       *kafkaClient
-	box     uint64
+	node    uint64
 	wire    *wire
 	in      []byte
 	waiting []*kafkaCall
@@ -75,18 +75,18 @@ func newKafkaClient(w *world, name string, number int) *kafkaClient {
 	}
 }
 
-// ask sends a request to a box. done is called once, later.
-func (k *kafkaClient) ask(box uint64, req kmsg.Request, version int16, done func(kmsg.Response, error)) {
-	c := k.conns[box]
+// request sends a request to a node. done is called once, later.
+func (k *kafkaClient) request(nodeID uint64, req kmsg.Request, version int16, done func(kmsg.Response, error)) {
+	c := k.conns[nodeID]
 	if c == nil {
-		c = &kafkaConn{k: k, box: box}
-		x, err := k.w.dial(c, k.w.boxes[box], kafkaPort)
+		c = &kafkaConn{k: k, node: nodeID}
+		x, err := k.w.dial(c, k.w.nodes[nodeID], kafkaPort)
 		if err != nil {
 			k.w.sched.After(time.Duration(k.w.rand().Int64N(int64(50*time.Millisecond))), "refused", func() { done(nil, err) })
 			return
 		}
 		c.wire = x
-		k.conns[box] = c
+		k.conns[nodeID] = c
 	}
 	req.SetVersion(version)
 	c.count++
@@ -105,14 +105,14 @@ func (c *kafkaConn) watch() {
 	c.k.w.sched.After(c.waiting[0].deadline-c.k.w.now(), "call", func() {
 		c.watched = false
 		if len(c.waiting) > 0 && c.waiting[0].deadline <= c.k.w.now() {
-			c.k.timedOut[c.box] = c.k.w.now()
+			c.k.timedOut[c.node] = c.k.w.now()
 			c.drop("no answer in time")
 		}
 		c.watch()
 	})
 }
 
-// pick is any box. Where outages are measured, it avoids the node that timed out last, as Kafka's
+// pick is any node. Where outages are measured, it avoids the node that timed out last, as Kafka's
 // clients back off from such a node. Otherwise bad luck would count as an outage.
 func (k *kafkaClient) pick() uint64 {
 	ids := k.w.brokers
@@ -158,9 +158,9 @@ func (c *kafkaConn) lost(_ *wire, why string) {
 		return
 	}
 	c.over = true
-	c.k.w.trace("%s has lost box %d: %s", c.k.name, c.box, why)
-	if c.k.conns[c.box] == c {
-		delete(c.k.conns, c.box)
+	c.k.w.trace("%s has lost box %d: %s", c.k.name, c.node, why)
+	if c.k.conns[c.node] == c {
+		delete(c.k.conns, c.node)
 	}
 	waiting := c.waiting
 	c.waiting = nil
@@ -185,7 +185,7 @@ func (c *kafkaConn) receive(_ *wire, b []byte) {
 func (c *kafkaConn) take(frame []byte) {
 	w := c.k.w
 	if len(c.waiting) == 0 || int32(binary.BigEndian.Uint32(frame)) != c.waiting[0].correlation {
-		w.failf("%s: an answer of box %d out of order", c.k.name, c.box)
+		w.failf("%s: an answer of box %d out of order", c.k.name, c.node)
 		return
 	}
 	call := c.waiting[0]
@@ -197,7 +197,7 @@ func (c *kafkaConn) take(frame []byte) {
 		body = body[1:] // no tags
 	}
 	if err := resp.ReadFrom(body); err != nil {
-		w.failf("%s: an answer of box %d to %s: %v", c.k.name, c.box, kmsg.NameForKey(call.req.Key()), err)
+		w.failf("%s: an answer of box %d to %s: %v", c.k.name, c.node, kmsg.NameForKey(call.req.Key()), err)
 		return
 	}
 	call.done(resp, nil)

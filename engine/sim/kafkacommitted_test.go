@@ -36,8 +36,8 @@ func newReader(w *world, n int) *reader {
 
 func (r *reader) turn() {
 	for _, p := range r.w.kafka.atomic {
-		if box, ok := r.leader(p); ok && !r.fetching[p] {
-			r.fetch(box, p)
+		if nodeID, ok := r.leader(p); ok && !r.fetching[p] {
+			r.fetch(nodeID, p)
 		}
 	}
 	r.w.sched.After(r.w.pace(50*time.Millisecond+time.Duration(r.w.rand().Int64N(int64(200*time.Millisecond)))), r.name, func() {
@@ -47,7 +47,7 @@ func (r *reader) turn() {
 	})
 }
 
-func (r *reader) fetch(box uint64, p partitionName) {
+func (r *reader) fetch(nodeID uint64, p partitionName) {
 	req := kmsg.NewPtrFetchRequest()
 	req.MaxWaitMillis, req.MinBytes, req.MaxBytes, req.SessionEpoch, req.IsolationLevel = 200, 1, 1<<20, -1, 1
 	topic, part := kmsg.NewFetchRequestTopic(), kmsg.NewFetchRequestTopicPartition()
@@ -56,7 +56,7 @@ func (r *reader) fetch(box uint64, p partitionName) {
 	topic.Partitions = append(topic.Partitions, part)
 	req.Topics = append(req.Topics, topic)
 	r.fetching[p] = true
-	r.ask(box, req, 12, func(resp kmsg.Response, err error) {
+	r.request(nodeID, req, 12, func(resp kmsg.Response, err error) {
 		r.fetching[p] = false
 		if err != nil {
 			r.refresh()
@@ -74,20 +74,20 @@ func (r *reader) fetch(box uint64, p partitionName) {
 			r.refreshAfter(e.Code)
 			return
 		}
-		r.take(box, p, got)
+		r.take(nodeID, p, got)
 	})
 }
 
 // take leaves out what was aborted: from the first offset that the broker names of a producer on,
 // to its marker.
-func (r *reader) take(box uint64, p partitionName, got *kmsg.FetchResponseTopicPartition) {
+func (r *reader) take(nodeID uint64, p partitionName, got *kmsg.FetchResponseTopicPartition) {
 	r.stable[p] = max(r.stable[p], got.LastStableOffset)
 	gone := map[int64]bool{}
 	left := got.AbortedTransactions
 	for s := batch.Scan(got.RecordBatches); s.Next(); {
 		h := s.Header()
 		if h.BaseOffset >= got.LastStableOffset {
-			r.w.failf("%s is given offset %d of %v by box %d, whose last stable offset is %d", r.name, h.BaseOffset, p, box, got.LastStableOffset)
+			r.w.failf("%s is given offset %d of %v by box %d, whose last stable offset is %d", r.name, h.BaseOffset, p, nodeID, got.LastStableOffset)
 		}
 		for i := 0; i < len(left); i++ {
 			if left[i].FirstOffset <= h.LastOffset() {
@@ -126,7 +126,7 @@ func (k *kafka) atomically(r *reader, p partitionName, value string) {
 		k.w.failf("%v: %s sees %q, whose transaction was not committed", p, r.name, value)
 	case r.seen[value]:
 		k.w.failf("%v: %s sees %q twice", p, r.name, value)
-	case t.outcome == asked:
+	case t.outcome == requested:
 		t.outcome = committed // and so the rest must come
 	}
 	r.seen[value] = true
@@ -139,11 +139,11 @@ func (r *reader) done() bool {
 			return false
 		}
 	}
-	return r.told()
+	return r.reported()
 }
 
-// told asks, in the end, what the transactors' groups have committed.
-func (r *reader) told() bool {
+// reported asks, in the end, what the transactors' groups have committed.
+func (r *reader) reported() bool {
 	k := r.w.kafka
 	if len(r.offsets) == len(k.transactors) {
 		return true
@@ -164,7 +164,7 @@ func (r *reader) told() bool {
 		topic := kmsg.NewOffsetFetchRequestTopic()
 		topic.Topic, topic.Partitions = k.atomic[0].topic, []int32{0}
 		req.Topics = append(req.Topics, topic)
-		r.ask(at, req, 7, func(resp kmsg.Response, err error) {
+		r.request(at, req, 7, func(resp kmsg.Response, err error) {
 			r.looking = false
 			if err != nil || resp.(*kmsg.OffsetFetchResponse).ErrorCode != 0 {
 				return

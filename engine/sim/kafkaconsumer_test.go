@@ -73,22 +73,22 @@ func (c *consumer) poll() {
 	}
 	at := map[uint64][]partitionName{}
 	for _, p := range c.w.kafka.partitions {
-		if box, ok := c.leader(p); ok {
-			at[box] = append(at[box], p)
+		if nodeID, ok := c.leader(p); ok {
+			at[nodeID] = append(at[nodeID], p)
 		}
 	}
-	for _, box := range c.w.ids {
-		if len(at[box]) > 0 && !c.fetching[box] {
-			c.fetch(box, at[box])
+	for _, nodeID := range c.w.ids {
+		if len(at[nodeID]) > 0 && !c.fetching[nodeID] {
+			c.fetch(nodeID, at[nodeID])
 		}
 	}
 }
 
-func (c *consumer) fetch(box uint64, parts []partitionName) {
+func (c *consumer) fetch(nodeID uint64, parts []partitionName) {
 	req := kmsg.NewPtrFetchRequest()
 	req.MaxWaitMillis, req.MinBytes, req.MaxBytes = 200, 1, 1<<20
 	req.SessionEpoch = -1
-	asked, deleted := map[partitionName]int64{}, map[partitionName]int64{}
+	requested, deleted := map[partitionName]int64{}, map[partitionName]int64{}
 	for _, p := range parts {
 		t := kmsg.NewFetchRequestTopic()
 		t.Topic = p.topic
@@ -96,12 +96,12 @@ func (c *consumer) fetch(box uint64, parts []partitionName) {
 		part.Partition, part.FetchOffset, part.PartitionMaxBytes, part.CurrentLeaderEpoch = p.partition, c.positions[p], 1<<20, c.leaders[p].epoch
 		t.Partitions = append(t.Partitions, part)
 		req.Topics = append(req.Topics, t)
-		asked[p], deleted[p] = c.positions[p], c.w.kafka.deletedAt(box, p)
+		requested[p], deleted[p] = c.positions[p], c.w.kafka.deletedAt(nodeID, p)
 	}
-	c.fetching[box] = true
+	c.fetching[nodeID] = true
 	restarts := c.restarts
-	c.ask(box, req, 12, func(resp kmsg.Response, err error) {
-		c.fetching[box] = false
+	c.request(nodeID, req, 12, func(resp kmsg.Response, err error) {
+		c.fetching[nodeID] = false
 		if err != nil {
 			c.refresh()
 			return
@@ -109,8 +109,8 @@ func (c *consumer) fetch(box uint64, parts []partitionName) {
 		for _, t := range resp.(*kmsg.FetchResponse).Topics {
 			for i := range t.Partitions {
 				p := partitionName{t.Topic, t.Partitions[i].Partition}
-				if c.restarts == restarts && asked[p] == c.positions[p] {
-					c.fetched(box, p, deleted[p], &t.Partitions[i])
+				if c.restarts == restarts && requested[p] == c.positions[p] {
+					c.fetched(nodeID, p, deleted[p], &t.Partitions[i])
 				}
 			}
 		}
@@ -119,7 +119,7 @@ func (c *consumer) fetch(box uint64, parts []partitionName) {
 
 // fetched takes a partition's answer. What lay before offset deleted was deleted when it was asked
 // for.
-func (c *consumer) fetched(box uint64, p partitionName, deleted int64, r *kmsg.FetchResponseTopicPartition) {
+func (c *consumer) fetched(nodeID uint64, p partitionName, deleted int64, r *kmsg.FetchResponseTopicPartition) {
 	if at := r.LogStartOffset; r.ErrorCode == kerr.OffsetOutOfRange.Code && c.positions[p] < at && at <= c.w.kafka.truth[p].deleting {
 		c.w.trace("%s reads %v from %d on instead of %d", c.name, p, at, c.positions[p])
 		c.positions[p] = at
@@ -139,7 +139,7 @@ func (c *consumer) fetched(box uint64, p partitionName, deleted int64, r *kmsg.F
 		err := batch.Walk(h, s.Bytes()[batch.HeaderSize:], func(rec *batch.Record) error {
 			if offset := h.BaseOffset + int64(rec.OffsetDelta); offset >= c.positions[p] {
 				if offset < deleted {
-					c.w.failf("%s reads offset %d of %v at box %d, and everything before %d was deleted", c.name, offset, p, box, deleted)
+					c.w.failf("%s reads offset %d of %v at box %d, and everything before %d was deleted", c.name, offset, p, nodeID, deleted)
 				}
 				c.record(p, offset, string(rec.Value))
 			}
@@ -177,7 +177,7 @@ func (c *consumer) findCoordinator() {
 	req := kmsg.NewPtrFindCoordinatorRequest()
 	req.CoordinatorKey = c.group
 	c.busy = true
-	c.ask(c.pick(), req, 3, func(resp kmsg.Response, err error) {
+	c.request(c.pick(), req, 3, func(resp kmsg.Response, err error) {
 		c.busy = false
 		if err == nil {
 			if r := resp.(*kmsg.FindCoordinatorResponse); r.ErrorCode == 0 {
@@ -204,7 +204,7 @@ func (c *consumer) commit() {
 	}
 	c.busy = true
 	at := c.coordinator
-	c.ask(at, req, 8, func(resp kmsg.Response, err error) {
+	c.request(at, req, 8, func(resp kmsg.Response, err error) {
 		c.busy = false
 		if err != nil {
 			c.coordinator = 0
@@ -242,7 +242,7 @@ func (c *consumer) restart() {
 		req.Topics = append(req.Topics, t)
 	}
 	c.busy = true
-	c.ask(c.coordinator, req, 7, func(resp kmsg.Response, err error) {
+	c.request(c.coordinator, req, 7, func(resp kmsg.Response, err error) {
 		c.busy = false
 		if err != nil {
 			c.coordinator = 0

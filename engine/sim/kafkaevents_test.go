@@ -117,7 +117,7 @@ func (x *eventWriter) create() {
 		Topic: eventPartition.topic, NumPartitions: 1, ReplicationFactor: 3,
 		Configs: []kmsg.CreateTopicsRequestTopicConfig{{Name: "cairn.append", Value: new("conditional")}},
 	}}
-	x.ask(x.pick(), req, 7, func(resp kmsg.Response, err error) {
+	x.request(x.pick(), req, 7, func(resp kmsg.Response, err error) {
 		if err == nil {
 			if code := resp.(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode; code == 0 || code == kerr.TopicAlreadyExists.Code {
 				x.e.created = true
@@ -164,7 +164,7 @@ func (x *eventWriter) turn() {
 func (x *eventWriter) send(events []event, records []byte) {
 	retry := func() { x.again(func() { x.send(events, records) }) }
 	leader := catalog.NoLeader
-	if p := x.w.boxes[x.pick()].proc; p != nil && p.Catalog != nil {
+	if p := x.w.nodes[x.pick()].proc; p != nil && p.Catalog != nil {
 		if s := p.Catalog(); s.Topic(eventPartition.topic) != nil {
 			leader = s.LeaderOf(s.Topic(eventPartition.topic).Partition(0))
 		}
@@ -176,7 +176,7 @@ func (x *eventWriter) send(events []event, records []byte) {
 	req := kmsg.NewPtrProduceRequest()
 	req.Acks, req.TimeoutMillis = -1, 500
 	req.Topics = []kmsg.ProduceRequestTopic{{Topic: eventPartition.topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: records}}}}
-	x.ask(uint64(leader), req, 9, func(resp kmsg.Response, err error) {
+	x.request(uint64(leader), req, 9, func(resp kmsg.Response, err error) {
 		if err != nil {
 			retry()
 			return
@@ -217,13 +217,13 @@ func (x *eventWriter) move() {
 	req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
 	req.TimeoutMillis = 1000
 	req.Topics = []kmsg.AlterPartitionAssignmentsRequestTopic{{Topic: eventPartition.topic, Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{part}}}
-	x.ask(x.pick(), req, 0, func(kmsg.Response, error) {})
+	x.request(x.pick(), req, 0, func(kmsg.Response, error) {})
 }
 
 // views returns the state of the partition's open replicas.
 func (e *events) views() (all []*replica.View) {
 	for _, id := range e.w.ids {
-		if p := e.w.boxes[id].proc; p != nil && p.Replicas != nil {
+		if p := e.w.nodes[id].proc; p != nil && p.Replicas != nil {
 			if r := p.replicaOf(eventPartition); r != nil {
 				all = append(all, r.View())
 			}

@@ -11,12 +11,12 @@ import (
 	"cairn/platform/vfs"
 )
 
-// topicsDir is a box's log directory.
+// topicsDir is a node's log directory.
 const topicsDir = dataDir + "/topics"
 
-// fullDisk leaves no space in a box's log directory for a while.
+// fullDisk leaves no space in a node's log directory for a while.
 func (f *faults) fullDisk() {
-	b := f.someBox()
+	b := f.someNode()
 	if b == nil {
 		return
 	}
@@ -31,24 +31,24 @@ func (f *faults) fullDisk() {
 	})
 }
 
-// mendDirectory starts a box again whose log directory has failed: a log that was to be cut when
+// mendDirectory starts a node again whose log directory has failed: a log that was to be cut when
 // there was no space is read by nobody but the recovery.
 func (f *faults) mendDirectory(p *process) {
 	failed := false
-	if p.box.proc == p && !p.box.stopping && p.Replicas != nil {
+	if p.nodeID.proc == p && !p.nodeID.stopping && p.Replicas != nil {
 		p.Replicas(func(r *replica.Replica) { failed = failed || errors.Is(r.View().Err, seglog.ErrFailed) })
 	}
 	if failed {
-		f.count("directory failed for want of space", p.box.id)
-		p.box.kill()
-		f.w.restart(p.box)
+		f.count("directory failed for want of space", p.nodeID.id)
+		p.nodeID.kill()
+		f.w.restart(p.nodeID)
 	}
 }
 
-// badLogDirectory makes a flush of some log fail. The directory has failed until the box starts
-// again, which it does in a while; the box goes on without it.
+// badLogDirectory makes a flush of some log fail. The directory has failed until the node starts
+// again, which it does in a while; the node goes on without it.
 func (f *faults) badLogDirectory() {
-	b := f.someBox()
+	b := f.someNode()
 	if b == nil || b.proc.doomed || b.stopping {
 		return
 	}
@@ -69,7 +69,7 @@ type trap uint8
 
 const (
 	noTrap trap = iota
-	// trapAcknowledged: a leader has just acknowledged something; all boxes lose power.
+	// trapAcknowledged: a leader has just acknowledged something; all nodes lose power.
 	trapAcknowledged
 	// trapCopied: a follower has just copied what its leader has not flushed; the leader loses
 	// power, and is soon back.
@@ -86,25 +86,25 @@ func (f *faults) lay() {
 	f.count("trap")
 	if k.trap == trapAcknowledged { // what counts as flushed somewhere and is not is best seen where flushes take long
 		for _, id := range f.w.ids {
-			if b := f.w.boxes[id]; b.proc != nil && r.IntN(2) == 0 {
+			if b := f.w.nodes[id]; b.proc != nil && r.IntN(2) == 0 {
 				f.slowDown(b, 100*time.Millisecond)
 			}
 		}
 	}
 }
 
-// watchTrap is told of a box's partition that has changed.
-func (k *kafka) watchTrap(b *box, p partitionName, old, v *replica.View) {
+// watchTrap is told of a node's partition that has changed.
+func (k *kafka) watchTrap(b *nodeID, p partitionName, old, v *replica.View) {
 	switch {
 	case old == nil || k.sprung != nil:
 	case k.trap == trapAcknowledged && v.Leader && old.Leader && v.HighWatermark > old.HighWatermark:
 		k.sprung = func() {
 			for _, id := range k.w.ids {
-				k.cutPower(k.w.boxes[id], 3*time.Second)
+				k.cutPower(k.w.nodes[id], 3*time.Second)
 			}
 		}
 	case k.trap == trapCopied && !v.Leader && v.End > old.End:
-		leader := k.w.boxes[k.truth[p].leaders[v.LeaderEpoch]]
+		leader := k.w.nodes[k.truth[p].leaders[v.LeaderEpoch]]
 		if leader == nil || leader == b || leader.proc == nil {
 			return
 		}
@@ -126,8 +126,8 @@ func (k *kafka) spring() {
 	}
 }
 
-// cutPower takes a box's power, and gives it back within a time.
-func (k *kafka) cutPower(b *box, within time.Duration) {
+// cutPower takes a node's power, and gives it back within a time.
+func (k *kafka) cutPower(b *nodeID, within time.Duration) {
 	if b.proc == nil {
 		return
 	}
@@ -139,8 +139,8 @@ func (k *kafka) cutPower(b *box, within time.Duration) {
 	})
 }
 
-// wipe empties a box's log directory while the box is down, or its whole disk.
-func (f *faults) wipe(b *box) {
+// wipe empties a node's log directory while the node is down, or its whole disk.
+func (f *faults) wipe(b *nodeID) {
 	dir := topicsDir
 	if f.w.rand().IntN(2) == 0 {
 		dir = dataDir

@@ -39,7 +39,7 @@ func (x *keyWriter) create() {
 		Topic: keyedTopic, NumPartitions: 1, ReplicationFactor: -1,
 		Configs: []kmsg.CreateTopicsRequestTopicConfig{{Name: "cleanup.policy", Value: kmsg.StringPtr("compact")}},
 	}}
-	x.ask(x.pick(), req, 7, func(resp kmsg.Response, err error) {
+	x.request(x.pick(), req, 7, func(resp kmsg.Response, err error) {
 		if err == nil {
 			if code := resp.(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode; code == 0 || code == kerr.TopicAlreadyExists.Code {
 				x.turn()
@@ -97,12 +97,12 @@ func (x *keyWriter) turn() {
 func (x *keyWriter) coordinate(kind int8, key string, req kmsg.Request, version int16, done func(kmsg.Response)) {
 	find := kmsg.NewPtrFindCoordinatorRequest()
 	find.CoordinatorKey, find.CoordinatorType = key, kind
-	x.ask(x.running(), find, 3, func(resp kmsg.Response, err error) {
+	x.request(x.running(), find, 3, func(resp kmsg.Response, err error) {
 		if err != nil || resp.(*kmsg.FindCoordinatorResponse).ErrorCode != 0 {
 			done(nil)
 			return
 		}
-		x.ask(uint64(resp.(*kmsg.FindCoordinatorResponse).NodeID), req, version, func(resp kmsg.Response, _ error) { done(resp) })
+		x.request(uint64(resp.(*kmsg.FindCoordinatorResponse).NodeID), req, version, func(resp kmsg.Response, _ error) { done(resp) })
 	})
 }
 
@@ -110,7 +110,7 @@ func (x *keyWriter) coordinate(kind int8, key string, req kmsg.Request, version 
 func (x *keyWriter) running() uint64 {
 	id := x.pick()
 	for range 4 {
-		if _, serves := x.w.boxes[id].appliedIndex(); !serves {
+		if _, serves := x.w.nodes[id].appliedIndex(); !serves {
 			id = x.pick()
 		}
 	}
@@ -124,7 +124,7 @@ func (x *keyWriter) produce(b *batch.Builder, transactionalID *string, done func
 		x.w.failf("%v", err)
 	}
 	leader := catalog.NoLeader
-	if p := x.w.boxes[x.running()].proc; p != nil {
+	if p := x.w.nodes[x.running()].proc; p != nil {
 		if s := p.Catalog(); s.Topic(keyedTopic) != nil {
 			leader = s.LeaderOf(s.Topic(keyedTopic).Partition(0))
 		}
@@ -136,7 +136,7 @@ func (x *keyWriter) produce(b *batch.Builder, transactionalID *string, done func
 	req := kmsg.NewPtrProduceRequest()
 	req.Acks, req.TimeoutMillis, req.TransactionID = -1, 500, transactionalID
 	req.Topics = []kmsg.ProduceRequestTopic{{Topic: keyedTopic, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: records}}}}
-	x.ask(uint64(leader), req, 12, func(resp kmsg.Response, err error) {
+	x.request(uint64(leader), req, 12, func(resp kmsg.Response, err error) {
 		done(err == nil && resp.(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode == 0)
 	})
 }

@@ -32,13 +32,13 @@ func startOffsetLister(w *world) {
 //   - The latest offset is committed, and does not go back after a failover (KIP-207).
 //   - The search for a timestamp skips no committed record with that timestamp or a later one.
 func (k *kafkaClient) listOffset(p partitionName, timestamp int64, done func(offset int64, ok bool)) {
-	box, ok := k.leader(p)
+	nodeID, ok := k.leader(p)
 	t := k.w.kafka.truth[p]
 	if !ok || t == nil {
 		done(0, false)
 		return
 	}
-	epoch, deleted := k.leaders[p].epoch, k.w.kafka.deletedAt(box, p)
+	epoch, deleted := k.leaders[p].epoch, k.w.kafka.deletedAt(nodeID, p)
 	var committed int64
 	for e, high := range t.high {
 		if e <= epoch {
@@ -50,9 +50,9 @@ func (k *kafkaClient) listOffset(p partitionName, timestamp int64, done func(off
 		Topic: p.kafkaTopic(), Partitions: []kmsg.ListOffsetsRequestTopicPartition{{Partition: p.partition, CurrentLeaderEpoch: epoch, Timestamp: timestamp}},
 	}}
 	// The request has no topic ID, so a node that lags may respond for an earlier incarnation.
-	proc := k.w.boxes[box].proc
+	proc := k.w.nodes[nodeID].proc
 	known := proc != nil && p.topicIn(proc.Catalog()) != nil
-	k.ask(box, req, 8, func(resp kmsg.Response, err error) {
+	k.request(nodeID, req, 8, func(resp kmsg.Response, err error) {
 		if err != nil {
 			k.refresh()
 			done(0, false)
@@ -80,7 +80,7 @@ func (k *kafkaClient) listOffset(p partitionName, timestamp int64, done func(off
 			}
 		}
 		if got.Offset < low || got.Offset > high {
-			k.w.failf("%v: node %d lists offset %d for timestamp %d in epoch %d, expected %d to %d", p, box, got.Offset, timestamp, epoch, low, high)
+			k.w.failf("%v: node %d lists offset %d for timestamp %d in epoch %d, expected %d to %d", p, nodeID, got.Offset, timestamp, epoch, low, high)
 		}
 		done(got.Offset, true)
 	})

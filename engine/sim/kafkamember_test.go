@@ -136,10 +136,10 @@ func (m *member) findCoordinator() {
 }
 
 // send calls done only if there is a response.
-func (m *member) send(box uint64, req kmsg.Request, version int16, done func(kmsg.Response)) {
+func (m *member) send(nodeID uint64, req kmsg.Request, version int16, done func(kmsg.Response)) {
 	m.busy = true
 	life := m.life
-	m.ask(box, req, version, func(resp kmsg.Response, err error) {
+	m.request(nodeID, req, version, func(resp kmsg.Response, err error) {
 		if m.life != life {
 			return
 		}

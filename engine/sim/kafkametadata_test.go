@@ -17,7 +17,7 @@ const (
 
 // leaderInfo is what metadata said of a partition.
 type leaderInfo struct {
-	box   uint64
+	node  uint64
 	epoch int32
 }
 
@@ -38,16 +38,16 @@ func (k *kafkaClient) refreshAfter(code int16) {
 // refresh requests metadata from any node. Like real clients, those of the simulation do so only after
 // a lost connection or an error in invalidMetadata, and for metadata that is missing or has expired.
 func (k *kafkaClient) refresh() {
-	if k.asking || k.w.now()-k.asked < metadataEvery {
+	if k.requesting || k.w.now()-k.requested < metadataEvery {
 		return
 	}
-	k.asking, k.asked = true, k.w.now()
+	k.requesting, k.requested = true, k.w.now()
 	req := kmsg.NewPtrMetadataRequest()
 	for _, name := range slices.Concat(k.w.kafka.topics, k.extraTopics) {
 		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name})
 	}
-	k.ask(k.pick(), req, 12, func(resp kmsg.Response, err error) {
-		k.asking = false
+	k.request(k.pick(), req, 12, func(resp kmsg.Response, err error) {
+		k.requesting = false
 		if err == nil {
 			k.refreshed = k.w.now()
 			for _, t := range resp.(*kmsg.MetadataResponse).Topics {
@@ -76,9 +76,9 @@ func (k *kafkaClient) learn(t kmsg.MetadataResponseTopic) {
 
 // leader returns a partition's leader according to the client's metadata.
 func (k *kafkaClient) leader(p partitionName) (uint64, bool) {
-	box := k.leaders[p].box
-	k.refreshUnless(box != 0)
-	return box, box != 0
+	nodeID := k.leaders[p].node
+	k.refreshUnless(nodeID != 0)
+	return nodeID, nodeID != 0
 }
 
 // partitionsOf returns the partitions of topics according to the client's metadata.

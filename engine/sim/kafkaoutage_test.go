@@ -81,7 +81,7 @@ func (o *outages) next(after time.Duration) {
 			return
 		}
 		lasts := 2*time.Second + f.duration(3*time.Second)
-		if b := f.someBox(); b != nil && !b.stopping {
+		if b := f.someNode(); b != nil && !b.stopping {
 			f.count("outage", b.id, lasts)
 			o.takeAway(b, lasts)
 		}
@@ -89,7 +89,7 @@ func (o *outages) next(after time.Duration) {
 	})
 }
 
-func (o *outages) takeAway(b *box, lasts time.Duration) {
+func (o *outages) takeAway(b *nodeID, lasts time.Duration) {
 	w := o.w
 	if w.rand().IntN(3) > 0 {
 		b.kill()
@@ -112,7 +112,7 @@ func (o *outages) drain() {
 
 // changed learns what a replica has newly acknowledged. Once in each leader epoch, when the replica
 // has all of it, it compares the replica with that history.
-func (o *outages) changed(b *box, r *replica.Replica, old, v *replica.View) {
+func (o *outages) changed(b *nodeID, r *replica.Replica, old, v *replica.View) {
 	if o == nil || v.Err != nil || !v.Config.Compact {
 		return
 	}
@@ -150,7 +150,7 @@ func (o *outages) compare(id uint64, p partitionName, v *replica.View) error {
 func (o *outages) each(f func(id uint64, p partitionName, v *replica.View)) {
 	for _, p := range sortedNames(o.logs) {
 		for _, id := range o.w.ids {
-			if proc := o.w.boxes[id].proc; proc != nil {
+			if proc := o.w.nodes[id].proc; proc != nil {
 				if r := proc.replicaOf(p); r != nil {
 					f(id, p, r.View())
 				}

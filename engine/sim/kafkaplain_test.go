@@ -48,7 +48,7 @@ func (p *plainProducer) send(acks int16) {
 	if !ok || p.inFlight > 2*batchesMax {
 		return
 	}
-	box, ok := p.leader(target)
+	nodeID, ok := p.leader(target)
 	if !ok {
 		return
 	}
@@ -60,7 +60,7 @@ func (p *plainProducer) send(acks int16) {
 	const byID = 13
 	version := int16(byID - p.w.rand().IntN(2))
 	p.inFlight++
-	p.ask(box, &kmsg.ProduceRequest{Acks: acks, TimeoutMillis: 1500, Topics: []kmsg.ProduceRequestTopic{topic}}, version, func(resp kmsg.Response, err error) {
+	p.request(nodeID, &kmsg.ProduceRequest{Acks: acks, TimeoutMillis: 1500, Topics: []kmsg.ProduceRequestTopic{topic}}, version, func(resp kmsg.Response, err error) {
 		p.inFlight--
 		if err != nil {
 			p.refresh()

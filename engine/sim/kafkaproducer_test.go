@@ -27,7 +27,7 @@ type produceLine struct {
 	next    int32 // record number, which is its sequence
 	batches []*produced
 	pause   time.Duration // nothing is sent before
-	box     uint64        // to which what is on its way was sent
+	node    uint64        // to which what is on its way was sent
 }
 
 // produced is a batch that is not acknowledged.
@@ -57,7 +57,7 @@ func newProducer(w *world, n int) *producer {
 func (p *producer) begin() {
 	req := kmsg.NewPtrInitProducerIDRequest()
 	req.ProducerID, req.ProducerEpoch = -1, -1
-	p.ask(p.pick(), req, 4, func(resp kmsg.Response, err error) {
+	p.request(p.pick(), req, 4, func(resp kmsg.Response, err error) {
 		if err == nil {
 			r := resp.(*kmsg.InitProducerIDResponse)
 			if e := kerr.TypedErrorForCode(r.ErrorCode); e != nil && !e.Retriable {
@@ -109,7 +109,7 @@ func (p *producer) idle() bool {
 // push sends what is not on its way. A batch is not sent before those in front of it, nor to
 // another broker than they, nor before one that has failed.
 func (p *producer) push(name partitionName, l *produceLine) {
-	box, ok := p.leader(name)
+	nodeID, ok := p.leader(name)
 	if !ok || p.w.now() < l.pause {
 		return
 	}
@@ -117,14 +117,14 @@ func (p *producer) push(name partitionName, l *produceLine) {
 		if !b.onWay {
 			continue
 		}
-		if slices.ContainsFunc(l.batches[:i], func(b *produced) bool { return !b.onWay }) || box != l.box {
+		if slices.ContainsFunc(l.batches[:i], func(b *produced) bool { return !b.onWay }) || nodeID != l.node {
 			return
 		}
 	}
-	l.box = box
+	l.node = nodeID
 	for _, b := range l.batches {
 		if !b.onWay {
-			p.send(box, name, l, b)
+			p.send(nodeID, name, l, b)
 		}
 		if b.tries > 1 {
 			return // what is sent again is sent alone, as by Kafka's producer: a broker remembers five batches
@@ -132,7 +132,7 @@ func (p *producer) push(name partitionName, l *produceLine) {
 	}
 }
 
-func (p *producer) send(box uint64, name partitionName, l *produceLine, b *produced) {
+func (p *producer) send(nodeID uint64, name partitionName, l *produceLine, b *produced) {
 	builder := batch.NewBuilder(batch.Options{LeaderEpoch: -1, ProducerID: p.id, ProducerEpoch: p.epoch, BaseSequence: b.first})
 	for _, v := range b.values {
 		builder.Append(p.w.clock.Now().UnixMilli(), []byte(p.name), []byte(v))
@@ -152,7 +152,7 @@ func (p *producer) send(box uint64, name partitionName, l *produceLine, b *produ
 	req.Topics = append(req.Topics, t)
 	b.onWay = true
 	b.tries++
-	p.ask(box, req, 9, func(resp kmsg.Response, err error) {
+	p.request(nodeID, req, 9, func(resp kmsg.Response, err error) {
 		b.onWay = false
 		if err != nil {
 			p.refresh()
@@ -160,11 +160,11 @@ func (p *producer) send(box uint64, name partitionName, l *produceLine, b *produ
 			return
 		}
 		r := resp.(*kmsg.ProduceResponse).Topics[0].Partitions[0]
-		p.answered(name, l, b, r.ErrorCode, r.BaseOffset)
+		p.responded(name, l, b, r.ErrorCode, r.BaseOffset)
 	})
 }
 
-func (p *producer) answered(name partitionName, l *produceLine, b *produced, code int16, offset int64) {
+func (p *producer) responded(name partitionName, l *produceLine, b *produced, code int16, offset int64) {
 	outOfOrder := code == kerr.OutOfOrderSequenceNumber.Code
 	switch e := kerr.TypedErrorForCode(code); {
 	case code == 0:

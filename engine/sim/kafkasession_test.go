@@ -38,8 +38,8 @@ func indexOfPartition(all []fetchPosition, p partitionName) int {
 func (m *member) poll() {
 	wanted := map[uint64][]fetchPosition{}
 	for _, c := range m.claims {
-		if box, ok := m.leader(c.partitionName); ok && c.position >= 0 {
-			wanted[box] = append(wanted[box], fetchPosition{c.partitionName, c.position, m.leaders[c.partitionName].epoch})
+		if nodeID, ok := m.leader(c.partitionName); ok && c.position >= 0 {
+			wanted[nodeID] = append(wanted[nodeID], fetchPosition{c.partitionName, c.position, m.leaders[c.partitionName].epoch})
 		} else if c.position == positionReset && !c.resetting {
 			c.resetting = true
 			m.listOffset(c.partitionName, earliestOffset, func(offset int64, ok bool) {
@@ -50,12 +50,12 @@ func (m *member) poll() {
 			})
 		}
 	}
-	for _, box := range m.w.brokers {
-		if m.sessions[box] == nil {
-			m.sessions[box] = &fetchSession{}
+	for _, nodeID := range m.w.brokers {
+		if m.sessions[nodeID] == nil {
+			m.sessions[nodeID] = &fetchSession{}
 		}
-		if s := m.sessions[box]; !s.busy && len(wanted[box]) > 0 {
-			m.fetch(box, s, wanted[box])
+		if s := m.sessions[nodeID]; !s.busy && len(wanted[nodeID]) > 0 {
+			m.fetch(nodeID, s, wanted[nodeID])
 		}
 	}
 }
@@ -81,10 +81,10 @@ func (m *member) fetchRequest(s *fetchSession, wanted []fetchPosition) *kmsg.Fet
 	return req
 }
 
-func (m *member) fetch(box uint64, s *fetchSession, wanted []fetchPosition) {
+func (m *member) fetch(nodeID uint64, s *fetchSession, wanted []fetchPosition) {
 	req, before := m.fetchRequest(s, wanted), s.partitions
 	*s = fetchSession{id: s.id, busy: true} // after a failure, the next request replaces the session
-	m.ask(box, req, 16, func(resp kmsg.Response, err error) {
+	m.request(nodeID, req, 16, func(resp kmsg.Response, err error) {
 		s.busy = false
 		if err != nil {
 			m.refresh()
@@ -103,21 +103,21 @@ func (m *member) fetch(box uint64, s *fetchSession, wanted []fetchPosition) {
 				p := partitionName{m.topicNames[t.TopicID], got.Partition}
 				i := indexOfPartition(wanted, p)
 				if i < 0 {
-					m.w.failf("node %d sends %v to %s, whose session lacks it", box, p, m.name)
+					m.w.failf("node %d sends %v to %s, whose session lacks it", nodeID, p, m.name)
 					return
 				}
 				if len(got.RecordBatches) > 0 && slices.Contains(before, wanted[i]) {
 					m.w.reach(markUnlistedFetch)
 				}
 				if c := m.claim(p); c != nil && c.position == wanted[i].offset {
-					m.consume(box, c, &got)
+					m.consume(nodeID, c, &got)
 				}
 			}
 		}
 	})
 }
 
-func (m *member) consume(box uint64, c *claim, got *kmsg.FetchResponseTopicPartition) {
+func (m *member) consume(nodeID uint64, c *claim, got *kmsg.FetchResponseTopicPartition) {
 	p := c.partitionName
 	t := m.w.kafka.truth[p]
 	if got.ErrorCode == kerr.OffsetOutOfRange.Code && c.position < t.deleting {
@@ -126,7 +126,7 @@ func (m *member) consume(box uint64, c *claim, got *kmsg.FetchResponseTopicParti
 		return
 	}
 	if got.ErrorCode != 0 {
-		m.retriable(fmt.Sprintf("Fetch of %v at %d from node %d", p, c.position, box), got.ErrorCode)
+		m.retriable(fmt.Sprintf("Fetch of %v at %d from node %d", p, c.position, nodeID), got.ErrorCode)
 		return
 	}
 	for s := batch.Scan(got.RecordBatches); s.Next(); {
@@ -144,7 +144,7 @@ func (m *member) consume(box uint64, c *claim, got *kmsg.FetchResponseTopicParti
 			return nil
 		})
 		if err != nil {
-			m.w.failf("%s reads %v from node %d: %v", m.name, p, box, err)
+			m.w.failf("%s reads %v from node %d: %v", m.name, p, nodeID, err)
 		}
 	}
 }

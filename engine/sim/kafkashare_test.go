@@ -71,7 +71,7 @@ func (s *shares) configure() {
 			{Name: "errors.deadletterqueue.topic.name", Value: new(deadLetterTopic)}, {Name: "errors.deadletterqueue.copy.record.enable", Value: new("true")},
 		},
 	}}}
-	s.ask(s.pick(), req, 2, func(resp kmsg.Response, err error) {
+	s.request(s.pick(), req, 2, func(resp kmsg.Response, err error) {
 		if err != nil || resp.(*kmsg.AlterConfigsResponse).Resources[0].ErrorCode != 0 {
 			s.again(s.configure)
 		} else {
@@ -80,14 +80,14 @@ func (s *shares) configure() {
 	})
 }
 
-// askCoordinator calls done with the coordinator's response, or else retry.
-func (s *shares) askCoordinator(req kmsg.Request, retry func(), done func(kmsg.Response)) {
-	s.ask(s.pick(), &kmsg.FindCoordinatorRequest{CoordinatorKey: shareGroup}, 3, func(resp kmsg.Response, err error) {
+// requestCoordinator calls done with the coordinator's response, or else retry.
+func (s *shares) requestCoordinator(req kmsg.Request, retry func(), done func(kmsg.Response)) {
+	s.request(s.pick(), &kmsg.FindCoordinatorRequest{CoordinatorKey: shareGroup}, 3, func(resp kmsg.Response, err error) {
 		if err != nil || resp.(*kmsg.FindCoordinatorResponse).ErrorCode != 0 {
 			s.again(retry)
 			return
 		}
-		s.ask(uint64(resp.(*kmsg.FindCoordinatorResponse).NodeID), req, 1, func(resp kmsg.Response, err error) {
+		s.request(uint64(resp.(*kmsg.FindCoordinatorResponse).NodeID), req, 1, func(resp kmsg.Response, err error) {
 			if err != nil {
 				s.again(retry)
 			} else {
@@ -100,7 +100,7 @@ func (s *shares) askCoordinator(req kmsg.Request, retry func(), done func(kmsg.R
 // join creates the group, and starts two workers for each partition.
 func (s *shares) join() {
 	req := &kmsg.ShareGroupHeartbeatRequest{GroupID: shareGroup, MemberID: s.name, SubscribedTopicNames: []string{"a", "c", "t"}}
-	s.askCoordinator(req, s.join, func(resp kmsg.Response) {
+	s.requestCoordinator(req, s.join, func(resp kmsg.Response) {
 		assigned := resp.(*kmsg.ShareGroupHeartbeatResponse).Assignment
 		if assigned == nil || len(assigned.TopicPartitions) != len(s.partitions) {
 			s.again(s.join)
@@ -119,7 +119,7 @@ func (s *shares) join() {
 
 func (s *shares) describe() {
 	req := &kmsg.DescribeShareGroupOffsetsRequest{Groups: []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: shareGroup}}}
-	s.askCoordinator(req, s.describe, func(resp kmsg.Response) {
+	s.requestCoordinator(req, s.describe, func(resp kmsg.Response) {
 		for _, t := range resp.(*kmsg.DescribeShareGroupOffsetsResponse).Groups[0].Topics {
 			s.starts[partitionName{t.Topic, 0}] = t.Partitions[0].StartOffset
 		}
@@ -145,7 +145,7 @@ func (s *shares) judge() {
 	}
 	var dead []string
 	for _, id := range s.w.ids {
-		if r := s.w.boxes[id].proc.replicaOf(partitionName{deadLetterTopic, 0}); r != nil && r.View().Err == nil {
+		if r := s.w.nodes[id].proc.replicaOf(partitionName{deadLetterTopic, 0}); r != nil && r.View().Err == nil {
 			if values, _ := readValues(r.View(), 0); len(values) > len(dead) {
 				dead = values
 			}
@@ -184,7 +184,7 @@ type shareWorker struct {
 	*kafkaClient
 	shares    *shares
 	partition partitionName
-	box       uint64
+	node      uint64
 	epoch     int32
 	held      map[int64]string // the values of the last fetch
 	offsets   []int64
@@ -219,13 +219,13 @@ func (x *shareWorker) acknowledgements() (all []kmsg.ShareFetchRequestTopicParti
 }
 
 func (x *shareWorker) fetch() {
-	box, ok := x.leader(x.partition)
+	nodeID, ok := x.leader(x.partition)
 	if !ok {
 		x.again(x.fetch)
 		return
 	}
-	if box != x.box {
-		x.box, x.epoch, x.offsets = box, 0, nil
+	if nodeID != x.node {
+		x.node, x.epoch, x.offsets = nodeID, 0, nil
 	}
 	acks, began := x.acknowledgements(), x.w.now()
 	req := &kmsg.ShareFetchRequest{
@@ -234,7 +234,7 @@ func (x *shareWorker) fetch() {
 		Topics: []kmsg.ShareFetchRequestTopic{{TopicID: x.shares.ids[x.partition.topic], Partitions: []kmsg.ShareFetchRequestTopicPartition{{AcknowledgementBatches: acks}}}},
 	}
 	x.epoch, x.offsets, x.held = x.epoch+1, nil, map[int64]string{}
-	x.ask(box, req, 2, func(resp kmsg.Response, err error) {
+	x.request(nodeID, req, 2, func(resp kmsg.Response, err error) {
 		defer x.again(x.fetch)
 		if err != nil || resp.(*kmsg.ShareFetchResponse).ErrorCode != 0 {
 			x.epoch = 0
@@ -277,7 +277,7 @@ func (x *shareWorker) take(got *kmsg.ShareFetchResponseTopicPartition, began tim
 	for _, a := range got.AcquiredRecords {
 		for offset := a.FirstOffset; offset <= a.LastOffset; offset++ {
 			if at := x.shares.confirmed[shareRecord{x.partition, offset}]; at != 0 && at <= began {
-				x.w.failf("%v: node %d delivers offset %d to %s, although its accept was confirmed at %v", x.partition, x.box, offset, x.name, at)
+				x.w.failf("%v: node %d delivers offset %d to %s, although its accept was confirmed at %v", x.partition, x.node, offset, x.name, at)
 			}
 			name, _, _ := strings.Cut(x.held[offset], " "+x.partition.String()+" ")
 			if t := x.w.kafka.transactions[name]; t != nil && t.mustBeHidden() {

@@ -11,7 +11,7 @@ func TestFreedSpaceIsReported(t *testing.T) {
 	skipIfShort(t)
 	var wasFull, isFull bool
 	fill := func(w *world) {
-		b := w.boxes[w.ids[0]]
+		b := w.nodes[w.ids[0]]
 		full := func() bool { return b.proc.Catalog().Broker(int32(b.id)).LogDirs[0].Full }
 		for _, truth := range w.kafka.truth {
 			truth.deleting = math.MaxInt64 // the disk budget deletes records

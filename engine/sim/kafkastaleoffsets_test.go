@@ -23,7 +23,7 @@ func TestReplacedCoordinatorReturnsNoOffsets(t *testing.T) {
 				commitAnywhere(c, 2, old, func(uint64) {
 					req := kmsg.NewPtrOffsetFetchRequest()
 					req.Group = fencedGroup
-					c.ask(old, req, 7, func(resp kmsg.Response, _ error) { response, _ = resp.(*kmsg.OffsetFetchResponse) })
+					c.request(old, req, 7, func(resp kmsg.Response, _ error) { response, _ = resp.(*kmsg.OffsetFetchResponse) })
 				})
 			})
 		}
@@ -39,8 +39,8 @@ const fencedGroup = "fenced"
 // commitAnywhere tries random nodes, but not except, until one acknowledges the commit.
 func commitAnywhere(c *kafkaClient, offset int64, except uint64, done func(coordinator uint64)) {
 	retry := func() { c.again(func() { commitAnywhere(c, offset, except, done) }) }
-	box, p := c.pick(), c.w.kafka.partitions[0]
-	if box == except {
+	nodeID, p := c.pick(), c.w.kafka.partitions[0]
+	if nodeID == except {
 		retry()
 		return
 	}
@@ -49,11 +49,11 @@ func commitAnywhere(c *kafkaClient, offset int64, except uint64, done func(coord
 	req.Topics = []kmsg.OffsetCommitRequestTopic{{
 		Topic: p.topic, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Partition: p.partition, Offset: offset, LeaderEpoch: -1}},
 	}}
-	c.ask(box, req, 8, func(resp kmsg.Response, err error) {
+	c.request(nodeID, req, 8, func(resp kmsg.Response, err error) {
 		if err != nil || resp.(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode != 0 {
 			retry()
 			return
 		}
-		done(box)
+		done(nodeID)
 	})
 }

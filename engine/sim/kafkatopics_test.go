@@ -52,7 +52,7 @@ func (p partitionName) topicIn(s *catalog.Snapshot) *catalog.Topic {
 
 // changingPartitions returns the partitions of changingTopic in the first node's catalog.
 func (k *kafka) changingPartitions() (all []partitionName) {
-	if proc := k.w.boxes[k.w.brokers[0]].proc; proc != nil {
+	if proc := k.w.nodes[k.w.brokers[0]].proc; proc != nil {
 		if t := proc.Catalog().Topic(changingTopic); t != nil && !t.Deleting {
 			for n := range t.Partitions {
 				all = append(all, partitionName{incarnationName(t.Name, t.ID), int32(n)})
@@ -96,7 +96,7 @@ func startTopicAdmin(w *world) *topicAdmin {
 // create retries until the topic exists and its ID is known.
 func (a *topicAdmin) create() {
 	topic := kmsg.CreateTopicsRequestTopic{Topic: changingTopic, NumPartitions: 1 + a.w.rand().Int32N(2), ReplicationFactor: -1}
-	a.ask(a.pick(), &kmsg.CreateTopicsRequest{TimeoutMillis: 2000, Topics: []kmsg.CreateTopicsRequestTopic{topic}}, 7, func(resp kmsg.Response, err error) {
+	a.request(a.pick(), &kmsg.CreateTopicsRequest{TimeoutMillis: 2000, Topics: []kmsg.CreateTopicsRequestTopic{topic}}, 7, func(resp kmsg.Response, err error) {
 		if err != nil {
 			a.again(a.create)
 			return
@@ -114,7 +114,7 @@ func (a *topicAdmin) create() {
 }
 
 func (a *topicAdmin) describe() {
-	a.ask(a.pick(), &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: new(changingTopic)}}}, 12, func(resp kmsg.Response, err error) {
+	a.request(a.pick(), &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: new(changingTopic)}}}, 12, func(resp kmsg.Response, err error) {
 		if err == nil {
 			got := resp.(*kmsg.MetadataResponse).Topics[0]
 			stale := slices.ContainsFunc(a.incarnations, func(i *incarnation) bool { return i.id == got.TopicID })
@@ -130,7 +130,7 @@ func (a *topicAdmin) describe() {
 func (a *topicAdmin) exists(id [16]byte, partitions int32) {
 	if len(a.incarnations) > 0 {
 		a.w.reach(markTopicRecreated)
-		if slices.ContainsFunc(a.w.brokers, func(id uint64) bool { return a.w.boxes[id].proc == nil }) {
+		if slices.ContainsFunc(a.w.brokers, func(id uint64) bool { return a.w.nodes[id].proc == nil }) {
 			a.w.reach(markRecreatedAway)
 		}
 	}
@@ -155,7 +155,7 @@ func (a *topicAdmin) deleteTopic(byName bool) {
 		topic = kmsg.DeleteTopicsRequestTopic{Topic: new(changingTopic)}
 	}
 	a.w.trace("%s deletes %s", a.name, old.name())
-	a.ask(a.pick(), &kmsg.DeleteTopicsRequest{TimeoutMillis: 2000, Topics: []kmsg.DeleteTopicsRequestTopic{topic}}, 6, func(resp kmsg.Response, err error) {
+	a.request(a.pick(), &kmsg.DeleteTopicsRequest{TimeoutMillis: 2000, Topics: []kmsg.DeleteTopicsRequestTopic{topic}}, 6, func(resp kmsg.Response, err error) {
 		if err == nil {
 			code := resp.(*kmsg.DeleteTopicsResponse).Topics[0].ErrorCode
 			if code == 0 || code == kerr.UnknownTopicID.Code {
@@ -177,7 +177,7 @@ func (a *topicAdmin) addPartition() {
 	}
 	a.busy = true
 	topic := kmsg.CreatePartitionsRequestTopic{Topic: changingTopic, Count: a.latest().partitions + 1}
-	a.ask(a.pick(), &kmsg.CreatePartitionsRequest{TimeoutMillis: 2000, Topics: []kmsg.CreatePartitionsRequestTopic{topic}}, 3, func(resp kmsg.Response, err error) {
+	a.request(a.pick(), &kmsg.CreatePartitionsRequest{TimeoutMillis: 2000, Topics: []kmsg.CreatePartitionsRequestTopic{topic}}, 3, func(resp kmsg.Response, err error) {
 		a.busy = false
 		if err != nil {
 			return
@@ -206,7 +206,7 @@ func (a *topicAdmin) lacks() (text string) {
 	}
 	current := a.w.kafka.changingPartitions()
 	for _, id := range a.w.brokers {
-		b := a.w.boxes[id]
+		b := a.w.nodes[id]
 		if b.proc == nil {
 			continue
 		}
@@ -245,7 +245,7 @@ func (a *topicAdmin) verify() {
 // deleted. The other replicas would hide the loss of that copy.
 func (k *kafka) verifyOrphans() {
 	for _, id := range k.w.brokers {
-		files, _ := k.w.boxes[id].mem.List(topicsDir) // a missing directory has none
+		files, _ := k.w.nodes[id].mem.List(topicsDir) // a missing directory has none
 		for _, f := range files {
 			if strings.HasSuffix(f.Name, ".orphan-stray") && !strings.HasPrefix(f.Name, changingTopic) {
 				k.w.failf("node %d has set %s aside, although its topic was never deleted", id, f.Name)

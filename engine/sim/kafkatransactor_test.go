@@ -46,7 +46,7 @@ type outcome uint8
 
 const (
 	undecided outcome = iota // nobody has asked for a commit: it must not be seen
-	asked                    // a commit was asked for, and nobody knows what came of it
+	requested                // a commit was asked for, and nobody knows what came of it
 	committed
 	aborted
 )
@@ -69,7 +69,7 @@ func (x *transactor) begin() {
 	}
 	req := kmsg.NewPtrInitProducerIDRequest()
 	req.TransactionalID, req.TransactionTimeoutMillis, req.ProducerID, req.ProducerEpoch = &x.id, int32(transactionTime.Milliseconds()), -1, -1
-	x.ask(x.at, req, 4, func(resp kmsg.Response, err error) {
+	x.request(x.at, req, 4, func(resp kmsg.Response, err error) {
 		if err != nil {
 			x.at = 0
 			x.again(x.begin)
@@ -103,7 +103,7 @@ func coordinatorGone(code int16) bool {
 func (x *transactor) find(kind int8, key string, at *uint64, then func()) {
 	req := kmsg.NewPtrFindCoordinatorRequest()
 	req.CoordinatorKey, req.CoordinatorType = key, kind
-	x.ask(x.pick(), req, 3, func(resp kmsg.Response, err error) {
+	x.request(x.pick(), req, 3, func(resp kmsg.Response, err error) {
 		if err == nil && resp.(*kmsg.FindCoordinatorResponse).ErrorCode == 0 {
 			*at = uint64(resp.(*kmsg.FindCoordinatorResponse).NodeID)
 		}
@@ -168,9 +168,9 @@ func (x *transactor) transact() {
 	step(0)
 }
 
-// answered goes on after an error code: next, or the same step again. A transaction that cannot be
+// responded goes on after an error code: next, or the same step again. A transaction that cannot be
 // saved is left, and the transactor begins anew.
-func (x *transactor) answered(t *transaction, what string, code int16, again, next func()) {
+func (x *transactor) responded(t *transaction, what string, code int16, again, next func()) {
 	switch e := kerr.TypedErrorForCode(code); {
 	case e == nil:
 		next()
@@ -195,7 +195,7 @@ func (x *transactor) add(t *transaction, parts []partitionName, next func()) {
 	for _, p := range parts {
 		req.Topics = append(req.Topics, kmsg.AddPartitionsToTxnRequestTopic{Topic: p.topic, Partitions: []int32{p.partition}})
 	}
-	x.ask(x.at, req, 3, func(resp kmsg.Response, err error) {
+	x.request(x.at, req, 3, func(resp kmsg.Response, err error) {
 		if err != nil {
 			x.at = 0
 			x.again(again)
@@ -205,13 +205,13 @@ func (x *transactor) add(t *transaction, parts []partitionName, next func()) {
 		if coordinatorGone(code) {
 			x.at = 0
 		}
-		x.answered(t, "partitions", code, again, next)
+		x.responded(t, "partitions", code, again, next)
 	})
 }
 
 func (x *transactor) produce(t *transaction, p partitionName, next func()) {
 	again := func() { x.produce(t, p, next) }
-	box, ok := x.leader(p)
+	nodeID, ok := x.leader(p)
 	if !ok {
 		x.again(again)
 		return
@@ -235,14 +235,14 @@ func (x *transactor) produce(t *transaction, p partitionName, next func()) {
 	if x.modern {
 		version = 12
 	}
-	x.ask(box, req, version, func(resp kmsg.Response, err error) {
+	x.request(nodeID, req, version, func(resp kmsg.Response, err error) {
 		if err != nil {
 			x.refresh()
 			x.again(again)
 			return
 		}
 		got := &resp.(*kmsg.ProduceResponse).Topics[0].Partitions[0]
-		x.answered(t, "records", got.ErrorCode, again, func() {
+		x.responded(t, "records", got.ErrorCode, again, func() {
 			t.offsets[p] = max(got.BaseOffset, 0)
 			x.sequences[p] += int32(len(t.records[p]))
 			next()
@@ -258,7 +258,7 @@ func (x *transactor) addOffsets(t *transaction, next func()) {
 	}
 	req := kmsg.NewPtrAddOffsetsToTxnRequest()
 	req.TransactionalID, req.ProducerID, req.ProducerEpoch, req.Group = x.id, x.producer, x.epoch, x.group
-	x.ask(x.at, req, 3, func(resp kmsg.Response, err error) {
+	x.request(x.at, req, 3, func(resp kmsg.Response, err error) {
 		if err != nil {
 			x.at = 0
 			x.again(again)
@@ -268,7 +268,7 @@ func (x *transactor) addOffsets(t *transaction, next func()) {
 		if coordinatorGone(code) {
 			x.at = 0
 		}
-		x.answered(t, "the group", code, again, next)
+		x.responded(t, "the group", code, again, next)
 	})
 }
 
@@ -288,7 +288,7 @@ func (x *transactor) commitOffsets(t *transaction, next func()) {
 	if x.modern {
 		version = 5
 	}
-	x.ask(x.groupAt, req, version, func(resp kmsg.Response, err error) {
+	x.request(x.groupAt, req, version, func(resp kmsg.Response, err error) {
 		if err != nil {
 			x.groupAt = 0
 			x.again(again)
@@ -298,7 +298,7 @@ func (x *transactor) commitOffsets(t *transaction, next func()) {
 		if coordinatorGone(code) {
 			x.groupAt = 0
 		}
-		x.answered(t, "offsets", code, again, next)
+		x.responded(t, "offsets", code, again, next)
 	})
 }
 
@@ -309,7 +309,7 @@ func (x *transactor) end(t *transaction, commits bool, next func()) {
 		return
 	}
 	if commits && t.outcome == undecided { // on a retry, the reader may have seen it committed
-		t.outcome = asked
+		t.outcome = requested
 	}
 	req := kmsg.NewPtrEndTxnRequest()
 	req.TransactionalID, req.ProducerID, req.ProducerEpoch, req.Commit = x.id, x.producer, x.epoch, commits
@@ -318,7 +318,7 @@ func (x *transactor) end(t *transaction, commits bool, next func()) {
 		version = 5
 	}
 	var conn *kafkaConn // nil if the connection is refused
-	x.ask(x.at, req, version, func(resp kmsg.Response, err error) {
+	x.request(x.at, req, version, func(resp kmsg.Response, err error) {
 		if err != nil {
 			if conn != nil && !x.modern {
 				x.abandoned = append(x.abandoned, abandonedEnd{t, conn.wire, x.producer, x.epoch})
@@ -331,7 +331,7 @@ func (x *transactor) end(t *transaction, commits bool, next func()) {
 		if coordinatorGone(r.ErrorCode) {
 			x.at = 0
 		}
-		x.answered(t, "its end", r.ErrorCode, again, func() {
+		x.responded(t, "its end", r.ErrorCode, again, func() {
 			if x.modern {
 				x.producer, x.epoch, x.sequences = r.ProducerID, r.ProducerEpoch, map[partitionName]int32{}
 			}

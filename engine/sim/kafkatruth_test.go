@@ -50,7 +50,7 @@ type truth struct {
 	where      map[string]int64 // the offset of each
 	timestamps map[int64]int64  // of the records that a group has read
 	last       int64            // the greatest offset in values
-	written    map[place]stamp  // what any box ever had
+	written    map[place]stamp  // what any node ever had
 	leaders    map[int32]uint64 // by epoch
 	high       map[int32]int64  // the greatest high watermark in each epoch, by its leader
 	ends       int64            // the greatest high watermark of all
@@ -61,7 +61,7 @@ type truth struct {
 	// second time: a replica that has begun at the log's start knows nothing of who wrote before
 	// it, as with Kafka's. acked are those that their producer has heard of.
 	again, acked map[string]bool
-	// numbered is the offset that an idempotent producer's batch had in some box.
+	// numbered is the offset that an idempotent producer's batch had in some node.
 	numbered map[numbers]int64
 }
 
@@ -84,7 +84,7 @@ type place struct {
 type stamp struct {
 	crc    uint32
 	length int32
-	box    uint64
+	node   uint64
 }
 
 func newKafka(w *world) *kafka {
@@ -236,8 +236,8 @@ func (p *process) replicaOf(name partitionName) (found *replica.Replica) {
 	return found
 }
 
-// look checks what must hold of a box's partitions whenever something may have changed.
-func (k *kafka) look(b *box) {
+// look checks what must hold of a node's partitions whenever something may have changed.
+func (k *kafka) look(b *nodeID) {
 	if b.proc.Replicas == nil {
 		return
 	}
@@ -262,10 +262,10 @@ func (k *kafka) look(b *box) {
 
 // deletedAt is the offset below which a node must not serve records. As in Kafka, a leader that has
 // been replaced and does not know it yet still serves its own log.
-func (k *kafka) deletedAt(box uint64, p partitionName) int64 {
+func (k *kafka) deletedAt(nodeID uint64, p partitionName) int64 {
 	t := k.truth[p]
 	deleted := t.deleted
-	if proc := k.w.boxes[box].proc; proc != nil && proc.Replicas != nil && len(t.leaders) > 0 {
+	if proc := k.w.nodes[nodeID].proc; proc != nil && proc.Replicas != nil && len(t.leaders) > 0 {
 		latest := t.latestEpoch()
 		proc.Replicas(func(r *replica.Replica) {
 			if v := r.View(); nameOf(r) == p && v.Leader && v.LeaderEpoch < latest {
@@ -276,7 +276,7 @@ func (k *kafka) deletedAt(box uint64, p partitionName) int64 {
 	return deleted
 }
 
-func (k *kafka) changed(b *box, r *replica.Replica, old, v *replica.View) {
+func (k *kafka) changed(b *nodeID, r *replica.Replica, old, v *replica.View) {
 	p := nameOf(r)
 	if v.Leader && v.Err == nil { // a scrub also reports the partitions that k.truth lacks
 		k.w.faults.logs.elected(b, p)
@@ -325,13 +325,13 @@ func (k *kafka) changed(b *box, r *replica.Replica, old, v *replica.View) {
 
 // promised looks whether what a leader acknowledges is on stable storage wherever it is said to be
 // in sync.
-func (k *kafka) promised(b *box, p partitionName, v *replica.View) {
+func (k *kafka) promised(b *nodeID, p partitionName, v *replica.View) {
 	topic := p.topicIn(b.proc.Catalog())
 	if topic == nil || int(p.partition) >= len(topic.Partitions) || topic.Partitions[p.partition].LeaderEpoch != v.LeaderEpoch {
 		return
 	}
 	for _, id := range topic.Partitions[p.partition].ISR {
-		other := k.w.boxes[uint64(id)]
+		other := k.w.nodes[uint64(id)]
 		if other.proc == nil || other.proc.doomed || other == k.journals.damaged {
 			continue
 		}
@@ -347,7 +347,7 @@ func (k *kafka) promised(b *box, p partitionName, v *replica.View) {
 }
 
 // written looks at the batches that are new: no two that differ under one epoch and offset.
-func (k *kafka) written(b *box, p partitionName, t *truth, old, v *replica.View) {
+func (k *kafka) written(b *nodeID, p partitionName, t *truth, old, v *replica.View) {
 	if p.topic == catalog.GroupOffsetsTopic {
 		return // each replica compacts it for itself
 	}
@@ -372,7 +372,7 @@ func (k *kafka) written(b *box, p partitionName, t *truth, old, v *replica.View)
 		}
 		at, is := place{h.LeaderEpoch, h.BaseOffset}, stamp{h.CRC, h.Length, b.id}
 		if was, ok := t.written[at]; ok && (was.crc != is.crc || was.length != is.length) {
-			return fmt.Errorf("boxes %d and %d have batches that differ in epoch %d at %d", was.box, b.id, at.epoch, at.offset)
+			return fmt.Errorf("boxes %d and %d have batches that differ in epoch %d at %d", was.node, b.id, at.epoch, at.offset)
 		} else if !ok {
 			t.written[at] = is
 			k.w.single.appended(b, p, h)
@@ -409,7 +409,7 @@ func (k *kafka) whole() bool {
 	return k.describe() == "" && k.reader.done()
 }
 
-// inSync tells whether all replicas of everything are in sync, as every box knows it.
+// inSync tells whether all replicas of everything are in sync, as every node knows it.
 func (k *kafka) inSync() bool { return k.lacks(false) == "" }
 
 // describe says what is missing for everybody to have everything.
@@ -420,7 +420,7 @@ func (k *kafka) describe() string {
 func (k *kafka) lacks(records bool) string {
 	var lacks []string
 	for _, id := range k.w.brokers {
-		b := k.w.boxes[id]
+		b := k.w.nodes[id]
 		if b.proc == nil {
 			return fmt.Sprintf("box %d is down", id)
 		}
@@ -465,18 +465,18 @@ func (k *kafka) judge() {
 	k.ordinary.verify()
 	k.verifyOrphans()
 	for _, p := range slices.Concat(k.partitions, k.changingPartitions()) {
-		var boxes []uint64
+		var nodes []uint64
 		var start int64 // from where on all have it
 		for _, id := range k.w.brokers {
-			if r := k.w.boxes[id].proc.replicaOf(p); r != nil {
-				boxes = append(boxes, id)
+			if r := k.w.nodes[id].proc.replicaOf(p); r != nil {
+				nodes = append(nodes, id)
 				start = max(start, r.View().Start)
 			}
 		}
 		k.starts[p] = start
 		var first []string
-		for i, id := range boxes {
-			values, err := readValues(k.w.boxes[id].proc.replicaOf(p).View(), start)
+		for i, id := range nodes {
+			values, err := readValues(k.w.nodes[id].proc.replicaOf(p).View(), start)
 			switch {
 			case err != nil:
 				k.w.failf("%v: box %d: %v", p, id, err)
@@ -484,18 +484,18 @@ func (k *kafka) judge() {
 				first = values
 				k.judgeValues(p, id, start, values)
 			case strings.Join(first, "\n") != strings.Join(values, "\n"):
-				k.w.failf("%v: boxes %d and %d have different records from %d on: %s", p, boxes[0], id, start, difference(first, values))
+				k.w.failf("%v: boxes %d and %d have different records from %d on: %s", p, nodes[0], id, start, difference(first, values))
 			}
 		}
 	}
 }
 
-// judgeValues looks at a box's records from offset start on.
-func (k *kafka) judgeValues(p partitionName, box uint64, start int64, values []string) {
+// judgeValues looks at a node's records from offset start on.
+func (k *kafka) judgeValues(p partitionName, nodeID uint64, start int64, values []string) {
 	t := k.truth[p]
 	for offset, value := range t.values {
 		if offset >= start && (offset-start >= int64(len(values)) || values[offset-start] != value) {
-			k.w.failf("%v: box %d: %q at offset %d was acknowledged or read, and is lost", p, box, value, offset)
+			k.w.failf("%v: box %d: %q at offset %d was acknowledged or read, and is lost", p, nodeID, value, offset)
 			return
 		}
 	}
@@ -513,7 +513,7 @@ func (k *kafka) judgeValues(p partitionName, box uint64, start int64, values []s
 			continue
 		}
 		if err != nil || number != next[who] {
-			k.w.failf("%v: box %d: at offset %d is %q, and record %d of %s is expected: %v", p, box, start+int64(i), value, next[who], who, err)
+			k.w.failf("%v: box %d: at offset %d is %q, and record %d of %s is expected: %v", p, nodeID, start+int64(i), value, next[who], who, err)
 			return
 		}
 		next[who]++

@@ -56,7 +56,7 @@ func (s *singleFault) live() {
 		s.watch()
 		s.replaceIfDue()
 	case growth: // the new nodes must have everything
-		s.faulty, s.noticeable = w.boxes[w.ids[0]], true
+		s.faulty, s.noticeable = w.nodes[w.ids[0]], true
 		s.switchOff(s.faulty, w.rand().IntN(2) == 0)
 		s.watch()
 	case closedPort:
@@ -76,7 +76,7 @@ func (s *singleFault) live() {
 		s.watchSuspension(true)
 	case equallySlow:
 		for _, id := range w.ids {
-			s.slowDown(w.boxes[id], 200*time.Millisecond)
+			s.slowDown(w.nodes[id], 200*time.Millisecond)
 		}
 		s.watchSuspension(false)
 	default:
@@ -91,9 +91,9 @@ func (s *singleFault) beginAlone() {
 	w := s.w
 	w.voters, w.learners, w.admits = w.ids[:1], w.ids[1:], true
 	for _, id := range w.learners {
-		w.boxes[id].off = true
+		w.nodes[id].off = true
 	}
-	w.boxes[w.ids[0]].open()
+	w.nodes[w.ids[0]].open()
 	s.wait(time.Minute)
 }
 
@@ -101,9 +101,9 @@ func (s *singleFault) beginAlone() {
 // replica of every partition.
 func (s *singleFault) grow() {
 	w, services := s.w, s.w.services()
-	first := w.boxes[w.ids[0]].proc
+	first := w.nodes[w.ids[0]].proc
 	for _, id := range w.learners {
-		w.sched.After(w.faults.duration(2*returnDelayMax), "join", func() { s.switchOn(w.boxes[id]) })
+		w.sched.After(w.faults.duration(2*returnDelayMax), "join", func() { s.switchOn(w.nodes[id]) })
 	}
 	grown := func() bool {
 		w.checkOutages(services, resumeMax)
@@ -131,7 +131,7 @@ func (s *singleFault) replaceIfDue() {
 	}
 }
 
-func (s *singleFault) slowDown(b *box, least time.Duration) {
+func (s *singleFault) slowDown(b *nodeID, least time.Duration) {
 	s.w.faults.count("slow disk", b.id, least)
 	b.proc.group.Delay = func(string) time.Duration { return least + s.w.faults.duration(least) }
 }
@@ -153,7 +153,7 @@ func (s *singleFault) watchSuspension(want bool) {
 		w.failf("doctor does not report the suspension")
 	}
 	w.net.lossyNode = 0
-	for _, b := range w.boxes {
+	for _, b := range w.nodes {
 		b.proc.group.Delay = nil
 	}
 	if !s.poll(returnedMax, func() bool { return !suspended() }) {

@@ -26,7 +26,7 @@ type link struct {
 	ensemble string
 	met      map[*process]bool // connected with, before both had an ensemble's id
 	joining  boxlink.Joining
-	port     *boxlink.Link // where machines ask to join; nil where the boxes know each other from the start
+	port     *boxlink.Link // where machines ask to join; nil where the nodes know each other from the start
 	started  bool
 	closed   bool
 }
@@ -41,13 +41,13 @@ func (l *link) alive() bool { return l.started && !l.closed && !l.p.dead }
 // Handle implements node.Link.
 func (l *link) Handle(p boxlink.Protocol, h boxlink.Handler) { l.handlers[p] = h }
 
-// Door implements node.Link.
-func (l *link) Door() *boxdoor.Door { return nil }
+// Listener implements node.Link.
+func (l *link) Listener() *boxdoor.Listener { return nil }
 
 // Start implements node.Link.
 func (l *link) Start() {
 	l.started = true
-	if l.n.w.founding != nil {
+	if l.n.w.bootstrap != nil {
 		l.openJoining()
 	}
 }
@@ -86,7 +86,7 @@ func (l *link) Send(p boxlink.Protocol, to uint64, message []byte, urgent bool) 
 	l.n.w.sched.Pass()
 	defer l.n.w.sched.Pass()
 	if l.alive() {
-		l.n.send(l.p, lane{l.p.box.id, to, p, urgent}, message)
+		l.n.send(l.p, lane{l.p.nodeID.id, to, p, urgent}, message)
 	}
 }
 
@@ -102,24 +102,24 @@ func (l *link) lost(at lane) {
 	}
 }
 
-func (l *link) gone(box uint64) {
+func (l *link) gone(nodeID uint64) {
 	if !l.alive() {
 		return
 	}
 	for _, p := range []boxlink.Protocol{boxlink.Raft, boxlink.Broker} {
 		if h := l.handlers[p]; h != nil {
-			h.Gone(box)
+			h.Gone(nodeID)
 		}
 	}
 }
 
 // handler is the room at the other end, with the link that it is on, if it is reached now.
-func (l *link) handler(p boxlink.Protocol, to uint64, asks bool) (*link, boxlink.Handler) {
+func (l *link) handler(p boxlink.Protocol, to uint64, requests bool) (*link, boxlink.Handler) {
 	if !l.alive() {
 		return nil, nil
 	}
-	other := l.n.reached(l.p.box.id, to)
-	if other == nil || !other.link.alive() || !asks && !l.meets(other) || l.n.state(to, l.p.box.id) != open {
+	other := l.n.reached(l.p.nodeID.id, to)
+	if other == nil || !other.link.alive() || !requests && !l.meets(other) || l.n.state(to, l.p.nodeID.id) != open {
 		return nil, nil
 	}
 	return other.link, other.link.handlers[p]
@@ -128,12 +128,12 @@ func (l *link) handler(p boxlink.Protocol, to uint64, asks bool) (*link, boxlink
 // wait is the world's part of a call that blocks: after a while do is run, and reply is what the
 // caller waits for.
 func wait[T any](l *link, name string, most time.Duration, do func(reply func(T))) T {
-	answered := make(chan T, 1)
+	responded := make(chan T, 1)
 	l.n.call(func() {
 		after := l.n.latency() + time.Duration(l.n.w.rand().Int64N(int64(most)))
-		l.n.w.sched.After(after, name, func() { do(func(v T) { answered <- v }) })
+		l.n.w.sched.After(after, name, func() { do(func(v T) { responded <- v }) })
 	})
-	return <-answered
+	return <-responded
 }
 
 // Stream implements node.Link.
@@ -144,14 +144,14 @@ func (l *link) Stream(p boxlink.Protocol, to uint64, head []byte, size int64, r 
 			reply(errRefused)
 			return
 		}
-		if l.n.drops(l.p.box.id, to, len(head)+int(size)) {
+		if l.n.drops(l.p.nodeID.id, to, len(head)+int(size)) {
 			l.n.w.sched.After(blockedMax, "stream stalls", func() { reply(errRefused) })
 			return
 		}
-		err := h.Stream(l.p.box.id, head, size, r)
-		l.n.w.trace("stream of %d bytes from %d to %d: %v", size, l.p.box.id, to, err)
-		if l.n.w.snapshots++; err != nil && !harmless(err) && !other.p.faulty() && !l.n.w.faults.own.corruptedStream(l.p.box, err) {
-			l.n.w.failf("box %d does not take a stream of box %d: %v", to, l.p.box.id, err)
+		err := h.Stream(l.p.nodeID.id, head, size, r)
+		l.n.w.trace("stream of %d bytes from %d to %d: %v", size, l.p.nodeID.id, to, err)
+		if l.n.w.snapshots++; err != nil && !harmless(err) && !other.p.faulty() && !l.n.w.faults.own.corruptedStream(l.p.nodeID, err) {
+			l.n.w.failf("box %d does not take a stream of box %d: %v", to, l.p.nodeID.id, err)
 		}
 		reply(err)
 	})
@@ -160,37 +160,37 @@ func (l *link) Stream(p boxlink.Protocol, to uint64, head []byte, size int64, r 
 // silence is how long a caller waits for who does not answer.
 const silence = time.Second
 
-// Ask implements node.Link.
-func (l *link) Ask(p boxlink.Protocol, to uint64, question []byte) ([]byte, error) {
-	type answer struct {
+// Request implements node.Link.
+func (l *link) Request(p boxlink.Protocol, to uint64, request []byte) ([]byte, error) {
+	type response struct {
 		b   []byte
 		err error
 	}
 	w := l.n.w
-	a := wait(l, "question", time.Millisecond, func(reply func(answer)) {
+	a := wait(l, "question", time.Millisecond, func(reply func(response)) {
 		refuse := func(after time.Duration) {
-			w.sched.After(after, "no answer", func() { reply(answer{nil, errRefused}) })
+			w.sched.After(after, "no answer", func() { reply(response{nil, errRefused}) })
 		}
 		other, h := l.handler(p, to, p == boxlink.Raft)
 		switch {
-		case h != nil && l.n.drops(l.p.box.id, to, len(question)):
+		case h != nil && l.n.drops(l.p.nodeID.id, to, len(request)):
 			refuse(blockedMax)
 		case h != nil:
 			other.running.Go(func() {
-				b := h.Ask(l.p.box.id, question)
+				b := h.HandleRequest(l.p.nodeID.id, request)
 				l.n.call(func() {
-					if b == nil || l.n.state(to, l.p.box.id) != open || !other.alive() {
+					if b == nil || l.n.state(to, l.p.nodeID.id) != open || !other.alive() {
 						refuse(silence)
 						return
 					}
-					if l.n.drops(to, l.p.box.id, len(b)) {
+					if l.n.drops(to, l.p.nodeID.id, len(b)) {
 						refuse(blockedMax)
 						return
 					}
-					w.sched.After(l.n.latency(), "answer", func() { reply(answer{b, nil}) })
+					w.sched.After(l.n.latency(), "answer", func() { reply(response{b, nil}) })
 				})
 			})
-		case w.boxes[to].proc == nil && l.n.state(l.p.box.id, to) == open:
+		case w.nodes[to].proc == nil && l.n.state(l.p.nodeID.id, to) == open:
 			refuse(0)
 		default:
 			refuse(silence)
@@ -212,7 +212,7 @@ func (l *link) Open(p boxlink.Protocol, to uint64) (net.Conn, error) {
 		other, h := l.handler(p, to, false)
 		if h == nil {
 			after := time.Duration(0)
-			if l.n.w.boxes[to].proc != nil {
+			if l.n.w.nodes[to].proc != nil {
 				after = silence
 			}
 			l.n.w.sched.After(after, "no connection", func() { reply(opened{nil, errRefused}) })
@@ -221,7 +221,7 @@ func (l *link) Open(p boxlink.Protocol, to uint64) (net.Conn, error) {
 		c := newCable(l.n, l.p, other.p)
 		l.n.cables = append(l.n.cables, c)
 		other.running.Go(func() {
-			h.Pipe(l.p.box.id, c.ends[1].pipe)
+			h.Pipe(l.p.nodeID.id, c.ends[1].pipe)
 			_ = c.ends[1].pipe.Close()
 		})
 		reply(opened{c.ends[0].pipe, nil})
@@ -242,13 +242,13 @@ func (l *link) Close() error {
 	return nil
 }
 
-// harmless are errors of a box that is busy or at its end.
+// harmless are errors of a node that is busy or at its end.
 func harmless(err error) bool {
 	return errors.Is(err, errRefused) || errors.Is(err, io.ErrClosedPipe) || errors.Is(err, net.ErrClosed) ||
 		errors.Is(err, ensemble.ErrFull) || errors.Is(err, ensemble.ErrClosed) || errors.Is(err, ensemble.ErrFailed)
 }
 
-// boxAddress is where a box speaks to others.
-func boxAddress(id uint64) netip.AddrPort {
+// nodeAddress is where a node speaks to others.
+func nodeAddress(id uint64) netip.AddrPort {
 	return netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, 0, byte(id)}), 2888)
 }

@@ -70,6 +70,6 @@ func (n *network) blocks(from *process, l lane, size int) bool {
 
 // stuck reports whether a defect holds back the next chunk on its way to one end of the cable.
 func (c *cable) stuck(to int) bool {
-	dialer, listener := c.ends[0].p.box.id, c.ends[1].p.box.id
-	return c.n.defect(dialer, listener) == noDial || c.n.drops(c.ends[1-to].p.box.id, c.ends[to].p.box.id, len(c.ends[to].coming[0]))
+	dialer, listener := c.ends[0].p.nodeID.id, c.ends[1].p.nodeID.id
+	return c.n.defect(dialer, listener) == noDial || c.n.drops(c.ends[1-to].p.nodeID.id, c.ends[to].p.nodeID.id, len(c.ends[to].coming[0]))
 }

@@ -71,7 +71,7 @@ func order(name string) string { return name[strings.LastIndexByte(name, '-')+1:
 func (l *lock) look(c *client) {
 	l.busy = true
 	node := l.node
-	token := c.w.record.Invoke(history.Op{Client: c.id, Session: c.session, Conn: c.conns, Box: c.lastBox, Kind: history.Acquire, Path: lockDirectory})
+	token := c.w.record.Invoke(history.Op{Client: c.id, Session: c.session, Conn: c.conns, NodeID: c.lastNode, Kind: history.Acquire, Path: lockDirectory})
 	c.children(lockDirectory, false, func(r history.Result) {
 		l.busy = false
 		if r.Code != history.OK || l.node != node {

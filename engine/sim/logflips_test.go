@@ -51,7 +51,7 @@ func (l *logFlips) schedule() {
 
 func (l *logFlips) flip() {
 	w, r := l.f.w, l.f.w.rand()
-	b := w.boxes[w.ids[r.IntN(len(w.ids))]]
+	b := w.nodes[w.ids[r.IntN(len(w.ids))]]
 	files, _ := vfs.Files(b.mem, topicsDir) // none before the first start
 	segment := r.IntN(2) == 0
 	files = slices.DeleteFunc(files, func(f vfs.Info) bool { return f.Size == 0 || segment != strings.Contains(path.Base(f.Name), ".log") })
@@ -101,7 +101,7 @@ func newestSegment(segments []vfs.Info, dir string) (newest vfs.Info) {
 // and otherwise often one outside the CRC. The batch must be acknowledged, and another running node
 // must have it. cached says that the node has just written or verified it, and serves it from the
 // page cache: a flip on the device shows only after a restart.
-func (l *logFlips) inBatch(b *box, file vfs.Info, position int64, epoch bool) (at int64, key string, cached, ok bool) {
+func (l *logFlips) inBatch(b *nodeID, file vfs.Info, position int64, epoch bool) (at int64, key string, cached, ok bool) {
 	content, err := vfs.ReadFile(b.mem, file.Name, 1<<30)
 	s := batch.Scan(content)
 	for ok = err == nil && s.Next(); ok && int64(s.Position()+s.Header().Size()) <= position; {
@@ -113,7 +113,7 @@ func (l *logFlips) inBatch(b *box, file vfs.Info, position int64, epoch bool) (a
 	h, partition, copied := s.Header(), path.Base(path.Dir(file.Name)), false
 	offsetCached := false
 	for _, id := range l.f.w.ids {
-		if other := l.f.w.boxes[id]; other.proc != nil && other.proc.Replicas != nil {
+		if other := l.f.w.nodes[id]; other.proc != nil && other.proc.Replicas != nil {
 			other.proc.Replicas(func(r *replica.Replica) {
 				switch v := r.View(); {
 				case r.TopicPartition().String() != partition:
@@ -162,7 +162,7 @@ func (l *logFlips) excuses(err error) bool {
 }
 
 // elected notes whether the new leader of a partition was compared with another replica.
-func (l *logFlips) elected(b *box, p partitionName) {
+func (l *logFlips) elected(b *nodeID, p partitionName) {
 	if t := b.proc.Catalog().Topic(p.topic); l.f != nil && t != nil {
 		if u := t.Partition(p.partition).Unproven; u.Epoch != 0 && !u.Compared {
 			l.uncompared[p.String()] = true
@@ -184,7 +184,7 @@ func (l *logFlips) judge() {
 	}
 	w := l.f.w
 	for _, id := range w.ids {
-		if status := w.boxes[id].scrub(w); status.Skipped > 0 || slices.ContainsFunc(status.Damage, l.unexplained) {
+		if status := w.nodes[id].scrub(w); status.Skipped > 0 || slices.ContainsFunc(status.Damage, l.unexplained) {
 			w.failf("node %d has corruption after a scrub: %+v", id, status)
 		}
 	}
@@ -192,7 +192,7 @@ func (l *logFlips) judge() {
 }
 
 // scrub has the node verify and repair its partitions.
-func (b *box) scrub(w *world) (status damage.ScrubStatus) {
+func (b *nodeID) scrub(w *world) (status damage.ScrubStatus) {
 	if b.proc == nil {
 		w.failf("node %d is down before its scrub", b.id)
 		return status

@@ -43,7 +43,7 @@ type devices struct {
 
 func configureMQTT(cfg *node.Config, adjust *node.Adjust, id uint64) {
 	adjust.Without = []string{"MQTT recording"} // the seed does not schedule connectors
-	cfg.Kafka = &broker.Asked{Listen: fmt.Sprintf("10.0.0.%d:%d", id, kafkaPort)}
+	cfg.Kafka = &broker.OperatorSettings{Listen: fmt.Sprintf("10.0.0.%d:%d", id, kafkaPort)}
 	cfg.MQTT.Listen = []string{fmt.Sprintf("10.0.0.%d:%d", id, mqttPort)}
 }
 
@@ -57,7 +57,7 @@ func startDevices(w *world) *devices {
 
 // ready reports whether the log has three replicas in sync, and all devices have subscribed.
 func (all *devices) ready() bool {
-	log := all.w.boxes[1].proc.Catalog().Topic(catalog.MQTTTopic)
+	log := all.w.nodes[1].proc.Catalog().Topic(catalog.MQTTTopic)
 	return all.Subscribed() && log != nil && len(log.Partitions[0].ISR) >= 3
 }
 
@@ -82,7 +82,7 @@ func (all *devices) faults(f *faults) []func() {
 // cutPower cuts the power of the hub's node, or of all nodes.
 func (all *devices) cutPower(f *faults, everywhere bool) {
 	for _, id := range all.w.ids {
-		b := all.w.boxes[id]
+		b := all.w.nodes[id]
 		if b.proc == nil || b.stopping || f.ended {
 			continue
 		}
@@ -97,20 +97,20 @@ func (all *devices) cutPower(f *faults, everywhere bool) {
 // device connects a model device to the simulated network.
 type device struct {
 	*devicetest.Device
-	all     *devices
-	address netip.AddrPort
-	wire    *wire
-	heard   time.Duration
+	all      *devices
+	address  netip.AddrPort
+	wire     *wire
+	received time.Duration
 }
 
 func (d *device) act() {
 	w := d.all.w
-	switch silence := w.now() - d.heard; {
+	switch silence := w.now() - d.received; {
 	case w.over:
 		return
 	case d.wire == nil:
-		d.wire, _ = w.dial(d, w.boxes[w.ids[w.rand().IntN(len(w.ids))]], mqttPort) // nil if refused
-		d.heard = w.now()
+		d.wire, _ = w.dial(d, w.nodes[w.ids[w.rand().IntN(len(w.ids))]], mqttPort) // nil if refused
+		d.received = w.now()
 		d.send(packet.AppendConnect(nil, &d.Connect))
 	case silence > deviceSilenceMax:
 		d.drop("no response")
@@ -133,7 +133,7 @@ func (d *device) from() netip.AddrPort { return d.address }
 
 func (d *device) receive(_ *wire, data []byte) {
 	all, before := d.all, d.all.Acknowledged
-	d.heard = all.w.now()
+	d.received = all.w.now()
 	if d.send(d.Receive(data)); all.Acknowledged > before && all.trap != nil {
 		all.w.sched.After(0, "trap", all.trap)
 		all.trap = nil

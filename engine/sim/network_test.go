@@ -8,14 +8,14 @@ import (
 	boxlink "cairn/engine/link"
 )
 
-// lane is the messages of one kind from one box to another, in order.
+// lane is the messages of one kind from one node to another, in order.
 type lane struct {
 	from, to uint64
 	protocol boxlink.Protocol
 	urgent   bool
 }
 
-// cut is what happens to messages from one box to another.
+// cut is what happens to messages from one node to another.
 type cut uint8
 
 const (
@@ -26,7 +26,7 @@ const (
 	held
 )
 
-// network is the links between the boxes.
+// network is the links between the nodes.
 type network struct {
 	w     *world
 	lanes map[lane][][]byte
@@ -75,7 +75,7 @@ func (n *network) send(from *process, l lane, message []byte) {
 	if n.blocks(from, l, len(message)) {
 		return
 	}
-	other := n.w.boxes[l.to].proc
+	other := n.w.nodes[l.to].proc
 	lost := n.state(l.from, l.to) == lossy || other != nil && !from.link.meets(other) || n.w.rand().IntN(1000) < n.loss
 	n.w.trace("link %d to %d protocol %d %d bytes urgent %v lost %v", l.from, l.to, l.protocol, len(message), l.urgent, lost)
 	if lost {
@@ -93,13 +93,13 @@ func (n *network) arrive(l lane) {
 	if len(n.lanes[l]) == 0 {
 		return
 	}
-	if n.state(l.from, l.to) == held || n.w.boxes[l.to].paused {
+	if n.state(l.from, l.to) == held || n.w.nodes[l.to].paused {
 		n.w.sched.After(5*time.Millisecond, "link", func() { n.arrive(l) })
 		return
 	}
 	message := n.lanes[l][0]
 	n.lanes[l] = n.lanes[l][1:]
-	if p := n.w.boxes[l.to].proc; p != nil && n.state(l.from, l.to) != lossy {
+	if p := n.w.nodes[l.to].proc; p != nil && n.state(l.from, l.to) != lossy {
 		p.link.message(l, message)
 	}
 }
@@ -115,35 +115,35 @@ func (n *network) forget(from uint64) {
 
 // reached is the process at the other end, if there is one and a message gets through now.
 func (n *network) reached(from, to uint64) *process {
-	if n.state(from, to) != open || n.w.boxes[to].paused || n.defect(from, to) == noDial {
+	if n.state(from, to) != open || n.w.nodes[to].paused || n.defect(from, to) == noDial {
 		return nil
 	}
-	return n.w.boxes[to].proc
+	return n.w.nodes[to].proc
 }
 
-// gone tells the others that a box's connections ended.
-func (n *network) gone(box uint64) {
+// gone tells the others that a node's connections ended.
+func (n *network) gone(nodeID uint64) {
 	for _, id := range n.w.ids {
-		b := n.w.boxes[id]
-		if id == box || b.proc == nil {
+		b := n.w.nodes[id]
+		if id == nodeID || b.proc == nil {
 			continue
 		}
 		p := b.proc
 		n.w.sched.After(n.latency(), "gone", func() {
-			if n.state(box, id) == open {
-				p.link.gone(box)
+			if n.state(nodeID, id) == open {
+				p.link.gone(nodeID)
 			}
 		})
 	}
 }
 
 // ended is the end of a process. told: its kernel says so to the others.
-func (n *network) ended(p *process, told bool) {
+func (n *network) ended(p *process, reported bool) {
 	for _, c := range n.cables {
-		c.ended(p, told)
+		c.ended(p, reported)
 	}
-	if told {
-		n.gone(p.box.id)
+	if reported {
+		n.gone(p.nodeID.id)
 	}
 }
 

@@ -57,7 +57,7 @@ func newOrdinary(w *world) *ordinary {
 	return &ordinary{w: w, marks: map[mark]int{}}
 }
 
-func (o *ordinary) configure(cfg *node.Config, b *box) {
+func (o *ordinary) configure(cfg *node.Config, b *nodeID) {
 	if o == nil {
 		return
 	}

@@ -21,7 +21,7 @@ import (
 type ownFlips struct {
 	f       *faults
 	hit     map[ownFile]bool
-	garbled *box
+	garbled *nodeID
 }
 
 type ownFile struct {
@@ -48,7 +48,7 @@ func (o *ownFlips) schedule() {
 
 func (o *ownFlips) flip() {
 	w, r := o.f.w, o.f.w.rand()
-	b := w.boxes[w.ids[r.IntN(len(w.ids))]]
+	b := w.nodes[w.ids[r.IntN(len(w.ids))]]
 	fs := timetest.Disks{Real: w.dir, OS: vfs.OS(), Mem: b.mem}
 	var files []vfs.Info
 	for _, dir := range []string{dataDir, b.dir, b.dir + "/snap", b.dir + "/wal"} {
@@ -59,7 +59,7 @@ func (o *ownFlips) flip() {
 			}
 		}
 	}
-	if len(files) == 0 || b.forming != nil {
+	if len(files) == 0 || b.bootstrap != nil {
 		return
 	}
 	i := r.IntN(len(files))
@@ -90,7 +90,7 @@ func (o *ownFlips) flip() {
 }
 
 // expose has the node find the corruption by a scrub or by a restart, or leaves it for later.
-func (o *ownFlips) expose(b *box, garbled bool) {
+func (o *ownFlips) expose(b *nodeID, garbled bool) {
 	switch choice := o.f.w.rand().IntN(4); {
 	case b.proc == nil || b.stopping:
 	case choice == 0 || garbled && choice < 3:
@@ -102,7 +102,7 @@ func (o *ownFlips) expose(b *box, garbled bool) {
 }
 
 // excuses reports whether a node has ended so that it can be opened with its repaired log.
-func (o *ownFlips) excuses(b *box, err error) bool {
+func (o *ownFlips) excuses(b *nodeID, err error) bool {
 	if b != o.garbled || !errors.Is(err, ensemble.ErrRejoin) {
 		return false
 	}
@@ -112,7 +112,7 @@ func (o *ownFlips) excuses(b *box, err error) bool {
 
 // corruptedStream reports whether err is the rejection of a snapshot that was corrupted on the sender,
 // after the sender had verified it.
-func (o *ownFlips) corruptedStream(sender *box, err error) bool {
+func (o *ownFlips) corruptedStream(sender *nodeID, err error) bool {
 	var corrupt *raftlog.CorruptError
 	if !errors.As(err, &corrupt) {
 		return false
@@ -128,7 +128,7 @@ func (o *ownFlips) judge() {
 	}
 	w := o.f.w
 	for _, id := range w.ids {
-		p := w.boxes[id].proc
+		p := w.nodes[id].proc
 		if w.failure != "" || p == nil {
 			return
 		}

@@ -97,8 +97,8 @@ func (w *world) checkOutages(services []*service, limit time.Duration) {
 func (w *world) beginLastingFault() {
 	f := &w.faults
 	f.w, f.counts = w, map[string]int{}
-	victim := w.boxes[w.ids[w.rand().IntN(len(w.ids))]]
-	if leader := w.boxes[victim.proc.Ensemble.Status().Leader]; leader != nil && w.cfg.seed/3%2 == 0 {
+	victim := w.nodes[w.ids[w.rand().IntN(len(w.ids))]]
+	if leader := w.nodes[victim.proc.Ensemble.Status().Leader]; leader != nil && w.cfg.seed/3%2 == 0 {
 		victim = leader
 	}
 	switch w.cfg.seed % 3 {
@@ -108,7 +108,7 @@ func (w *world) beginLastingFault() {
 		f.starve(victim, 500*time.Millisecond+f.duration(2*time.Second), lastingFault)
 	default:
 		for _, id := range w.ids { // longer pauses would add up to more than the clients' own timeouts
-			f.starve(w.boxes[id], 300*time.Millisecond, lastingFault)
+			f.starve(w.nodes[id], 300*time.Millisecond, lastingFault)
 		}
 	}
 }

@@ -19,7 +19,7 @@ import (
 // checkRecovery recovers a copy of a node's disk after a power cut, and compares each log with what
 // the dead process had reported as durable. Without this check, the node would copy lost records
 // from the other replicas, and only the loss of all copies would be noticed.
-func (j *journals) checkRecovery(b *box, p *process) {
+func (j *journals) checkRecovery(b *nodeID, p *process) {
 	var replicas []*replica.Replica
 	p.Replicas(func(r *replica.Replica) { replicas = append(replicas, r) })
 	slices.SortFunc(replicas, func(x, y *replica.Replica) int { return x.TopicPartition().Compare(y.TopicPartition()) })
@@ -56,7 +56,7 @@ func (j *journals) checkRecovery(b *box, p *process) {
 
 // checkEntries checks, when a process crashes, that a replay would write only bytes that the
 // segments have in the page cache. Any other entry would undo a truncation or a compaction.
-func (j *journals) checkEntries(b *box, p *process) {
+func (j *journals) checkEntries(b *nodeID, p *process) {
 	if p.logDir == nil || p.logDir.Journal.Stats().Commits == 0 || j.w.cfg.flipsLogs() {
 		return
 	}
@@ -149,7 +149,7 @@ func (j *journals) compare(dir *seglog.Dir, r *replica.Replica, durable int64) e
 // maybeDamage destroys the first commits in the journal of a node that has lost power, in one run of
 // three. The node has then lost acknowledged records. It must not lead with its shorter logs, and must
 // get the records back from the other replicas, which are all in sync at this moment.
-func (j *journals) maybeDamage(b *box) {
+func (j *journals) maybeDamage(b *nodeID) {
 	w := j.w
 	if !w.cfg.journal || w.cfg.bug != nil || w.cfg.seed%3 != 1 || j.damaged != nil || !j.othersInSync(b) {
 		return
@@ -178,9 +178,9 @@ func (j *journals) maybeDamage(b *box) {
 }
 
 // othersInSync reports whether all other nodes run, and know of no replica outside its ISR.
-func (j *journals) othersInSync(b *box) bool {
+func (j *journals) othersInSync(b *nodeID) bool {
 	for _, id := range j.w.ids {
-		other := j.w.boxes[id]
+		other := j.w.nodes[id]
 		if other == b {
 			continue
 		}

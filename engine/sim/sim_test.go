@@ -117,7 +117,7 @@ func eachSeed(t *testing.T, cfg config, count func(w *world, total map[string]in
 func defaultSeeds(cfg config) int {
 	switch {
 	case cfg.founds:
-		return foundingSeeds
+		return bootstrapSeeds
 	case cfg.progress:
 		return progressSeeds
 	case cfg.single:
@@ -151,14 +151,14 @@ func (w *world) testName() string {
 		return "TestBrokers"
 	case w.cfg.mqtt:
 		return "TestMQTT"
-	case w.founding != nil:
+	case w.bootstrap != nil:
 		return "TestFounding"
 	}
 	return "TestSeeds"
 }
 
-// Boxes die, lose power, are cut off, stand still and come back, while clients work: no rule of
-// theirs is ever broken, no two boxes disagree, and all serve again when it is over.
+// Nodes die, lose power, are cut off, stand still and come back, while clients work: no rule of
+// theirs is ever broken, no two nodes disagree, and all serve again when it is over.
 func TestSeeds(t *testing.T) {
 	eachSeed(t, config{}, func(w *world, total map[string]int) {
 		total["snapshots carried"] += w.snapshots

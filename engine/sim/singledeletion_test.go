@@ -65,7 +65,7 @@ func (s *singleFault) topicConfigs(topic string) []kmsg.CreateTopicsRequestTopic
 }
 
 // appended records a batch when it first appears on any node.
-func (s *singleFault) appended(b *box, p partitionName, h *batch.Header) {
+func (s *singleFault) appended(b *nodeID, p partitionName, h *batch.Header) {
 	if s == nil {
 		return
 	}
@@ -96,7 +96,7 @@ func (s *singleFault) checkTimestamp(what string, unixMilli int64, earliest time
 
 // justifiesStart reports whether a replica may start above what users have deleted. If retention
 // justifies that, all replicas may do the same from now on.
-func (s *singleFault) justifiesStart(b *box, p partitionName, v *replica.View) bool {
+func (s *singleFault) justifiesStart(b *nodeID, p partitionName, v *replica.View) bool {
 	if s == nil {
 		return false
 	}
@@ -176,7 +176,7 @@ func (s *singleFault) verify() {
 func (s *singleFault) verifyIdleState() {
 	w, x := s.w, s.w.kafka.outages.writer
 	var fetched, initialized, busy bool
-	answered := s.poll(resumeMax, func() bool {
+	responded := s.poll(resumeMax, func() bool {
 		switch {
 		case busy:
 		case !fetched:
@@ -200,7 +200,7 @@ func (s *singleFault) verifyIdleState() {
 		}
 		return initialized
 	})
-	if !answered {
+	if !responded {
 		w.failf("the coordinators of the idle group and transactional ID do not respond")
 	}
 }
@@ -223,7 +223,7 @@ func (s *singleFault) verifyRetentionRuns() {
 
 // verifyReplicas reads a healthy node's logs from their own start, which may be below that of a
 // trimmed replica. Unless tombstones expire in this run, each deleted key must still have one.
-func (s *singleFault) verifyReplicas(b *box) {
+func (s *singleFault) verifyReplicas(b *nodeID) {
 	w, k := s.w, s.w.kafka
 	if w.failure != "" {
 		return

@@ -55,7 +55,7 @@ func (d sharedDisk) Usage(dir string) (vfs.Usage, error) {
 }
 
 // disk returns the file system of a node's next process.
-func (s *singleFault) disk(b *box) vfs.FS {
+func (s *singleFault) disk(b *nodeID) vfs.FS {
 	d := timetest.Disks{Real: b.w.dir, OS: vfs.OS(), Mem: b.mem}
 	if s == nil {
 		return d
@@ -65,7 +65,7 @@ func (s *singleFault) disk(b *box) vfs.FS {
 
 // prepare allows a process on a faulty disk to fail. It is then restarted, as by a service manager.
 func (s *singleFault) prepare(p *process) {
-	if s != nil && p.box == s.faulty && (s.kind == olderFiles || s.kind == noSpace) {
+	if s != nil && p.nodeID == s.faulty && (s.kind == olderFiles || s.kind == noSpace) {
 		p.doomed = true
 	}
 }
@@ -89,11 +89,11 @@ func (s *singleFault) open(p *process, cfg node.Config) (*node.Node, error) {
 			return
 		}
 		if !errors.Is(err, vfs.ErrNoSpace) {
-			w.failf("node %d does not open: %v", p.box.id, err)
+			w.failf("node %d does not open: %v", p.nodeID.id, err)
 		}
-		w.faults.count("no space to start", p.box.id, err)
+		w.faults.count("no space to start", p.nodeID.id, err)
 		p.closed = true
-		w.sched.After(2*time.Second, "service manager", func() { w.restart(p.box) })
+		w.sched.After(2*time.Second, "service manager", func() { w.restart(p.nodeID) })
 	}()
 	synctest.Wait()
 	w.sched.Pass()
@@ -331,7 +331,7 @@ func (s *singleFault) scrubOlderSegments() {
 
 // hasOlderEpochs reports whether a follower has a leader-epoch checkpoint that is older than its log.
 // That cannot be told from a bit flip in a batch's epoch, and has the same remedy: see epochFlipped.
-func (s *singleFault) hasOlderEpochs(b *box, p partitionName, v *replica.View) bool {
+func (s *singleFault) hasOlderEpochs(b *nodeID, p partitionName, v *replica.View) bool {
 	name := path.Join(topicsDir, p.String(), "leader-epoch-checkpoint")
 	return s != nil && b == s.faulty && !v.Leader && slices.Contains(s.disks.olderFiles, name)
 }

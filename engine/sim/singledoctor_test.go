@@ -24,7 +24,7 @@ const (
 var setupNotes = []doctor.Code{"clock-unsynchronised", "listeners-unauthenticated"}
 
 // diagnose runs doctor on a node while the simulation continues, and returns its problems and notes.
-func (w *world) diagnose(b *box) []doctor.Finding {
+func (w *world) diagnose(b *nodeID) []doctor.Finding {
 	p, result := b.proc, make(chan []doctor.Finding, 1)
 	if p == nil || w.failure != "" {
 		return nil
@@ -42,7 +42,7 @@ func (w *world) diagnose(b *box) []doctor.Finding {
 // expectNoFinding checks doctor on one node of a cluster that has had no faulty node.
 func (s *singleFault) expectNoFinding() {
 	w := s.w
-	b := w.boxes[w.ids[w.rand().IntN(len(w.ids))]]
+	b := w.nodes[w.ids[w.rand().IntN(len(w.ids))]]
 	found := w.diagnose(b)
 	if w.faults.counts["power cut"] > 0 {
 		found = slices.DeleteFunc(found, func(f doctor.Finding) bool { return f.Code == returnedBehind && f.Grade == doctor.Note })

@@ -72,7 +72,7 @@ func singleFaultConfig(kind faultKind) config {
 type singleFault struct {
 	w      *world
 	kind   faultKind
-	faulty *box // nil until the cluster is healthy
+	faulty *nodeID // nil until the cluster is healthy
 	// dead means that the faulty node does not start with the others.
 	dead bool
 	// active is true from the start of the fault until it is repaired.
@@ -117,7 +117,7 @@ func (s *singleFault) replayFlag() string {
 }
 
 // configure makes everything that expires be checked often. The retention times keep their defaults.
-func (s *singleFault) configure(cfg *node.Config, adjust *node.Adjust, b *box) {
+func (s *singleFault) configure(cfg *node.Config, adjust *node.Adjust, b *nodeID) {
 	if s == nil {
 		return
 	}
@@ -218,19 +218,19 @@ func (s *singleFault) poll(limit time.Duration, cond func() bool) bool {
 
 // chooseFaulty picks the raft leader in half of the runs, and otherwise a partition's leader.
 func (s *singleFault) chooseFaulty() {
-	w, some := s.w, s.w.boxes[s.w.ids[0]].proc
+	w, some := s.w, s.w.nodes[s.w.ids[0]].proc
 	p := w.kafka.partitions[w.rand().IntN(len(w.kafka.partitions))]
 	id := uint64(some.Catalog().Topic(p.topic).Partitions[p.partition].Leader)
 	if leader := some.Ensemble.Status().Leader; leader != 0 && w.rand().IntN(2) == 0 {
 		id = leader
 	}
-	s.faulty = w.boxes[id]
+	s.faulty = w.nodes[id]
 }
 
-func (s *singleFault) healthy() []*box {
-	var all []*box
+func (s *singleFault) healthy() []*nodeID {
+	var all []*nodeID
 	for _, id := range s.w.ids {
-		if b := s.w.boxes[id]; b != s.faulty {
+		if b := s.w.nodes[id]; b != s.faulty {
 			all = append(all, b)
 		}
 	}
@@ -337,7 +337,7 @@ func (s *singleFault) cutSite(whileOff func()) {
 		if acks := w.kafka.acks; i == 0 {
 			w.runUntil(2*time.Second, func() bool { return w.kafka.acks > acks })
 		}
-		s.switchOff(w.boxes[w.ids[n]], clean)
+		s.switchOff(w.nodes[w.ids[n]], clean)
 	}
 	whileOff()
 	order := append(s.healthy(), s.faulty)
@@ -360,7 +360,7 @@ func (s *singleFault) delay() time.Duration {
 }
 
 // switchOff stops a node cleanly or cuts its power. The node stays off until switchOn.
-func (s *singleFault) switchOff(b *box, clean bool) {
+func (s *singleFault) switchOff(b *nodeID, clean bool) {
 	b.off = true
 	if b.proc == nil || s.w.failure != "" {
 		return
@@ -377,9 +377,9 @@ func (s *singleFault) switchOff(b *box, clean bool) {
 	}
 }
 
-func (s *singleFault) switchOn(b *box) {
+func (s *singleFault) switchOn(b *nodeID) {
 	b.off = false
-	closing := slices.ContainsFunc(s.w.ending, func(p *process) bool { return p.box == b && p.node == nil })
+	closing := slices.ContainsFunc(s.w.ending, func(p *process) bool { return p.nodeID == b && p.node == nil })
 	if b.proc == nil && !closing && s.w.failure == "" {
 		s.w.faults.count("start", b.id)
 		b.open()
@@ -418,7 +418,7 @@ func (s *singleFault) repair() {
 	s.faulty.wall.off, s.faulty.wall.synchronised = 0, s.synchronised
 	s.w.net.repair()
 	s.returnSpace()
-	for _, b := range s.w.boxes {
+	for _, b := range s.w.nodes {
 		b.off = false
 	}
 }

@@ -24,8 +24,8 @@ type stallable struct {
 
 // Spawn implements mailbox.Runtime.
 func (s *stallable) Spawn(name string, run, then func()) {
-	s.p.box.w.sched.Pass()
-	defer s.p.box.w.sched.Pass()
+	s.p.nodeID.w.sched.Pass()
+	defer s.p.nodeID.w.sched.Pass()
 	if !s.stalled || name == "update broker registration" { // the one job without I/O
 		s.Group.Spawn(name, run, then)
 		return
@@ -48,26 +48,26 @@ func (s *stallable) thaw() {
 
 // stallDisk stalls a disk, for less or more than diskTimeout.
 func (f *faults) stallDisk() {
-	if b := f.someBox(); b != nil && !b.proc.jobs.stalled && f.counts["stalled disk"] < stallsMax {
+	if b := f.someNode(); b != nil && !b.proc.jobs.stalled && f.counts["stalled disk"] < stallsMax {
 		f.stall(b, f.duration(3*diskTimeout))
 	}
 }
 
-func (f *faults) stall(b *box, length time.Duration) {
+func (f *faults) stall(b *nodeID, length time.Duration) {
 	f.count("stalled disk", b.id, length)
 	b.proc.jobs.stalled = true
 	f.w.sched.After(length, "thaw", b.proc.jobs.thaw)
 }
 
 func (f *faults) slowNode() {
-	if b := f.someBox(); b != nil && !b.proc.starved {
+	if b := f.someNode(); b != nil && !b.proc.starved {
 		f.starve(b, f.duration(time.Second), f.duration(5*time.Second))
 	}
 }
 
 // starve lets a node's event loops and jobs run only briefly between pauses, as under a CPU quota.
 // Unlike in a pause of the whole process, its connections stay responsive.
-func (f *faults) starve(b *box, pauseMax, length time.Duration) {
+func (f *faults) starve(b *nodeID, pauseMax, length time.Duration) {
 	f.count("slow node", b.id, pauseMax, length)
 	w, p, end := f.w, b.proc, f.w.now()+length
 	var throttle func()

@@ -12,12 +12,12 @@ var errReset = io.EOF
 
 var errRefused = errors.New("connection refused")
 
-// wire is one connection of a client to a box, with the bytes that are on their way.
+// wire is one connection of a client to a node, with the bytes that are on their way.
 type wire struct {
 	w      *world
 	id     int
 	client user
-	box    *box
+	node   *nodeID
 	proc   *process // at the other end
 	pipe   *pipe
 	// up and down are chunks on their way to the server and to the client; nil is the end of the
@@ -44,14 +44,14 @@ type user interface {
 	drop(why string)
 }
 
-// dial connects somebody to a box, if there is a process that listens on the port.
-func (w *world) dial(c user, b *box, port int) (*wire, error) {
+// dial connects somebody to a node, if there is a process that listens on the port.
+func (w *world) dial(c user, b *nodeID, port int) (*wire, error) {
 	if b.proc == nil || b.paused {
 		return nil, errRefused
 	}
 	w.wireCount++
-	x := &wire{w: w, id: w.wireCount, client: c, box: b, proc: b.proc, pipe: newPipe(c.from())}
-	d := b.proc.doors[port]
+	x := &wire{w: w, id: w.wireCount, client: c, node: b, proc: b.proc, pipe: newPipe(c.from())}
+	d := b.proc.listeners[port]
 	if d == nil {
 		return nil, errRefused
 	}
@@ -93,13 +93,13 @@ func (x *wire) arriveUp() {
 	if x.serverGone || len(x.up) == 0 {
 		return
 	}
-	if x.stalled || x.box.paused {
+	if x.stalled || x.node.paused {
 		x.w.sched.After(5*time.Millisecond, "up", x.arriveUp)
 		return
 	}
 	b := x.up[0]
 	x.up = x.up[1:]
-	x.w.trace("wire %d box %d reads %d bytes", x.id, x.box.id, len(b))
+	x.w.trace("wire %d box %d reads %d bytes", x.id, x.node.id, len(b))
 	x.pipe.deliver(b, b == nil)
 }
 
@@ -110,7 +110,7 @@ func (x *wire) collect() {
 	}
 	b, closed := x.pipe.take()
 	if len(b) > 0 && !x.clientGone {
-		x.w.trace("wire %d box %d sends %d bytes %x", x.id, x.box.id, len(b), sum(b))
+		x.w.trace("wire %d box %d sends %d bytes %x", x.id, x.node.id, len(b), sum(b))
 		x.down = append(x.down, b)
 		x.w.sched.After(x.latency(), "down", x.arriveDown)
 	}
@@ -148,7 +148,7 @@ func (x *wire) arriveDown() {
 
 // crash is the end of the server's process. Of what it had sent, a part arrives. A killed process
 // leaves a kernel that says so; after a power cut nobody says anything.
-func (x *wire) crash(told bool) {
+func (x *wire) crash(reported bool) {
 	if x.serverGone {
 		return
 	}
@@ -165,7 +165,7 @@ func (x *wire) crash(told bool) {
 	}
 	x.serverGone = true
 	x.pipe.deliver(nil, true)
-	if told {
+	if reported {
 		x.end()
 	}
 }

@@ -35,8 +35,8 @@ type world struct {
 	ids, voters, learners []uint64
 	witness               uint64   // 0 if there is none
 	brokers               []uint64 // the other nodes
-	admits                bool     // the boxes decide who votes
-	boxes                 map[uint64]*box
+	admits                bool     // the nodes decide who votes
+	nodes                 map[uint64]*nodeID
 	wires                 []*wire
 	wireCount             int
 	clients               []*client
@@ -47,9 +47,9 @@ type world struct {
 	shardStepped          bool // in this step
 	prepared              int  // of what everybody works on
 	over                  bool
-	kafka                 *kafka        // nil: the boxes have no broker
+	kafka                 *kafka        // nil: the nodes have no broker
 	mqtt                  *devices      // nil: the nodes do not serve MQTT
-	founding              *founding     // nil: the boxes know each other from the start
+	bootstrap             *bootstrap    // nil: the nodes know each other from the start
 	founded               time.Duration // since when all serve that found a cluster
 
 	churn  *churn       // nil: client state stays far below its limits
@@ -80,8 +80,8 @@ type world struct {
 }
 
 type digest struct {
-	box uint64
-	sum uint64
+	node uint64
+	sum  uint64
 }
 
 // config is what a run is asked for.
@@ -90,9 +90,9 @@ type config struct {
 	seconds int
 	// calm: no faults.
 	calm bool
-	// power: nothing happens but that boxes lose power, or are killed, and that often.
+	// power: nothing happens but that nodes lose power, or are killed, and that often.
 	power bool
-	// brokers: the boxes have the broker's wing, and Kafka's clients use it.
+	// brokers: the nodes have the broker's wing, and Kafka's clients use it.
 	brokers bool
 	// journal: the faults are mostly power cuts, aimed at the commit journal. See journal_test.go.
 	journal bool
@@ -118,12 +118,12 @@ type config struct {
 	diskTimeout time.Duration
 	// mqtt: the only clients are MQTT devices. See mqtt_test.go.
 	mqtt bool
-	// founds: the boxes know a secret and how many they are, and found a cluster.
+	// founds: the nodes know a secret and how many they are, and found a cluster.
 	founds bool
 	// began is what the clocks say at first; zero: a time before the binary's day, at which they
 	// are not believed.
 	began time.Time
-	// bug has the boxes make a mistake.
+	// bug has the nodes make a mistake.
 	bug func(*node.Adjust)
 	// amid is called once, when half of the run is over.
 	amid func(*world)
@@ -139,7 +139,7 @@ const (
 	collectEvery = 20_000
 	// settledEvery is the number of steps between two checks for the end of a run, which are costly.
 	settledEvery = 32
-	// quietMax is how long the boxes may take to serve, all of them, and to agree, once nothing
+	// quietMax is how long the nodes may take to serve, all of them, and to agree, once nothing
 	// goes wrong any more.
 	quietMax = 20 * time.Second
 	// wholeMax is the same where replicas are made anew.
@@ -161,7 +161,7 @@ func newWorld(t *testing.T, cfg config) *world {
 		w.note(line)
 	}
 	w.broken = map[string]int{}
-	w.leaders, w.digests, w.boxes = map[uint64]uint64{}, map[uint64]digest{}, map[uint64]*box{}
+	w.leaders, w.digests, w.nodes = map[uint64]uint64{}, map[uint64]digest{}, map[uint64]*nodeID{}
 	w.record = history.NewRecorder(func() time.Duration { return w.now() })
 	if cfg.trace {
 		w.lines = &strings.Builder{}
@@ -174,15 +174,15 @@ func newWorld(t *testing.T, cfg config) *world {
 	w.churn = newChurn(w)
 	w.net = &network{w: w, lanes: map[lane][][]byte{}, cuts: map[[2]uint64]cut{}, delay: 2 * time.Millisecond}
 	for _, id := range w.ids {
-		w.boxes[id] = &box{w: w, id: id, dir: fmt.Sprintf("%s/box%d.0", w.dir, id), wall: wallClock{Virtual: w.clock}, mem: vfs.NewMem()}
+		w.nodes[id] = &nodeID{w: w, id: id, dir: fmt.Sprintf("%s/box%d.0", w.dir, id), wall: wallClock{Virtual: w.clock}, mem: vfs.NewMem()}
 	}
 	if cfg.founds {
-		w.founding = newFounding(w)
+		w.bootstrap = newBootstrap(w)
 	}
 	return w
 }
 
-// shape chooses how many boxes and clients there are.
+// shape chooses how many nodes and clients there are.
 func (w *world) shape() {
 	r := w.rand()
 	voters, learners := 3, 0
@@ -215,7 +215,7 @@ func (w *world) shape() {
 	w.brokers = slices.DeleteFunc(slices.Clone(w.ids), func(id uint64) bool { return id == w.witness })
 	slices.Reverse(w.learners)
 	w.limits = smallLimits()
-	if r.IntN(3) == 0 { // a box that lags is brought a snapshot soon
+	if r.IntN(3) == 0 { // a node that lags is brought a snapshot soon
 		w.limits.ZooKeeper.SnapshotEntries, w.limits.ZooKeeper.CatchUpEntries = 40, 10
 	}
 	w.linearizable = r.IntN(4) == 0 && w.cfg.server == nil
@@ -307,7 +307,7 @@ func (w *world) step() {
 	}
 	w.reap()
 	for _, id := range w.ids {
-		w.look(w.boxes[id])
+		w.look(w.nodes[id])
 	}
 	w.shardStepped = false
 	if w.kafka != nil {
@@ -321,8 +321,8 @@ func (w *world) step() {
 // stillStepsMax is far above the steps that any burst of work takes.
 const stillStepsMax = 200_000
 
-// look checks what must hold of a box, and follows it when it ends by itself.
-func (w *world) look(b *box) {
+// look checks what must hold of a node, and follows it when it ends by itself.
+func (w *world) look(b *nodeID) {
 	if b.proc != nil && w.kafka != nil && w.shardStepped { // a node that is stopping still appends
 		w.kafka.look(b)
 	}
@@ -356,7 +356,7 @@ func (w *world) reap() {
 		if p.left != "" {
 			_ = os.RemoveAll(p.left) // memory, mostly
 		}
-		if b := p.box; b.proc == p {
+		if b := p.nodeID; b.proc == p {
 			b.end(true)
 			b.stopping = false
 			b.stopped()
@@ -365,8 +365,8 @@ func (w *world) reap() {
 	})
 }
 
-// restart opens a box that is down, after a while.
-func (w *world) restart(b *box) {
+// restart opens a node that is down, after a while.
+func (w *world) restart(b *nodeID) {
 	after := 50*time.Millisecond + time.Duration(w.rand().Int64N(int64(1500*time.Millisecond)))
 	if w.rand().IntN(3) == 0 {
 		after /= 50 // a supervisor that does not wait
@@ -381,12 +381,12 @@ func (w *world) restart(b *box) {
 	})
 }
 
-// applied is told of what every box applies: at one index all have one tree.
-func (w *world) applied(b *box, batch ensemble.Batch) {
+// applied is told of what every node applies: at one index all have one tree.
+func (w *world) applied(b *nodeID, batch ensemble.Batch) {
 	d := digest{b.id, batch.Tree.Digest()}
 	w.trace("box %d applied %d zxid %d digest %x", b.id, batch.Index, batch.Zxid, d.sum)
 	if other, ok := w.digests[batch.Index]; ok && other.sum != d.sum {
-		w.failf("at index %d box %d has digest %x and box %d %x", batch.Index, b.id, d.sum, other.box, other.sum)
+		w.failf("at index %d box %d has digest %x and box %d %x", batch.Index, b.id, d.sum, other.node, other.sum)
 	}
 	w.digests[batch.Index] = d
 }
@@ -409,12 +409,12 @@ func (w *world) run() {
 		w.single.beginAlone()
 	} else {
 		for _, id := range w.ids {
-			w.boxes[id].open()
+			w.nodes[id].open()
 		}
 	}
 	synctest.Wait()
 	limit := quietMax
-	if w.founding != nil {
+	if w.bootstrap != nil {
 		w.losePower()
 		limit = powerSpan + foundedMax
 	}
@@ -453,7 +453,7 @@ func (w *world) run() {
 	w.end()
 }
 
-// populate brings in who uses the boxes; the result tells whether what they work on is there.
+// populate brings in who uses the nodes; the result tells whether what they work on is there.
 func (w *world) populate() (ready func() bool) {
 	if w.cfg.mqtt {
 		w.mqtt = startDevices(w)
@@ -495,9 +495,9 @@ func (w *world) settle() {
 				return false
 			}
 		}
-		index, _ := w.boxes[w.ids[0]].appliedIndex()
+		index, _ := w.nodes[w.ids[0]].appliedIndex()
 		for _, id := range w.ids {
-			b := w.boxes[id]
+			b := w.nodes[id]
 			if i, serves := b.appliedIndex(); !serves || i != index || b.proc.restartDue {
 				return false
 			}
@@ -513,7 +513,7 @@ func (w *world) settle() {
 	}
 }
 
-func (b *box) appliedIndex() (uint64, bool) {
+func (b *nodeID) appliedIndex() (uint64, bool) {
 	if b.proc == nil {
 		return 0, false
 	}
@@ -524,7 +524,7 @@ func (b *box) appliedIndex() (uint64, bool) {
 func (w *world) describe() string {
 	var parts []string
 	for _, id := range w.ids {
-		b := w.boxes[id]
+		b := w.nodes[id]
 		if b.proc == nil {
 			parts = append(parts, fmt.Sprintf("box %d is down", id))
 			continue
@@ -534,7 +534,7 @@ func (w *world) describe() string {
 			s.Applied, s.Serving, b.paused, s.Voters, s.Learners))
 	}
 	for _, c := range w.clients {
-		parts = append(parts, fmt.Sprintf("client %d ready %v box %d pending %d audited %d", c.id, c.ready, c.lastBox, len(c.pending), c.work.audited))
+		parts = append(parts, fmt.Sprintf("client %d ready %v box %d pending %d audited %d", c.id, c.ready, c.lastNode, len(c.pending), c.work.audited))
 	}
 	if w.kafka != nil {
 		parts = append(parts, w.kafka.describe())
@@ -560,8 +560,8 @@ func (w *world) end() {
 		}
 	}
 	for _, id := range w.ids {
-		b := w.boxes[id]
-		b.endForming(true)
+		b := w.nodes[id]
+		b.endBootstrap(true)
 		if b.proc != nil {
 			b.end(true).close()
 			w.sched.Pass()
@@ -575,12 +575,12 @@ func (w *world) end() {
 	}
 }
 
-// judgeTrees compares every box's tree with what was acknowledged.
+// judgeTrees compares every node's tree with what was acknowledged.
 func (w *world) judgeTrees() {
 	h := w.record.History()
 	for _, id := range w.ids {
 		tree := map[string]history.Node{}
-		err := w.boxes[id].tree(func(path string, data []byte, stat jute.Stat) {
+		err := w.nodes[id].tree(func(path string, data []byte, stat jute.Stat) {
 			tree[path] = history.Node{Value: string(data), Version: stat.Version, Czxid: stat.Czxid, Mzxid: stat.Mzxid}
 		})
 		if err != nil {
@@ -598,7 +598,7 @@ func (w *world) judge() {
 	if w.failure != "" {
 		return
 	}
-	for _, v := range history.Check(w.record.History(), history.Options{ExpirySlack: w.expirySlack(), Patience: 60 * time.Second}) {
+	for _, v := range history.Check(w.record.History(), history.Options{ExpirySlack: w.expirySlack(), Timeout: 60 * time.Second}) {
 		w.broken[v.Rule]++
 		w.failf("%v", v)
 	}

@@ -8,7 +8,7 @@ import (
 	"cairn/engine/ensemble/raftlog/powercut"
 )
 
-// All boxes are without power for a year, with clocks that go on and are believed. Then they serve
+// All nodes are without power for a year, with clocks that go on and are believed. Then they serve
 // again. What the clients had written is older than retention.ms and goes; what they write now
 // stays.
 func TestAYearWithoutPower(t *testing.T) {
@@ -17,7 +17,7 @@ func TestAYearWithoutPower(t *testing.T) {
 		old := map[partitionName]int64{} // where each log ended
 		year := func(w *world) {
 			for _, id := range w.ids {
-				w.boxes[id].proc.Replicas(func(r *replica.Replica) {
+				w.nodes[id].proc.Replicas(func(r *replica.Replica) {
 					p := nameOf(r)
 					old[p] = max(old[p], r.View().End)
 				})
@@ -28,8 +28,8 @@ func TestAYearWithoutPower(t *testing.T) {
 				}
 			}
 			for _, id := range w.ids {
-				w.boxes[id].crash(powercut.Tail{}, powercut.Damage{}, false)
-				w.restart(w.boxes[id])
+				w.nodes[id].crash(powercut.Tail{}, powercut.Damage{}, false)
+				w.restart(w.nodes[id])
 			}
 			w.clock.JumpWall(365 * 24 * time.Hour)
 		}

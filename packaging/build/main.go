@@ -157,8 +157,8 @@ func host() arch {
 	return arches[max(i, 0)]
 }
 
-// ask runs the binary that was built for this machine and returns its output.
-func (r *release) ask(args ...string) (string, error) {
+// query runs the binary that was built for this machine and returns its output.
+func (r *release) query(args ...string) (string, error) {
 	c := exec.Command(r.binary(host()), args...)
 	out, err := c.Output()
 	if err != nil {

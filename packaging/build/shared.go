@@ -24,7 +24,7 @@ func (r *release) buildShared() error {
 	if err := r.build(r.binary(host()), host()); err != nil {
 		return err
 	}
-	text, err := r.ask("version", "--json")
+	text, err := r.query("version", "--json")
 	if err != nil {
 		return err
 	}
@@ -36,7 +36,7 @@ func (r *release) buildShared() error {
 	}
 	r.format = fmt.Sprint(v.Format)
 	for _, shell := range []string{"bash", "zsh", "fish"} {
-		script, err := r.ask("completion", shell)
+		script, err := r.query("completion", shell)
 		if err != nil {
 			return err
 		}

@@ -24,7 +24,7 @@ func (m *machine) addressing() status.Network {
 		mac, _ := net.ParseMAC(l.MAC) // without a MAC address, only the name selects
 		c := configured.Of(l.Name, mac)
 		out.Interfaces = append(out.Interfaces, status.Interface{
-			Name: l.Name, MAC: l.MAC, DHCP: c.AsksDHCP(), Addresses: c.Addresses, Gateways: c.Gateways, NameServers: c.NameServers,
+			Name: l.Name, MAC: l.MAC, DHCP: c.UsesDHCP(), Addresses: c.Addresses, Gateways: c.Gateways, NameServers: c.NameServers,
 			CurrentAddresses: stringsOf(l.Addresses), CurrentGateways: stringsOf(l.Gateways), CurrentNameServers: stringsOf(state.NameServers),
 		})
 	}

@@ -18,7 +18,7 @@ func (m *machine) makeAdmin() error {
 		return err
 	}
 	if !found {
-		err := m.node.ask("/users/create", map[string]any{
+		err := m.node.request("/users/create", map[string]any{
 			"name": admin.Name, "password": admin.Password, "password_hash": admin.PasswordHash, "role": "admin", "zookeeper": true,
 		}, nil)
 		if err != nil {
@@ -45,7 +45,7 @@ type user struct {
 
 func (l *local) hasAdmin() (bool, error) {
 	var users []user
-	err := l.ask("/users", struct{}{}, &users)
+	err := l.request("/users", struct{}{}, &users)
 	return slices.ContainsFunc(users, func(u user) bool { return u.Role == "admin" }), err
 }
 

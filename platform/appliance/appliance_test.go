@@ -18,10 +18,10 @@ import (
 func TestAlive(t *testing.T) {
 	minute := time.Minute
 	for _, c := range []struct {
-		name  string
-		heard map[time.Duration]string
-		at    time.Duration
-		alive bool
+		name     string
+		received map[time.Duration]string
+		at       time.Duration
+		alive    bool
 	}{
 		{"opens large data", nil, 60 * minute, true},
 		{"waits for the others of its cluster", map[time.Duration]string{1: "STATUS=waiting for 2 machines"}, 24 * 60 * minute, true},
@@ -32,13 +32,13 @@ func TestAlive(t *testing.T) {
 	} {
 		var s service
 		for _, when := range slices.Sorted(func(yield func(time.Duration) bool) {
-			for when := range c.heard {
+			for when := range c.received {
 				if !yield(when) {
 					return
 				}
 			}
 		}) {
-			s.handle(c.heard[when], when)
+			s.handle(c.received[when], when)
 		}
 		if s.alive(c.at) != c.alive {
 			t.Errorf("a node that %s: alive is %v after %v", c.name, !c.alive, c.at)

@@ -35,7 +35,7 @@ func (m *machine) serveBrowsers(s settings.Settings) {
 // awaitsAdmin waits until the node serves, and reports whether its cluster has no admin.
 func (m *machine) awaitsAdmin() bool {
 	for ; m.ending.ctx.Err() == nil; m.ending.wait(time.Second) {
-		if m.node.ask("/readyz", nil, nil) != nil {
+		if m.node.request("/readyz", nil, nil) != nil {
 			continue
 		}
 		if found, err := m.node.hasAdmin(); err == nil {

@@ -79,9 +79,9 @@ type nodeClock struct {
 }
 
 // peerClocks asks the other nodes for their clocks, over the cluster's own connections.
-func (m *machine) peerClocks() []timekeeping.Answer {
+func (m *machine) peerClocks() []timekeeping.Sample {
 	var nodes []nodeClock
-	if m.node.ask("/cluster/nodes", nil, &nodes) != nil {
+	if m.node.request("/cluster/nodes", nil, &nodes) != nil {
 		return nil // the node is not serving yet
 	}
 	return synchronisedPeers(nodes)
@@ -90,13 +90,13 @@ func (m *machine) peerClocks() []timekeeping.Answer {
 // synchronisedPeers returns the clock offsets to the other nodes whose clocks are synchronised. The
 // first element of nodes is this node. The result is nil if this node's own clock counts as
 // synchronised, for example because the settings declare that clock trusted.
-func synchronisedPeers(nodes []nodeClock) (peers []timekeeping.Answer) {
+func synchronisedPeers(nodes []nodeClock) (peers []timekeeping.Sample) {
 	if len(nodes) == 0 || nodes[0].Synchronised {
 		return nil
 	}
 	for _, n := range nodes[1:] {
 		if n.Synchronised {
-			peers = append(peers, timekeeping.Answer{
+			peers = append(peers, timekeeping.Sample{
 				Server: fmt.Sprintf("node %d", n.Server), Offset: time.Duration(n.AheadMs) * time.Millisecond, Error: peerError,
 			})
 		}

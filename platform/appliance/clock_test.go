@@ -10,7 +10,7 @@ import (
 
 func TestOnlySynchronisedPeersGiveTheTime(t *testing.T) {
 	nodes := []nodeClock{{Server: 1}, {Server: 2, AheadMs: 9000}, {Server: 3, Synchronised: true, AheadMs: -5000}}
-	want := []timekeeping.Answer{{Server: "node 3", Offset: -5 * time.Second, Error: peerError}}
+	want := []timekeeping.Sample{{Server: "node 3", Offset: -5 * time.Second, Error: peerError}}
 	if got := synchronisedPeers(nodes); !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}

@@ -17,9 +17,9 @@ func TestDriverReport(t *testing.T) {
 	index := &kmodule.Index{Modules: []kmodule.Module{{Name: "r8169", Aliases: []string{"pci:v000010EC*"}}}}
 	r := driverReport{index: index, log: slog.New(slog.NewTextHandler(&log, nil)), logged: map[string]bool{}}
 	unbound := []drivers.Device{
-		{Kind: "device", ID: "0fe6:9700", Place: "USB 1-1", Modalias: "usb:v0FE6"},
-		{Kind: "Ethernet controller", ID: "10ec:8168", Place: "PCI 1", Modalias: "pci:v000010ECd00008168"},
-		{Kind: drivers.Wireless, ID: "8086:54f0", Place: "PCI 2"},
+		{Kind: "device", ID: "0fe6:9700", Location: "USB 1-1", Modalias: "usb:v0FE6"},
+		{Kind: "Ethernet controller", ID: "10ec:8168", Location: "PCI 1", Modalias: "pci:v000010ECd00008168"},
+		{Kind: drivers.Wireless, ID: "8086:54f0", Location: "PCI 2"},
 	}
 	want := []string{
 		"the image has no driver for the device 0fe6:9700 at USB 1-1",

@@ -23,7 +23,7 @@ func (v *versions) noteFallback(boot slot.Partition, loader slot.Loader, booted 
 	if err != nil {
 		return // openVersions has logged that the boot partition is unreadable
 	}
-	if standing := loader.Standings(files); standing[booted] != slot.Proven && standing[booted.Other()] == slot.Proven {
+	if states := loader.States(files); states[booted] != slot.Proven && states[booted.Other()] == slot.Proven {
 		v.kept = make(chan struct{})
 		v.log.Warn("the next boot will use the other A/B slot, so this node uses no commit journal and cannot accept a new security policy; " +
 			"reboot the machine, or install an update")

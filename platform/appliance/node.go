@@ -74,9 +74,9 @@ func newLocal() *local {
 	return &local{http.Client{Transport: &http.Transport{DialContext: dial}}}
 }
 
-// ask calls an HTTP endpoint of the node. It POSTs the request argument as JSON, or sends a GET if
+// request calls an HTTP endpoint of the node. It POSTs the request argument as JSON, or sends a GET if
 // that argument is nil. If the response argument is not nil, the JSON reply is decoded into it.
-func (l *local) ask(path string, request, response any) error {
+func (l *local) request(path string, request, response any) error {
 	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
 	defer cancel()
 	if request == nil {
@@ -108,19 +108,19 @@ func (l *local) call(ctx context.Context, method, path string, request, response
 		return err
 	}
 	defer func() { _ = got.Body.Close() }() // a close error does not matter after reading
-	said, err := io.ReadAll(io.LimitReader(got.Body, 1<<20))
+	content, err := io.ReadAll(io.LimitReader(got.Body, 1<<20))
 	if err == nil && got.StatusCode >= http.StatusMultipleChoices {
 		var failure struct {
 			Error   string `json:"error"`
 			Message string `json:"message"`
 		}
-		_ = json.Unmarshal(said, &failure) // some routes respond with text
-		err = errors.New(cmp.Or(failure.Error, failure.Message, got.Status+": "+string(bytes.TrimSpace(said))))
+		_ = json.Unmarshal(content, &failure) // some routes respond with text
+		err = errors.New(cmp.Or(failure.Error, failure.Message, got.Status+": "+string(bytes.TrimSpace(content))))
 	}
 	if err != nil || response == nil {
 		return err
 	}
-	return json.Unmarshal(said, response)
+	return json.Unmarshal(content, response)
 }
 
 // health collects the state of the data partition, the network and the node.
@@ -134,7 +134,7 @@ func (m *machine) health() slot.Health {
 			}
 		}
 	}
-	h.Joined = m.node.ask("/readyz", nil, nil) == nil
+	h.Joined = m.node.request("/readyz", nil, nil) == nil
 	var cluster struct {
 		Server  uint64 `json:"server"`
 		Members []struct {
@@ -142,7 +142,7 @@ func (m *machine) health() slot.Health {
 			Alive  bool   `json:"alive"`
 		} `json:"members"`
 	}
-	if m.node.ask("/cluster", nil, &cluster) == nil {
+	if m.node.request("/cluster", nil, &cluster) == nil {
 		for _, other := range cluster.Members {
 			if other.Alive && other.Server != cluster.Server {
 				h.Network |= slot.Peer

@@ -32,7 +32,7 @@ func TestPages(t *testing.T) {
 	for _, p := range m.pages() {
 		pages.Handle(p.Path, p.Handler)
 	}
-	ask := func(method, path, kind, body string) *httptest.ResponseRecorder {
+	request := func(method, path, kind, body string) *httptest.ResponseRecorder {
 		r := httptest.NewRequestWithContext(t.Context(), method, path, strings.NewReader(body))
 		r.Header.Set("Content-Type", kind)
 		w := httptest.NewRecorder()
@@ -44,7 +44,7 @@ func TestPages(t *testing.T) {
 	m.versions.failed.Store(&status.Failure{Version: "v3", Why: "no network"})
 	m.network.Store(&network.State{})
 	var s status.Status
-	if err := json.Unmarshal(ask(http.MethodGet, status.Machine, "", "").Body.Bytes(), &s); err != nil {
+	if err := json.Unmarshal(request(http.MethodGet, status.Machine, "", "").Body.Bytes(), &s); err != nil {
 		t.Fatal(err)
 	}
 	if s.Version != "v2" || s.Board != "pi" || s.Slot != "b" || s.Kept || s.Trial == "" || s.Failure.Why != "no network" || !strings.Contains(s.Network, "no wired") || s.Up <= 0 {
@@ -55,17 +55,17 @@ func TestPages(t *testing.T) {
 		if p.Path == status.Machine || p.Path == status.Log || p.Path == status.Licences {
 			continue
 		}
-		if w := ask(http.MethodPost, p.Path, "application/x-www-form-urlencoded", "x=1"); w.Code != http.StatusMethodNotAllowed {
+		if w := request(http.MethodPost, p.Path, "application/x-www-form-urlencoded", "x=1"); w.Code != http.StatusMethodNotAllowed {
 			t.Errorf("%s takes what a web page sends: %d %s", p.Path, w.Code, w.Body)
 		}
 	}
-	if w := ask(http.MethodPost, status.Update, status.UpdateType, "no update"); w.Code != http.StatusConflict || !strings.Contains(w.Body.String(), "cannot be updated") {
+	if w := request(http.MethodPost, status.Update, status.UpdateType, "no update"); w.Code != http.StatusConflict || !strings.Contains(w.Body.String(), "cannot be updated") {
 		t.Errorf("%d %s", w.Code, w.Body)
 	}
-	if w := ask(http.MethodPost, status.Reset, "application/json", "{}"); w.Code != http.StatusConflict {
+	if w := request(http.MethodPost, status.Reset, "application/json", "{}"); w.Code != http.StatusConflict {
 		t.Errorf("%d %s", w.Code, w.Body)
 	}
-	if w := ask(http.MethodPost, status.Settings, status.SettingsType, "wrong"); w.Code != http.StatusConflict || !strings.Contains(w.Body.String(), "line 1") {
+	if w := request(http.MethodPost, status.Settings, status.SettingsType, "wrong"); w.Code != http.StatusConflict || !strings.Contains(w.Body.String(), "line 1") {
 		t.Errorf("%d %s", w.Code, w.Body)
 	}
 	if how := m.ending.get(); how != restartAfterExit {

@@ -107,14 +107,14 @@ func (d *disk) repartition(t gpt.Table) error {
 	}
 	d.table = t
 	for i, p := range t.Partitions {
-		tell := func(operation int32) error { return changePartition(f, operation, p, i+1) }
+		change := func(operation int32) error { return changePartition(f, operation, p, i+1) }
 		switch {
 		case i >= len(old.Partitions):
-			err = tell(unix.BLKPG_ADD_PARTITION)
+			err = change(unix.BLKPG_ADD_PARTITION)
 		case p.First != old.Partitions[i].First:
-			err = errors.Join(tell(unix.BLKPG_DEL_PARTITION), tell(unix.BLKPG_ADD_PARTITION))
+			err = errors.Join(change(unix.BLKPG_DEL_PARTITION), change(unix.BLKPG_ADD_PARTITION))
 		case p.Last != old.Partitions[i].Last:
-			err = tell(unix.BLKPG_RESIZE_PARTITION)
+			err = change(unix.BLKPG_RESIZE_PARTITION)
 		}
 		if err != nil {
 			return fmt.Errorf("tell the kernel the new size of %s: %w", d.device(i+1), err)

@@ -82,7 +82,7 @@ func (m *machine) restartIfLogDirFailed(up time.Duration) {
 	var nodes []struct { // the first is this node
 		Failed bool `json:"log_dir_failed"`
 	}
-	if up < brokenPause || m.node.ask("/cluster/nodes", nil, &nodes) != nil || len(nodes) == 0 || !nodes[0].Failed {
+	if up < brokenPause || m.node.request("/cluster/nodes", nil, &nodes) != nil || len(nodes) == 0 || !nodes[0].Failed {
 		return
 	}
 	m.log.Error("the node's log directory has failed: restarting the machine")

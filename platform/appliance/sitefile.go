@@ -10,9 +10,9 @@ import (
 )
 
 const (
-	// sitePatience is how long a site file may fail before that is reported. Even a refusal can be
+	// siteTimeout is how long a site file may fail before that is reported. Even a refusal can be
 	// temporary, as when a topic needs three replicas and the third node is still starting.
-	sitePatience = 2 * time.Minute
+	siteTimeout = 2 * time.Minute
 	// sitePauseMax is the longest time between two attempts.
 	sitePauseMax = time.Hour
 	// siteFileDir holds an imported site file, on the data partition.
@@ -57,7 +57,7 @@ func (m *machine) applySiteFile() {
 			return
 		}
 		m.log.Warn("cannot apply the site file yet", "error", err)
-		if !reported && time.Since(began) > sitePatience && m.ending.ctx.Err() == nil {
+		if !reported && time.Since(began) > siteTimeout && m.ending.ctx.Err() == nil {
 			reported = true
 			m.report("cannot apply the site file: " + err.Error())
 		}

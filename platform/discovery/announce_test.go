@@ -116,11 +116,11 @@ func (l lines) await(t *testing.T, what string) {
 
 func announceHere(t *testing.T, services ...Service) lines {
 	t.Helper()
-	said := make(lines, 100)
-	a := new(Network).Announce("cairn-ab12", slog.New(slog.NewTextHandler(said, nil)))
+	reported := make(lines, 100)
+	a := new(Network).Announce("cairn-ab12", slog.New(slog.NewTextHandler(reported, nil)))
 	t.Cleanup(func() { _ = a.Close() })
 	a.Set(services)
-	return said
+	return reported
 }
 
 const announcing, leaving = "announcing this node", "another program uses UDP port 5353"
@@ -137,12 +137,12 @@ func TestAnnouncedServicesAreFound(t *testing.T) {
 	loopback.IP(t, "addr add 192.0.2.1/24 dev lan")
 	other.run(func() { loopback.IP(t, "addr add 192.0.2.2/24 dev lan") })
 	text := map[string]string{"cluster": `a\b=c`, "empty": "", "long": strings.Repeat("x", 300)}
-	said := announceHere(t,
+	reported := announceHere(t,
 		Service{Kind: "_cairn._tcp", Instance: `Küche 1.2 "a\b"`, Port: 9601, Text: text},
 		Service{Kind: "_kafka._tcp", Instance: "kitchen", Port: 9092, Addresses: []netip.Addr{netip.MustParseAddr("192.0.2.77")}},
 		Service{Kind: "_cairn._tcp", Port: 1})
-	said.await(t, "cannot announce a service")
-	said.await(t, announcing)
+	reported.await(t, "cannot announce a service")
+	reported.await(t, announcing)
 	other.find("_cairn._tcp", func(s Service) bool {
 		if s.Instance != `Küche 1.2 "a\b"` || s.Port != 9601 || s.Kind != "_cairn._tcp" {
 			t.Errorf("found %+v", s)
@@ -167,7 +167,7 @@ func TestInterfacesComeAndGo(t *testing.T) {
 	if !loopback.InNamespace(t) {
 		return
 	}
-	said := announceHere(t, Service{Kind: "_cairn._tcp", Instance: "one", Port: 9601})
+	reported := announceHere(t, Service{Kind: "_cairn._tcp", Instance: "one", Port: 9601})
 	other := newMachine(t)
 	other.connect("four")
 	if err := os.WriteFile("/proc/sys/net/ipv6/conf/four/disable_ipv6", []byte("1"), 0); err != nil {
@@ -176,7 +176,7 @@ func TestInterfacesComeAndGo(t *testing.T) {
 	other.run(func() { loopback.IP(t, "addr add 192.0.2.2/24 dev four") })
 	loopback.IP(t, "addr add 192.0.2.1/24 dev four")
 	loopback.IP(t, "link set four up")
-	said.await(t, announcing)
+	reported.await(t, announcing)
 	other.find("_cairn._tcp", func(s Service) bool { return texts(s.Addresses[:1]) == "192.0.2.1" })
 	loopback.IP(t, "link del four")
 	other.connect("six")
@@ -204,15 +204,15 @@ func TestNothingIsAnsweredBesideAnotherProgram(t *testing.T) {
 		return func() { _ = syscall.Close(fd) }
 	}
 	first := bind(syscall.AF_INET, &syscall.SockaddrInet4{Port: port})
-	said := announceHere(t, Service{Kind: "_cairn._tcp", Instance: "one", Port: 9601})
-	said.await(t, leaving)
+	reported := announceHere(t, Service{Kind: "_cairn._tcp", Instance: "one", Port: 9601})
+	reported.await(t, leaving)
 	first()
-	said.await(t, announcing)
+	reported.await(t, announcing)
 	defer bind(syscall.AF_INET, &syscall.SockaddrInet4{Port: port, Addr: [4]byte(group4.To4())})() // gets no unicast packets: it is in nobody's way
 	later := bind(syscall.AF_INET6, &syscall.SockaddrInet6{Port: port})
-	said.await(t, leaving)
+	reported.await(t, leaving)
 	later()
-	said.await(t, announcing)
+	reported.await(t, announcing)
 }
 
 // However many interfaces there are, a question is answered once, and only if it came by multicast:
@@ -256,7 +256,7 @@ func TestAQuestionIsAnsweredOnce(t *testing.T) {
 				family.multicast.Zone = strconv.Itoa(i.Index)
 			}
 		})
-		ask := func(kind string, to *net.UDPAddr) {
+		request := func(kind string, to *net.UDPAddr) {
 			b, err := new(dns.Msg).SetQuestion(domain(kind), dns.TypePTR).Pack()
 			if err == nil {
 				_, err = c.WriteToUDP(b, to)
@@ -266,8 +266,8 @@ func TestAQuestionIsAnsweredOnce(t *testing.T) {
 			}
 		}
 		b := make([]byte, packetBytesMax)
-		answer := func(patience time.Duration) (string, error) {
-			_ = c.SetReadDeadline(time.Now().Add(patience))
+		respond := func(timeout time.Duration) (string, error) {
+			_ = c.SetReadDeadline(time.Now().Add(timeout))
 			n, err := c.Read(b)
 			if err != nil {
 				return "", err
@@ -280,19 +280,19 @@ func TestAQuestionIsAnsweredOnce(t *testing.T) {
 		}
 		const early = "_zookeeper._tcp"
 		for range 100 { // the kernel drops packets until it has noticed that a link is up
-			ask(early, family.multicast)
-			if _, err := answer(200 * time.Millisecond); err == nil {
+			request(early, family.multicast)
+			if _, err := respond(200 * time.Millisecond); err == nil {
 				break
 			}
 		}
 		for _, to := range family.unicast {
-			ask("_cairn._tcp", net.UDPAddrFromAddrPort(netip.MustParseAddrPort(to)))
+			request("_cairn._tcp", net.UDPAddrFromAddrPort(netip.MustParseAddrPort(to)))
 		}
-		ask("_cairn._tcp", family.multicast)
-		ask("_kafka._tcp", family.multicast)
+		request("_cairn._tcp", family.multicast)
+		request("_kafka._tcp", family.multicast)
 		var got []string
 		for !slices.Contains(got, domain("_kafka._tcp")) {
-			name, err := answer(20 * time.Second)
+			name, err := respond(20 * time.Second)
 			if err != nil {
 				t.Fatalf("%s: %v after answers about %v", family.network, err, got)
 			}

@@ -42,7 +42,7 @@ func (n *Network) Browse(ctx context.Context, kind string, found func(Service)) 
 	}
 	b := &browser{kind: kind, found: found, known: map[string]*foundService{}}
 	timer := time.AfterFunc(betterAddressWait, b.giveAll)
-	ask(ctx, all, domain(kind), []uint16{dns.TypePTR}, b.take)
+	sendQuery(ctx, all, domain(kind), []uint16{dns.TypePTR}, b.take)
 	timer.Stop()
 	b.end()
 	return nil

@@ -17,7 +17,7 @@ import (
 )
 
 // neighbour answers on an interface as a machine with Avahi does.
-func neighbour(t *testing.T, network, group, on string, answer func(*dns.Msg) []*dns.Msg) {
+func neighbour(t *testing.T, network, group, on string, respond func(*dns.Msg) []*dns.Msg) {
 	t.Helper()
 	i, err := net.InterfaceByName(on)
 	if err != nil {
@@ -27,7 +27,7 @@ func neighbour(t *testing.T, network, group, on string, answer func(*dns.Msg) []
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &stubResponder{conn: c, answer: answer}
+	r := &stubResponder{conn: c, respond: respond}
 	done := make(chan struct{})
 	go func() { defer close(done); r.serve() }()
 	t.Cleanup(func() { _ = c.Close(); <-done })
@@ -62,8 +62,8 @@ func TestListenWaitsForItsAddress(t *testing.T) {
 	if !loopback.InNamespace(t) {
 		return
 	}
-	said := make(chan string, 10)
-	n := &Network{Waiting: func(what string) { said <- what }, system: func(ctx context.Context, host string) ([]netip.Addr, error) {
+	reported := make(chan string, 10)
+	n := &Network{Waiting: func(what string) { reported <- what }, system: func(ctx context.Context, host string) ([]netip.Addr, error) {
 		if host == "node-1.lan" {
 			return []netip.Addr{netip.MustParseAddr("192.0.2.1")}, nil
 		}
@@ -79,7 +79,7 @@ func TestListenWaitsForItsAddress(t *testing.T) {
 			}
 			done <- err
 		}()
-		if what := <-said; !strings.Contains(what, host) || !strings.Contains(what, "this machine has 127.0.0.1") {
+		if what := <-reported; !strings.Contains(what, host) || !strings.Contains(what, "this machine has 127.0.0.1") {
 			t.Errorf("%s: waits for %q", address, what)
 		}
 		if strings.HasPrefix(address, "[") {
@@ -87,7 +87,7 @@ func TestListenWaitsForItsAddress(t *testing.T) {
 		} else {
 			loopback.IP(t, "addr add 192.0.2.1/32 dev lo")
 		}
-		if what := <-said; what != "" {
+		if what := <-reported; what != "" {
 			t.Errorf("%s: still waits for %q", address, what)
 		}
 		if err := <-done; err != nil {
@@ -101,15 +101,15 @@ func TestListenWaitsForItsAddress(t *testing.T) {
 func TestWaitingIsSaidOnce(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithCancel(t.Context())
-	looks, said := 0, 0
-	n := &Network{Waiting: func(string) { said++ }, system: func(context.Context, string) ([]netip.Addr, error) {
+	looks, reported := 0, 0
+	n := &Network{Waiting: func(string) { reported++ }, system: func(context.Context, string) ([]netip.Addr, error) {
 		if looks++; looks == 4 {
 			cancel()
 		}
 		return nil, fmt.Errorf("read udp 127.0.0.1:%d->127.0.0.1:53: connection refused", 40000+looks)
 	}}
-	if _, err := n.Listen(ctx, "tcp", "node-1.lan:9601"); !errors.Is(err, context.Canceled) || said != 1 {
-		t.Errorf("said %d times in %d looks: %v", said, looks, err)
+	if _, err := n.Listen(ctx, "tcp", "node-1.lan:9601"); !errors.Is(err, context.Canceled) || reported != 1 {
+		t.Errorf("said %d times in %d looks: %v", reported, looks, err)
 	}
 }
 

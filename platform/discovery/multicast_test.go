@@ -50,7 +50,7 @@ func TestPort5353IsEnough(t *testing.T) {
 			n, from, err := l.conn.ReadFromUDPAddrPort(b)
 			if err != nil {
 				sender{links: []*link{l}, name: testHost, types: []uint16{dns.TypeMX}}.send()
-			} else if m := l.answer(b[:n], from); m != nil {
+			} else if m := l.parseResponse(b[:n], from); m != nil {
 				found = len(m.Answer) == 1 && m.Answer[0].Header().Rrtype == dns.TypeNSEC
 			}
 		}

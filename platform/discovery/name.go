@@ -40,7 +40,7 @@ func multicast(ctx context.Context, links func() ([]*link, error), host string) 
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var found []netip.Addr
-	ask(ctx, all, name, []uint16{dns.TypeA, dns.TypeAAAA}, func(by *link, _ netip.Addr, m *dns.Msg) bool {
+	sendQuery(ctx, all, name, []uint16{dns.TypeA, dns.TypeAAAA}, func(by *link, _ netip.Addr, m *dns.Msg) bool {
 		for _, a := range addresses(m, name, by.zone) {
 			if len(found) == 0 {
 				time.AfterFunc(gatherTime, cancel)

@@ -76,7 +76,7 @@ func (n *Network) Lookup(ctx context.Context, host string) ([]netip.Addr, error)
 		return []netip.Addr{a}, nil
 	}
 	if !isLocal(host) {
-		return n.ask(ctx, host)
+		return n.resolve(ctx, host)
 	}
 	known, s := n.known(host)
 	if len(known) > 0 {
@@ -93,8 +93,8 @@ func (n *Network) Lookup(ctx context.Context, host string) ([]netip.Addr, error)
 	}
 }
 
-// ask resolves host with the system resolver.
-func (n *Network) ask(ctx context.Context, host string) ([]netip.Addr, error) {
+// resolve resolves host with the system resolver.
+func (n *Network) resolve(ctx context.Context, host string) ([]netip.Addr, error) {
 	if n.system != nil {
 		return n.system(ctx, host)
 	}
@@ -188,35 +188,35 @@ func (n *Network) find(host string) ([]netip.Addr, error) {
 		addresses []netip.Addr
 		err       error
 	}
-	answers := make(chan found, 2)
+	responses := make(chan found, 2)
 	go func() {
-		a, err := n.ask(ctx, host)
-		answers <- found{a, err}
+		a, err := n.resolve(ctx, host)
+		responses <- found{a, err}
 	}()
-	ask := func() {
+	query := func() {
 		links := n.links
 		if links == nil {
 			links = openLinks
 		}
 		a, err := multicast(ctx, links, host)
-		answers <- found{a, err}
+		responses <- found{a, err}
 	}
 	timer := time.NewTimer(headStart)
 	defer timer.Stop()
 	var errs []error
-	asked := false
+	requested := false
 	for len(errs) < 2 {
 		select {
-		case f := <-answers:
+		case f := <-responses:
 			if f.err == nil && len(f.addresses) > 0 {
 				return f.addresses[:min(len(f.addresses), addressesMax)], nil
 			}
 			errs = append(errs, cmp.Or(f.err, errNoAddress))
 		case <-timer.C:
 		}
-		if !asked {
-			asked = true
-			go ask()
+		if !requested {
+			requested = true
+			go query()
 		}
 	}
 	if own := ownName(host); len(own) > 0 {

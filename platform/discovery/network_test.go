@@ -16,19 +16,19 @@ import (
 
 // stubResponder answers on loopback as a neighbour does on the link.
 type stubResponder struct {
-	conn  *net.UDPConn
-	asked atomic.Int32
-	// answer makes the packets for a question.
-	answer func(q *dns.Msg) []*dns.Msg
+	conn      *net.UDPConn
+	requested atomic.Int32
+	// respond makes the packets for a question.
+	respond func(q *dns.Msg) []*dns.Msg
 }
 
-func respond(t *testing.T, answer func(q *dns.Msg) []*dns.Msg) *stubResponder {
+func respond(t *testing.T, reply func(q *dns.Msg) []*dns.Msg) *stubResponder {
 	t.Helper()
 	c, err := net.ListenUDP("udp4", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1)})
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &stubResponder{conn: c, answer: answer}
+	r := &stubResponder{conn: c, respond: reply}
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
@@ -49,8 +49,8 @@ func (r *stubResponder) serve() {
 		if q.Unpack(b[:n]) != nil {
 			continue
 		}
-		r.asked.Add(1)
-		for _, m := range r.answer(q) {
+		r.requested.Add(1)
+		for _, m := range r.respond(q) {
 			out, err := m.Pack()
 			if err == nil {
 				_, _ = r.conn.WriteToUDP(out, from)
@@ -116,12 +116,12 @@ func TestNeighboursAreAskedForLocalNames(t *testing.T) {
 	if got := lookup(t, n, "Pi-1.local"); got != want {
 		t.Errorf("found %q, want %q", got, want)
 	}
-	asked := r.asked.Load()
-	if got := lookup(t, n, "pi-1.LOCAL."); got != want || r.asked.Load() != asked {
-		t.Errorf("a name in another spelling: %q, asked %d times more", got, r.asked.Load()-asked)
+	requested := r.requested.Load()
+	if got := lookup(t, n, "pi-1.LOCAL."); got != want || r.requested.Load() != requested {
+		t.Errorf("a name in another spelling: %q, asked %d times more", got, r.requested.Load()-requested)
 	}
 	for _, host := range []string{"pi-1.lan", "local", "pi-1.local.lan"} {
-		if found, err := n.Lookup(t.Context(), host); err == nil || r.asked.Load() != asked {
+		if found, err := n.Lookup(t.Context(), host); err == nil || r.requested.Load() != requested {
 			t.Errorf("%s was asked of the neighbours: %v %v", host, found, err)
 		}
 	}
@@ -133,8 +133,8 @@ func TestTheSystemsAnswerCounts(t *testing.T) {
 	n := &Network{links: r.links, system: func(context.Context, string) ([]netip.Addr, error) {
 		return []netip.Addr{netip.MustParseAddr("192.0.2.1")}, nil
 	}}
-	if got := lookup(t, n, "kafka.corp.local"); got != "192.0.2.1" || r.asked.Load() != 0 {
-		t.Errorf("%q, and the neighbours were asked %d times", got, r.asked.Load())
+	if got := lookup(t, n, "kafka.corp.local"); got != "192.0.2.1" || r.requested.Load() != 0 {
+		t.Errorf("%q, and the neighbours were asked %d times", got, r.requested.Load())
 	}
 	hangs := &Network{links: r.links, system: func(ctx context.Context, _ string) ([]netip.Addr, error) {
 		<-ctx.Done()
@@ -177,7 +177,7 @@ func TestAnswersAreHostileInput(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := l.answer(b, netip.MustParseAddrPort("192.0.2.9:5353")); got != nil {
+		if got := l.parseResponse(b, netip.MustParseAddrPort("192.0.2.9:5353")); got != nil {
 			if found := addresses(got, "pi-1.local.", l.zone); len(found) > 0 {
 				t.Errorf("%s: %v", test.name, found)
 			}
@@ -196,7 +196,7 @@ func TestAnswersComeFromNeighbours(t *testing.T) {
 		"192.0.2.9:5353": true, "169.254.3.4:5353": true, "[fe80::1%eth7]:5353": true, "[::ffff:192.0.2.9]:5353": true,
 		"192.0.2.9:53": false, "198.51.100.1:5353": false, "[2001:db8::1]:5353": false,
 	} {
-		if got := l.answer(b, netip.MustParseAddrPort(from)) != nil; got != want {
+		if got := l.parseResponse(b, netip.MustParseAddrPort(from)) != nil; got != want {
 			t.Errorf("an answer from %s is taken: %v", from, got)
 		}
 	}
@@ -308,7 +308,7 @@ func FuzzAnswer(f *testing.F) {
 	f.Add(b)
 	f.Fuzz(func(t *testing.T, b []byte) {
 		l := &link{group: &net.UDPAddr{Port: port}, zone: "z"}
-		m := l.answer(b, netip.MustParseAddrPort("[fe80::1%z]:5353"))
+		m := l.parseResponse(b, netip.MustParseAddrPort("[fe80::1%z]:5353"))
 		if m == nil {
 			return
 		}
@@ -321,18 +321,18 @@ func FuzzAnswer(f *testing.F) {
 // A dial between nodes is given a tenth of a second at first. What it begins goes on, so that a
 // later one finds the answer.
 func TestASearchOutlivesWhoAsked(t *testing.T) {
-	asked, answer := make(chan struct{}), make(chan struct{})
+	requested, response := make(chan struct{}), make(chan struct{})
 	n := &Network{links: func() ([]*link, error) { return nil, errors.New("none") }, system: func(context.Context, string) ([]netip.Addr, error) {
-		close(asked) // panics when the name is looked for twice
-		<-answer
+		close(requested) // panics when the name is looked for twice
+		<-response
 		return []netip.Addr{netip.MustParseAddr("192.0.2.1")}, nil
 	}}
 	ctx, cancel := context.WithCancel(t.Context())
-	go func() { <-asked; cancel() }()
+	go func() { <-requested; cancel() }()
 	if found, err := n.Lookup(ctx, "pi-1.local"); !errors.Is(err, context.Canceled) {
 		t.Fatalf("%v %v", found, err)
 	}
-	close(answer)
+	close(response)
 	if got := lookup(t, n, "pi-1.local"); got != "192.0.2.1" {
 		t.Error(got)
 	}

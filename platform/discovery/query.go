@@ -155,11 +155,11 @@ func openLink6(i net.Interface, near []netip.Prefix) (*link, error) {
 
 // responseHandler is called for one mDNS response at a time, with the socket that received the
 // response and the sender's address. It returns true to end the query.
-type responseHandler func(by *link, from netip.Addr, answer *dns.Msg) (enough bool)
+type responseHandler func(by *link, from netip.Addr, response *dns.Msg) (enough bool)
 
-// ask sends an mDNS query on all the given sockets and passes each response to the take callback,
+// sendQuery sends an mDNS query on all the given sockets and passes each response to the take callback,
 // until ctx is done or the callback returns true. It then closes the sockets.
-func ask(ctx context.Context, links []*link, name string, types []uint16, take responseHandler) {
+func sendQuery(ctx context.Context, links []*link, name string, types []uint16, take responseHandler) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	context.AfterFunc(ctx, func() {
@@ -171,7 +171,7 @@ func ask(ctx context.Context, links []*link, name string, types []uint16, take r
 	var mu sync.Mutex // serializes calls of the take callback
 	for _, l := range links {
 		reading.Go(func() {
-			l.answers(name, func(from netip.Addr, m *dns.Msg) {
+			l.readResponses(name, func(from netip.Addr, m *dns.Msg) {
 				mu.Lock()
 				defer mu.Unlock()
 				if ctx.Err() == nil && take(l, from, m) {
@@ -217,10 +217,10 @@ func (s sender) send() {
 	}
 }
 
-// answers calls f for each response that mentions name, until the socket is closed or packetsMax
+// readResponses calls f for each response that mentions name, until the socket is closed or packetsMax
 // such responses have arrived. Port 5353 also receives the unrelated traffic of all hosts, which is
 // neither parsed nor counted.
-func (l *link) answers(name string, f func(from netip.Addr, m *dns.Msg)) {
+func (l *link) readResponses(name string, f func(from netip.Addr, m *dns.Msg)) {
 	b := make([]byte, packetBytesMax)
 	if _, err := dns.PackDomainName(name, b, 0, nil, false); err != nil {
 		return
@@ -238,7 +238,7 @@ func (l *link) answers(name string, f func(from netip.Addr, m *dns.Msg)) {
 			continue
 		}
 		count++
-		if m := l.answer(b[:n], from); m != nil {
+		if m := l.parseResponse(b[:n], from); m != nil {
 			f(from.Addr().Unmap(), m)
 		}
 	}
@@ -255,9 +255,9 @@ func lowerASCII(to, b []byte) []byte {
 	return to
 }
 
-// answer parses a packet. It returns nil unless the packet is a successful response from a host on
+// parseResponse parses a packet. It returns nil unless the packet is a successful response from a host on
 // the local link (RFC 6762, section 11).
-func (l *link) answer(b []byte, from netip.AddrPort) *dns.Msg {
+func (l *link) parseResponse(b []byte, from netip.AddrPort) *dns.Msg {
 	if from.Port() != uint16(l.group.Port) || !onLink(l.near, from.Addr()) {
 		return nil
 	}

@@ -24,9 +24,9 @@ const (
 	// legacyTTL is the largest TTL, in seconds, in a response to a legacy query: a query whose
 	// source port is not 5353 (RFC 6762, section 6.7).
 	legacyTTL = 10
-	// answersMax is the maximum number of unicast responses per second. The limit exists because
+	// responsesMax is the maximum number of unicast responses per second. The limit exists because
 	// source addresses can be forged.
-	answersMax = 200
+	responsesMax = 200
 	// responseBytesMax is the size above which a response is split. It fits into an Ethernet frame,
 	// even with IPv6 (RFC 6762, section 17).
 	responseBytesMax = 1400
@@ -41,11 +41,11 @@ const (
 // The responder does not probe for name conflicts (RFC 6762, section 8.1). Its names are derived
 // from the machine's key, and are assumed to be unique.
 type responder struct {
-	zone     zone
-	sent     map[setKey]time.Time // when each record set of the zone was last multicast
-	pending  map[setKey]pending   // scheduled multicasts, only of record sets that are in the zone
-	second   time.Time            // start of the current one-second window of the unicast rate limit
-	answered int
+	zone          zone
+	sent          map[setKey]time.Time // when each record set of the zone was last multicast
+	pending       map[setKey]pending   // scheduled multicasts, only of record sets that are in the zone
+	second        time.Time            // start of the current one-second window of the unicast rate limit
+	responseCount int
 }
 
 // pending is a scheduled multicast of a record set: when it is due, and how many times it is
@@ -181,9 +181,9 @@ func (r *responder) schedule(key setKey, at time.Time, repeats int) {
 
 // known implements known-answer suppression (RFC 6762, section 7.1). It reports whether the query
 // already lists every record of a set, with at least half of the TTL remaining.
-func (r *responder) known(key setKey, answers []dns.RR) bool {
+func (r *responder) known(key setKey, responses []dns.RR) bool {
 	for _, rr := range r.zone[key] {
-		if !slices.ContainsFunc(answers, func(a dns.RR) bool { return dns.IsDuplicate(a, rr) && a.Header().Ttl >= rr.Header().Ttl/2 }) {
+		if !slices.ContainsFunc(responses, func(a dns.RR) bool { return dns.IsDuplicate(a, rr) && a.Header().Ttl >= rr.Header().Ttl/2 }) {
 			return false
 		}
 	}
@@ -199,10 +199,10 @@ func (r *responder) fresh(key setKey, now time.Time) bool {
 // allow counts a unicast response and reports whether it is within the rate limit.
 func (r *responder) allow(now time.Time) bool {
 	if now.Sub(r.second) >= time.Second {
-		r.second, r.answered = now, 0
+		r.second, r.responseCount = now, 0
 	}
-	r.answered++
-	return r.answered <= answersMax
+	r.responseCount++
+	return r.responseCount <= responsesMax
 }
 
 // responses puts record sets into one message, or into several if it would be too large.

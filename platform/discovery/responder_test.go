@@ -155,30 +155,30 @@ func TestLargeAnnouncementsAreSplit(t *testing.T) {
 	r := &responder{}
 	r.set(testZone("192.0.2.1", all...), testStart)
 	messages, _ := r.due(testStart)
-	answers := 0
+	responses := 0
 	for _, m := range messages {
-		if answers += len(m.Answer); m.Len() > responseBytesMax {
+		if responses += len(m.Answer); m.Len() > responseBytesMax {
 			t.Errorf("a message has %d bytes", m.Len())
 		}
 	}
-	if want := 4*len(all) + 1; answers != want {
-		t.Errorf("%d answers, want %d", answers, want)
+	if want := 4*len(all) + 1; responses != want {
+		t.Errorf("%d answers, want %d", responses, want)
 	}
 }
 
 // Under any load of queries, a record is multicast at most once a second, and no query waits longer
 // than that for its response.
 func TestMulticastsAreRateLimited(t *testing.T) {
-	questions := []query{question("_cairn._tcp.local.", dns.TypePTR), question(testHost, dns.TypeA), question("one._cairn._tcp.local.", dns.TypeSRV)}
+	requests := []query{question("_cairn._tcp.local.", dns.TypePTR), question(testHost, dns.TypeA), question("one._cairn._tcp.local.", dns.TypeSRV)}
 	for seed := range uint64(20) {
 		random, r := rand.New(rand.NewPCG(seed, 0)), settled()
-		sent, asked := map[uint16]time.Time{}, map[uint16]time.Time{}
+		sent, requested := map[uint16]time.Time{}, map[uint16]time.Time{}
 		for tick := range 1000 {
 			now := testStart.Add(time.Duration(tick) * 10 * time.Millisecond)
-			if q := questions[random.IntN(len(questions))]; random.Uint64N(1+5*seed) == 0 {
+			if q := requests[random.IntN(len(requests))]; random.Uint64N(1+5*seed) == 0 {
 				r.receive(q, now)
-				if kind := q.Question[0].Qtype; asked[kind].IsZero() {
-					asked[kind] = now
+				if kind := q.Question[0].Qtype; requested[kind].IsZero() {
+					requested[kind] = now
 				}
 			}
 			messages, _ := r.due(now)
@@ -189,10 +189,10 @@ func TestMulticastsAreRateLimited(t *testing.T) {
 						t.Fatalf("seed %d: %v is multicast again after %v", seed, rr, now.Sub(sent[kind]))
 					}
 					sent[kind] = now
-					delete(asked, kind)
+					delete(requested, kind)
 				}
 			}
-			for kind, since := range asked {
+			for kind, since := range requested {
 				if now.Sub(since) > multicastPause {
 					t.Fatalf("seed %d: no response to a query for %s", seed, dns.TypeToString[kind])
 				}
@@ -205,12 +205,12 @@ func TestAnswersASecondAreBounded(t *testing.T) {
 	r := settled()
 	foreign, ours := question("_http._tcp.local.", dns.TypePTR), question("_Cairn._tcp.local.", dns.TypePTR)
 	foreign.legacy, ours.legacy = true, true
-	answers := 0
-	for range 2 * answersMax {
-		answers += len(r.receive(foreign, testStart)) + len(r.receive(ours, testStart))
+	responses := 0
+	for range 2 * responsesMax {
+		responses += len(r.receive(foreign, testStart)) + len(r.receive(ours, testStart))
 	}
-	if answers != answersMax {
-		t.Errorf("%d responses at once, want %d", answers, answersMax)
+	if responses != responsesMax {
+		t.Errorf("%d responses at once, want %d", responses, responsesMax)
 	}
 	if r.receive(ours, testStart.Add(time.Second)) == nil {
 		t.Error("no response a second later")

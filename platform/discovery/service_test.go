@@ -73,8 +73,8 @@ func TestServicesOfAnAnswer(t *testing.T) {
 // systemd-resolved says where a service is only when it is asked for that too. Who names ever new
 // services does not make others ask for ever.
 func TestFurtherQuestionsAreBounded(t *testing.T) {
-	answer := records("_cairn._tcp.local. 120 PTR n._cairn._tcp.local.", "n._cairn._tcp.local. 120 SRV 0 0 9601 pi.local.")
-	r := respond(t, answer)
+	reply := records("_cairn._tcp.local. 120 PTR n._cairn._tcp.local.", "n._cairn._tcp.local. 120 SRV 0 0 9601 pi.local.")
+	r := respond(t, reply)
 	find := func() {
 		t.Helper()
 		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
@@ -88,8 +88,8 @@ func TestFurtherQuestionsAreBounded(t *testing.T) {
 			t.Fatalf("found %q, %v", got, err)
 		}
 	}
-	if find(); r.asked.Load() != 2 {
-		t.Errorf("%d questions for one service", r.asked.Load())
+	if find(); r.requested.Load() != 2 {
+		t.Errorf("%d questions for one service", r.requested.Load())
 	}
 	r = respond(t, func(q *dns.Msg) (all []*dns.Msg) {
 		if q.Question[0].Qtype == dns.TypePTR {
@@ -97,12 +97,12 @@ func TestFurtherQuestionsAreBounded(t *testing.T) {
 				all = append(all, records(fmt.Sprintf("_cairn._tcp.local. 120 PTR n%d._cairn._tcp.local.", i))(q)...)
 			}
 		} else if q.Question[0].Name == fmt.Sprintf("n%d._cairn._tcp.local.", furtherMax-1) { // the last one
-			all = answer(new(dns.Msg).SetQuestion(q.Question[0].Name, dns.TypeSRV))
+			all = reply(new(dns.Msg).SetQuestion(q.Question[0].Name, dns.TypeSRV))
 		}
 		return all
 	})
-	if find(); r.asked.Load() > 1+furtherMax {
-		t.Errorf("%d questions for 100 services", r.asked.Load())
+	if find(); r.requested.Load() > 1+furtherMax {
+		t.Errorf("%d questions for 100 services", r.requested.Load())
 	}
 }
 
@@ -139,25 +139,25 @@ func TestAddressesComeInAnOrder(t *testing.T) {
 func TestLinkLocalAddressesAloneWait(t *testing.T) {
 	var got []string
 	b := &browser{kind: "_cairn._tcp", known: map[string]*foundService{}, found: func(s Service) { got = append(got, s.Instance+" "+texts(s.Addresses)) }}
-	say := func(want string, do func()) {
+	report := func(want string, do func()) {
 		t.Helper()
 		if do(); strings.Join(got, ", ") != want {
 			t.Errorf("found %q, want %q", got, want)
 		}
 		got = nil
 	}
-	answer := func(instance, address string) func() {
+	respond := func(instance, address string) func() {
 		return func() {
 			b.take(&link{zone: "z"}, netip.MustParseAddr("fe80::9%z"), message(t, instance+"._cairn._tcp.local. 120 SRV 0 0 9601 "+instance+".local.", instance+".local. 120 "+address))
 		}
 	}
-	say("", answer("a", "AAAA fe80::1"))
-	say("", answer("b", "AAAA fe80::2"))
-	say("a 192.0.2.1 fe80::1%z", answer("a", "A 192.0.2.1"))
-	say("b fe80::2%z", b.giveAll)
-	say("c fe80::3%z", answer("c", "AAAA fe80::3"))
+	report("", respond("a", "AAAA fe80::1"))
+	report("", respond("b", "AAAA fe80::2"))
+	report("a 192.0.2.1 fe80::1%z", respond("a", "A 192.0.2.1"))
+	report("b fe80::2%z", b.giveAll)
+	report("c fe80::3%z", respond("c", "AAAA fe80::3"))
 	b.end()
-	say("", answer("d", "A 192.0.2.4"))
+	report("", respond("d", "A 192.0.2.4"))
 }
 
 // Who answers with ever new services and addresses fills no memory.
@@ -211,7 +211,7 @@ func FuzzServices(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		l := &link{group: &net.UDPAddr{Port: port}, zone: "z"}
 		from := netip.MustParseAddrPort("[fe80::1%z]:5353")
-		m := l.answer(b, from)
+		m := l.parseResponse(b, from)
 		if m == nil {
 			return
 		}

@@ -120,7 +120,7 @@ func (r Root) container() string {
 }
 
 // hypervisors maps a prefix of the DMI vendor and product name to the hypervisor that sets it.
-var hypervisors = []struct{ says, name string }{
+var hypervisors = []struct{ vendor, name string }{
 	{"QEMU", "kvm"}, {"KVM", "kvm"}, {"Red Hat KVM", "kvm"}, {"OpenStack", "kvm"}, {"Google Google Compute Engine", "kvm"}, {"DigitalOcean", "kvm"}, {"Hetzner vServer", "kvm"},
 	{"VMware", "vmware"}, {"innotek GmbH", "virtualbox"}, {"Microsoft Corporation Virtual Machine", "hyper-v"}, {"Xen", "xen"}, {"Parallels", "parallels"}, {"Apple Inc. Apple Virtualization", "apple"},
 }
@@ -133,9 +133,9 @@ func (r Root) hypervisor() string {
 		_, kind, _ = strings.Cut(kind, ",")
 		return strings.Trim(kind, "\x00")
 	}
-	says := r.text("sys/class/dmi/id/sys_vendor") + " " + r.text("sys/class/dmi/id/product_name")
+	vendor := r.text("sys/class/dmi/id/sys_vendor") + " " + r.text("sys/class/dmi/id/product_name")
 	for _, h := range hypervisors {
-		if strings.HasPrefix(says, h.says) {
+		if strings.HasPrefix(vendor, h.vendor) {
 			return h.name
 		}
 	}
@@ -153,12 +153,12 @@ var armParts = map[string]string{
 }
 
 func (r Root) cpu() CPU {
-	said := r.fields(":", "proc/cpuinfo")
+	info := r.fields(":", "proc/cpuinfo")
 	c := CPU{Count: r.online(), Architecture: r.text("proc/sys/kernel/arch")}
 	if c.Architecture == "" { // kernels before 6.1 do not report the architecture
 		c.Architecture = runtime.GOARCH
 	}
-	for _, model := range []string{armParts[said["CPU part"]], said["model name"], said["uarch"], said["cpu model"]} {
+	for _, model := range []string{armParts[info["CPU part"]], info["model name"], info["uarch"], info["cpu model"]} {
 		if model != "" {
 			c.Model = model
 			break
@@ -192,7 +192,7 @@ func (r Root) memory() Memory {
 			if device := r.device(f[0]); device != "" {
 				s.Disks = r.below(device, 0)
 			} else {
-				s.Disks = r.Place(f[0]).Disks
+				s.Disks = r.Location(f[0]).Disks
 			}
 			m.Swaps = append(m.Swaps, s)
 		}

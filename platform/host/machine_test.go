@@ -20,8 +20,8 @@ func TestMachines(t *testing.T) {
 		root := Root(specimen.Tree(t, name))
 		got, err := json.MarshalIndent(struct {
 			Machine Machine
-			Data    Place
-		}{root.Machine(), root.Place("/var/lib/cairn")}, "", "  ")
+			Data    Location
+		}{root.Machine(), root.Location("/var/lib/cairn")}, "", "  ")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -45,7 +45,7 @@ func TestEmptyTree(t *testing.T) {
 	if m := root.Machine(); m.Board != "" || m.Container != "" || m.Hypervisor != "" || m.CPU.Count != 0 || len(m.Disks)+len(m.Cards)+len(m.Heat) > 0 {
 		t.Errorf("%+v", m)
 	}
-	if p := root.Place("/data"); p.Unknown == "" || p.Disks != nil {
+	if p := root.Location("/data"); p.Unknown == "" || p.Disks != nil {
 		t.Errorf("%+v", p)
 	}
 	if c, ok := root.Counters("sda"); ok {
@@ -58,7 +58,7 @@ func TestThisMachine(t *testing.T) {
 	if m.CPU.Count == 0 || m.Memory.Total == 0 || m.Kernel == "" {
 		t.Errorf("%+v", m)
 	}
-	t.Logf("%+v\n%+v", m, This.Place(t.TempDir()))
+	t.Logf("%+v\n%+v", m, This.Location(t.TempDir()))
 }
 
 func TestCounters(t *testing.T) {
@@ -100,7 +100,7 @@ func TestPlaces(t *testing.T) {
 		"a link": {[]string{mounts("30 22 8:2 / /mnt/disk rw - ext4 /dev/sda2 rw"), "/data -> mnt/disk"}, "/data/not/yet/there", []string{"sda"}, ""},
 	} {
 		root := Root(specimen.Tree(t, machine, c.more...))
-		got := root.Place(c.dir)
+		got := root.Location(c.dir)
 		if !slices.Equal(got.Disks, c.disks) || (got.Unknown == "") != (c.unknown == "") || !strings.Contains(got.Unknown, c.unknown) {
 			t.Errorf("%s: %+v, want %v %q", name, got, c.disks, c.unknown)
 		}

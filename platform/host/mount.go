@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// Place describes the mount and the disks that hold a directory.
-type Place struct {
+// Location describes the mount and the disks that hold a directory.
+type Location struct {
 	FileSystem string   `json:"file_system"` // type, such as ext4
 	MountPoint string   `json:"mount_point"`
 	Options    []string `json:"-"` // mount and file system options, such as noatime
@@ -28,18 +28,18 @@ type mount struct {
 	options            []string
 }
 
-// Place finds the mount and the disks that hold a directory. The directory need not exist yet.
-func (r Root) Place(dir string) Place { return r.place(r.resolve(dir), 0) }
+// Location finds the mount and the disks that hold a directory. The directory need not exist yet.
+func (r Root) Location(dir string) Location { return r.locate(r.resolve(dir), 0) }
 
 // loopsMax is the maximum nesting depth of loop devices and other stacked block devices.
 const loopsMax = 4
 
-func (r Root) place(dir string, loops int) Place {
+func (r Root) locate(dir string, loops int) Location {
 	m, ok := mountOf(r.mounts(), dir)
 	if !ok {
-		return Place{Unknown: "the kernel lists no file system for " + dir}
+		return Location{Unknown: "the kernel lists no file system for " + dir}
 	}
-	p := Place{FileSystem: m.kind, MountPoint: m.point, Options: m.options}
+	p := Location{FileSystem: m.kind, MountPoint: m.point, Options: m.options}
 	switch {
 	case m.kind == "tmpfs" || m.kind == "ramfs":
 		p.Unknown = m.point + " is in memory (" + m.kind + "), so its contents are lost on reboot"
@@ -165,7 +165,7 @@ func (r Root) below(name string, loops int) (disks []string) {
 		if r.container() != "" || !r.exists(file) {
 			return nil
 		}
-		return r.place(r.resolve(file), loops).Disks
+		return r.locate(r.resolve(file), loops).Disks
 	}
 	for _, part := range r.list(path.Join("sys/block", name, "slaves"), "*") {
 		disks = append(disks, r.below(r.device("/dev/"+part), loops)...)

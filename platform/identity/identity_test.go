@@ -192,14 +192,14 @@ func TestMachinesKnowEachOther(t *testing.T) {
 			t.Errorf("it hears %v: %v", from, err)
 		}
 	}
-	if _, _, cerr, serr := shake(t, machine(thief).To(is(b)), machine(b).In(noSecret)); cerr == nil || !errors.Is(serr, ErrStranger) {
+	if _, _, cerr, serr := shake(t, machine(thief).To(is(b)), machine(b).In(noSecret)); cerr == nil || !errors.Is(serr, ErrUnauthenticated) {
 		t.Errorf("a stranger is heard: %v, %v", cerr, serr)
 	}
 	if _, _, cerr, serr := shake(t, machine(a).To(is(b)), machine(thief).In(noSecret)); !errors.Is(cerr, ErrOther) || serr == nil {
 		t.Errorf("a false machine is talked to: %v, %v", cerr, serr)
 	}
 	list[a.Public()] = false // evicted
-	if _, _, cerr, serr := shake(t, machine(a).To(is(b)), machine(b).In(noSecret)); cerr == nil || !errors.Is(serr, ErrStranger) {
+	if _, _, cerr, serr := shake(t, machine(a).To(is(b)), machine(b).In(noSecret)); cerr == nil || !errors.Is(serr, ErrUnauthenticated) {
 		t.Errorf("an evicted machine is heard: %v, %v", cerr, serr)
 	}
 }
@@ -238,7 +238,7 @@ func TestTheSecretOpensTheQuestion(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, _, cerr, serr := shake(t, thief.To(func(p Public) bool { return p == member.Key() }), in); cerr == nil || !errors.Is(serr, ErrStranger) {
+	if _, _, cerr, serr := shake(t, thief.To(func(p Public) bool { return p == member.Key() }), in); cerr == nil || !errors.Is(serr, ErrUnauthenticated) {
 		t.Errorf("the secret's key among machines: %v, %v", cerr, serr)
 	}
 }

@@ -20,11 +20,11 @@ const (
 
 // Handshake errors. The peer is not told the reason.
 var (
-	ErrStranger = errors.New("the peer's key is not in the cluster's list of machine keys")
-	ErrOther    = errors.New("a different machine is at this address: it presented an unexpected key")
-	ErrSecret   = errors.New("the peer has a different join secret: `cairn cluster secret` prints the cluster's secret")
-	errClosed   = errors.New("join request refused: the cluster has no join secret at present")
-	errNoKey    = errors.New("the peer presented no machine key")
+	ErrUnauthenticated = errors.New("the peer's key is not in the cluster's list of machine keys")
+	ErrOther           = errors.New("a different machine is at this address: it presented an unexpected key")
+	ErrSecret          = errors.New("the peer has a different join secret: `cairn cluster secret` prints the cluster's secret")
+	errClosed          = errors.New("join request refused: the cluster has no join secret at present")
+	errNoKey           = errors.New("the peer presented no machine key")
 )
 
 // certificate returns a self-signed certificate that only conveys the key. Its name and validity
@@ -110,12 +110,12 @@ func (m *Machine) To(is func(Public) bool) *tls.Config {
 func (m *Machine) In(secret func() (Secret, bool)) *tls.Config {
 	link := config(m.own, linkProtocol, func(p Public) error {
 		if !m.belongs(p) {
-			return fmt.Errorf("%w: %v", ErrStranger, p)
+			return fmt.Errorf("%w: %v", ErrUnauthenticated, p)
 		}
 		return nil
 	})
 	return &tls.Config{MinVersion: tls.VersionTLS13, GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
-		if !AsksToJoin(hello) {
+		if !RequestsJoin(hello) {
 			return link, nil
 		}
 		s, ok := secret()
@@ -142,8 +142,8 @@ func Join(s Secret) (*tls.Config, error) {
 	}), nil
 }
 
-// AsksToJoin reports whether a client is opening a join connection.
-func AsksToJoin(hello *tls.ClientHelloInfo) bool {
+// RequestsJoin reports whether a client is opening a join connection.
+func RequestsJoin(hello *tls.ClientHelloInfo) bool {
 	return slices.Contains(hello.SupportedProtos, joinProtocol)
 }
 

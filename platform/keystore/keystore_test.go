@@ -222,11 +222,11 @@ func TestFilesThatChange(t *testing.T) {
 		if known {
 			client.Certificates = k.Certificates()
 		}
-		said := make(chan error, 1)
+		reported := make(chan error, 1)
 		go func() {
 			c := tls.Client(near, client)
 			_, err := c.Read(make([]byte, 1))
-			said <- err
+			reported <- err
 		}()
 		s := tls.Server(far, server)
 		err := s.Handshake()
@@ -234,7 +234,7 @@ func TestFilesThatChange(t *testing.T) {
 			_, _ = s.Write([]byte("x"))
 		}
 		_ = far.Close()
-		if cerr := <-said; (err == nil) != known || (cerr == nil) != known {
+		if cerr := <-reported; (err == nil) != known || (cerr == nil) != known {
 			t.Errorf("client with a certificate %v: %v, %v", known, err, cerr)
 		}
 	}

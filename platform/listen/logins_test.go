@@ -1,4 +1,4 @@
-package door
+package listen
 
 import (
 	"io"
@@ -14,9 +14,9 @@ import (
 
 func TestSilentConnectionsDoNotEvictLogins(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		places := &Places{StrangersMax: 2}
-		cfg := Config{Places: places, Logins: admission.New(1, 100, observe.Discard().Metrics), Log: slog.New(slog.DiscardHandler)}
-		d := New(cfg, func(g *Guest) {
+		places := &Slots{UnauthenticatedMax: 2}
+		cfg := Config{Slots: places, Logins: admission.New(1, 100, observe.Discard().Metrics), Log: slog.New(slog.DiscardHandler)}
+		d := New(cfg, func(g *Conn) {
 			for range 2 {
 				if _, err := io.CopyN(io.Discard, g.Conn, 1); err != nil || g.Login.Do(func() {}) != nil {
 					return
@@ -36,7 +36,7 @@ func TestSilentConnectionsDoNotEvictLogins(t *testing.T) {
 			}
 			synctest.Wait()
 		}
-		if got, want := places.Open(), logins+places.StrangersMax; got != want {
+		if got, want := places.Open(), logins+places.UnauthenticatedMax; got != want {
 			t.Errorf("%d connections are open, want %d", got, want)
 		}
 		began := time.Now()

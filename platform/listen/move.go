@@ -1,4 +1,4 @@
-package door
+package listen
 
 import (
 	"errors"
@@ -24,7 +24,7 @@ const (
 //   - Any other failure, such as a port in use. The listener releases its old address anyway.
 //     Otherwise two servers on one machine that swap ports would each wait for the other's port
 //     forever.
-func (d *Door) Open() error {
+func (d *Listener) Open() error {
 	d.opening.Lock()
 	defer d.opening.Unlock()
 	d.mu.Lock()
@@ -59,20 +59,20 @@ func (d *Door) Open() error {
 	return nil
 }
 
-// MoveTo changes the address on which the Door listens. It never blocks: a background goroutine
+// MoveTo changes the address on which the Listener listens. It never blocks: a background goroutine
 // binds the new address, and retries until it succeeds. Established connections stay open. If Start
 // has not been called yet, MoveTo only records the address, and a later Open or Start binds it.
-func (d *Door) MoveTo(address string) {
+func (d *Listener) MoveTo(address string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.want = address
 	d.follow()
 }
 
-// follow starts a goroutine that rebinds the Door, if the Door has started and is not bound to the
+// follow starts a goroutine that rebinds the Listener, if the Listener has started and is not bound to the
 // desired address. The goroutine retries until it succeeds, and at most one runs at a time. mu must
 // be held.
-func (d *Door) follow() {
+func (d *Listener) follow() {
 	if !d.started || d.moving || d.closed || d.want == d.at {
 		return
 	}
@@ -80,7 +80,7 @@ func (d *Door) follow() {
 	d.accepting.Go(d.move)
 }
 
-func (d *Door) move() {
+func (d *Listener) move() {
 	pause, lastLogged := retryMin, ""
 	for !d.arrived() {
 		err := d.Open()
@@ -109,7 +109,7 @@ func (d *Door) move() {
 
 // arrived reports whether the listener is bound to the desired address. If so, it clears d.moving,
 // so that a later MoveTo starts a new rebind goroutine.
-func (d *Door) arrived() bool {
+func (d *Listener) arrived() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.moving = d.want != d.at

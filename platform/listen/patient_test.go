@@ -1,4 +1,4 @@
-package door
+package listen
 
 import (
 	"log/slog"
@@ -14,7 +14,7 @@ import (
 func burst(t *testing.T, delay time.Duration) (_ int32, paused time.Duration) {
 	var known atomic.Int32
 	synctest.Test(t, func(*testing.T) {
-		d := New(Config{Places: &Places{StrangersMax: 10}, Patient: true, Log: slog.New(slog.DiscardHandler)}, func(g *Guest) {
+		d := New(Config{Slots: &Slots{UnauthenticatedMax: 10}, QueueBursts: true, Log: slog.New(slog.DiscardHandler)}, func(g *Conn) {
 			if <-time.After(delay); g.Known() {
 				known.Add(1)
 			}

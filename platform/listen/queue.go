@@ -1,4 +1,4 @@
-package door
+package listen
 
 import (
 	"net"
@@ -7,31 +7,31 @@ import (
 	"cairn/platform/admission"
 )
 
-// Queue adapts a Door to net.Listener, for servers such as net/http that run their own accept loop.
+// Queue adapts a Listener to net.Listener, for servers such as net/http that run their own accept loop.
 type Queue struct {
-	door *Door
-	next chan *queuedConn
+	listener *Listener
+	next     chan *queuedConn
 }
 
-// NewQueue opens and starts a Door, and returns its Queue.
+// NewQueue opens and starts a Listener, and returns its Queue.
 func NewQueue(cfg Config) (*Queue, error) {
 	q := &Queue{next: make(chan *queuedConn)}
-	q.door = New(cfg, q.hand)
-	if err := q.door.Open(); err != nil {
+	q.listener = New(cfg, q.hand)
+	if err := q.listener.Open(); err != nil {
 		return nil, err
 	}
-	q.door.Start()
+	q.listener.Start()
 	return q, nil
 }
 
 // hand passes a connection to Accept. It then blocks until the server closes the connection, so
 // that the connection counts against the connection limits for as long as it is open.
-func (q *Queue) hand(g *Guest) {
-	h := &queuedConn{Conn: g.Conn, guest: g, ended: make(chan struct{})}
+func (q *Queue) hand(g *Conn) {
+	h := &queuedConn{Conn: g.Conn, accepted: g, ended: make(chan struct{})}
 	select {
 	case q.next <- h:
 		<-h.ended
-	case <-q.door.ctx.Done():
+	case <-q.listener.ctx.Done():
 	}
 }
 
@@ -40,22 +40,22 @@ func (q *Queue) Accept() (net.Conn, error) {
 	select {
 	case h := <-q.next:
 		return h, nil
-	case <-q.door.ctx.Done():
+	case <-q.listener.ctx.Done():
 		return nil, net.ErrClosed
 	}
 }
 
 // Addr implements net.Listener.
-func (q *Queue) Addr() net.Addr { return q.door.Address() }
+func (q *Queue) Addr() net.Addr { return q.listener.Address() }
 
 // Close implements net.Listener.
-func (q *Queue) Close() error { return q.door.Close() }
+func (q *Queue) Close() error { return q.listener.Close() }
 
 type queuedConn struct {
 	net.Conn
-	guest *Guest
-	ended chan struct{}
-	once  sync.Once
+	accepted *Conn
+	ended    chan struct{}
+	once     sync.Once
 }
 
 // Close implements net.Conn.
@@ -67,9 +67,9 @@ func (h *queuedConn) Close() error {
 // CloseWrite half-closes the underlying connection, if it supports that.
 func (h *queuedConn) CloseWrite() error { return CloseWrite(h.Conn) }
 
-// Login returns Guest.Login.
-func (h *queuedConn) Login() *admission.Login { return h.guest.Login }
+// Login returns Conn.Login.
+func (h *queuedConn) Login() *admission.Login { return h.accepted.Login }
 
-// Known marks the connection as authenticated (see Guest.Known). It is for servers that
+// Known marks the connection as authenticated (see Conn.Known). It is for servers that
 // authenticate a client after Accept.
-func (h *queuedConn) Known() bool { return h.guest.Known() }
+func (h *queuedConn) Known() bool { return h.accepted.Known() }

@@ -1,4 +1,4 @@
-package door
+package listen
 
 import (
 	"container/list"
@@ -9,24 +9,24 @@ import (
 	"cairn/platform/descriptors"
 )
 
-// Places counts a server's connections and enforces the connection limits. The zero value has no
+// Slots counts a server's connections and enforces the connection limits. The zero value has no
 // limits.
-type Places struct {
+type Slots struct {
 	// Max is the maximum number of connections, and PerAddressMax the maximum from one remote
 	// address. Zero means unlimited.
 	Max, PerAddressMax int
-	// StrangersMax, if positive, is a separate limit for unauthenticated connections. When it is
+	// UnauthenticatedMax, if positive, is a separate limit for unauthenticated connections. When it is
 	// exceeded, the oldest unauthenticated connection is closed. With this limit set, a connection
-	// counts against Max only after Guest.Known has marked it as authenticated. Logins that wait for
+	// counts against Max only after Conn.Known has marked it as authenticated. Logins that wait for
 	// Config.Logins are exempt, and each listener may have as many again in progress. A low limit on
 	// open files lowers this limit.
-	StrangersMax int
+	UnauthenticatedMax int
 
 	// mu protects the fields below. The only external call made while it is held is the Close of an
 	// evicted connection.
 	mu              sync.Mutex
 	authenticated   int
-	unauthenticated list.List // unauthenticated *Guest, oldest first
+	unauthenticated list.List // unauthenticated *Conn, oldest first
 	protected       int       // unauthenticated connections that are not in that list
 	evicted         int       // since that list was last at most half full
 	accepted        uint64
@@ -43,26 +43,26 @@ const (
 )
 
 // Open returns the number of open connections.
-func (p *Places) Open() int {
+func (p *Slots) Open() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.authenticated + p.protected + p.unauthenticated.Len()
 }
 
-func (p *Places) unauthenticatedMax() int {
-	return min(p.StrangersMax, descriptors.UnauthenticatedMax())
+func (p *Slots) unauthenticatedMax() int {
+	return min(p.UnauthenticatedMax, descriptors.UnauthenticatedMax())
 }
 
 // enter counts a new connection against the limits. If the connection must be refused, enter
 // returns which limit was reached and that limit's value. If the open argument is true, the
 // connection counts as authenticated.
-func (p *Places) enter(g *Guest, open bool) (Reason, int) {
+func (p *Slots) enter(g *Conn, open bool) (Reason, int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.byAddress == nil {
 		p.byAddress = map[netip.Addr]int{}
 	}
-	open = open || p.StrangersMax == 0
+	open = open || p.UnauthenticatedMax == 0
 	switch {
 	case open && p.Max > 0 && p.authenticated >= p.Max:
 		return Full, p.Max
@@ -71,7 +71,7 @@ func (p *Places) enter(g *Guest, open bool) (Reason, int) {
 	}
 	p.byAddress[g.From]++
 	p.accepted++
-	g.Turn, g.known = p.accepted, open
+	g.Sequence, g.known = p.accepted, open
 	if g.known {
 		p.authenticated++
 		return "", 0
@@ -89,15 +89,15 @@ func (p *Places) enter(g *Guest, open bool) (Reason, int) {
 }
 
 // wouldEvictWithin reports whether a new connection would evict one that is younger than age.
-func (p *Places) wouldEvictWithin(age time.Duration) bool {
+func (p *Slots) wouldEvictWithin(age time.Duration) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	oldest := p.unauthenticated.Front()
-	return oldest != nil && p.unauthenticated.Len() >= p.unauthenticatedMax() && time.Since(oldest.Value.(*Guest).acceptedAt) < age
+	return oldest != nil && p.unauthenticated.Len() >= p.unauthenticatedMax() && time.Since(oldest.Value.(*Conn).acceptedAt) < age
 }
 
 // flooded reports whether so many connections have been evicted that waiting for others is futile.
-func (p *Places) flooded() bool {
+func (p *Slots) flooded() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.evicted > p.unauthenticatedMax()/2
@@ -105,16 +105,16 @@ func (p *Places) flooded() bool {
 
 // evictOldest closes the oldest unauthenticated connection. Its slot is freed immediately, and its
 // goroutine exits on the resulting I/O error. mu must be held.
-func (p *Places) evictOldest() {
-	oldest := p.unauthenticated.Front().Value.(*Guest)
+func (p *Slots) evictOldest() {
+	oldest := p.unauthenticated.Front().Value.(*Conn)
 	p.forget(oldest)
-	p.evicted = min(p.evicted+1, p.StrangersMax)
+	p.evicted = min(p.evicted+1, p.UnauthenticatedMax)
 	_ = oldest.raw.Close()
 }
 
 // protect exempts an unauthenticated connection from evictOldest, or ends the exemption.
-func (g *Guest) protect(on bool) {
-	p := g.places
+func (g *Conn) protect(on bool) {
+	p := g.slots
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	switch {
@@ -129,7 +129,7 @@ func (g *Guest) protect(on bool) {
 }
 
 // forget stops counting a connection as unauthenticated. mu must be held.
-func (p *Places) forget(g *Guest) {
+func (p *Slots) forget(g *Conn) {
 	if g.protected {
 		g.protected = false
 		p.protected--
@@ -141,24 +141,24 @@ func (p *Places) forget(g *Guest) {
 }
 
 // wasEvicted reports whether evictOldest closed the connection.
-func (p *Places) wasEvicted(g *Guest) bool {
+func (p *Slots) wasEvicted(g *Conn) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return !g.known && !g.protected && g.unauthenticatedEntry == nil
 }
 
-// Known marks the connection as authenticated, so that it counts against Places.Max. It returns
-// false if Places.Max is already reached, or if the connection was closed to make room for newer
+// Known marks the connection as authenticated, so that it counts against Slots.Max. It returns
+// false if Slots.Max is already reached, or if the connection was closed to make room for newer
 // unauthenticated connections.
-func (g *Guest) Known() bool {
-	if !g.places.promote(g) {
+func (g *Conn) Known() bool {
+	if !g.slots.promote(g) {
 		return false
 	}
 	g.Login.Succeed()
 	return true
 }
 
-func (p *Places) promote(g *Guest) bool {
+func (p *Slots) promote(g *Conn) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if g.known {
@@ -173,7 +173,7 @@ func (p *Places) promote(g *Guest) bool {
 	return true
 }
 
-func (p *Places) leave(g *Guest) {
+func (p *Slots) leave(g *Conn) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.byAddress[g.From]--; p.byAddress[g.From] == 0 {

@@ -114,13 +114,13 @@ func trace(seed uint64) string {
 	var lines []string
 	s := NewScheduler(seed, clock.NewVirtual(time.Unix(1, 0)))
 	s.Trace = func(l string) { lines = append(lines, l) }
-	var boxes [3]*Mailbox[int]
-	for i := range boxes {
-		boxes[i] = New(s, fmt.Sprint("o", i), 4, ownerFunc[int](func(now clock.Now, batch []int) time.Duration {
+	var nodes [3]*Mailbox[int]
+	for i := range nodes {
+		nodes[i] = New(s, fmt.Sprint("o", i), 4, ownerFunc[int](func(now clock.Now, batch []int) time.Duration {
 			for _, v := range batch {
 				lines = append(lines, fmt.Sprintf("o%d got %d", i, v))
 				if v > 0 {
-					s.Spawn("work", func() {}, func() { boxes[(i+1)%3].Post(v - 1) })
+					s.Spawn("work", func() {}, func() { nodes[(i+1)%3].Post(v - 1) })
 				}
 			}
 			if now.Mono < 2*time.Second {
@@ -129,11 +129,11 @@ func trace(seed uint64) string {
 			return 0
 		}))
 	}
-	for i, b := range boxes {
+	for i, b := range nodes {
 		_ = b.Send(5 + i)
 	}
 	s.RunFor(5 * time.Second)
-	for _, b := range boxes {
+	for _, b := range nodes {
 		b.Close()
 	}
 	return strings.Join(lines, "\n")
@@ -201,10 +201,10 @@ func TestGroupsPause(t *testing.T) {
 	s.After(20*time.Millisecond, "later", func() { at = virtual.Now().Mono })
 	due := virtual.Now().Mono + 20*time.Millisecond
 	group.Spawn("slow", func() { worked = virtual.Now().Mono }, nil)
-	asked := virtual.Now().Mono
+	requested := virtual.Now().Mono
 	s.RunFor(time.Second)
-	if at < due || at > due+5*time.Millisecond || worked < asked+50*time.Millisecond {
-		t.Fatalf("due at %v and came at %v; asked at %v and worked at %v, after 50 ms at the earliest", due, at, asked, worked)
+	if at < due || at > due+5*time.Millisecond || worked < requested+50*time.Millisecond {
+		t.Fatalf("due at %v and came at %v; asked at %v and worked at %v, after 50 ms at the earliest", due, at, requested, worked)
 	}
 	held.Close()
 	free.Close()

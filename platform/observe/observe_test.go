@@ -40,7 +40,7 @@ func TestSeriesAreWrittenWithTheirLabels(t *testing.T) {
 	}
 }
 
-// Boxes in one process share nothing.
+// Nodes in one process share nothing.
 func TestObserversAreApart(t *testing.T) {
 	a, b := Discard(), Discard()
 	a.Metrics.Counter("c_total").Inc()

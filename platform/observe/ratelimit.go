@@ -13,9 +13,9 @@ const repeatInterval = time.Minute
 // Further kinds share one counter.
 const kindsMax = 256
 
-// Seldom rate-limits log lines about events that unauthenticated clients can trigger thousands of
+// LogLimiter rate-limits log lines about events that unauthenticated clients can trigger thousands of
 // times a second. The zero value is ready to use, and it is safe for concurrent use.
-type Seldom struct {
+type LogLimiter struct {
 	mu    sync.Mutex // protects the fields below; no other lock is taken while it is held
 	kinds map[string]*eventCount
 }
@@ -28,7 +28,7 @@ type eventCount struct {
 
 // Due counts an event of the given kind; the now argument is a monotonic time. Due returns the
 // number of such events so far, and whether to log this event. The first event is always logged.
-func (s *Seldom) Due(kind string, now time.Duration) (count int64, due bool) {
+func (s *LogLimiter) Due(kind string, now time.Duration) (count int64, due bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	k := s.kinds[kind]

@@ -8,7 +8,7 @@ import (
 
 // A flood is told by its first, tenth, hundredth … event and once a minute, whatever its rate.
 func TestSeldom(t *testing.T) {
-	var s Seldom
+	var s LogLimiter
 	now := time.Hour
 	logged := []int64{}
 	for range 5000 {
@@ -30,7 +30,7 @@ func TestSeldom(t *testing.T) {
 
 // Kinds that strangers make up take no memory without end.
 func TestSeldomIsBounded(t *testing.T) {
-	var s Seldom
+	var s LogLimiter
 	lines := 0
 	for i := range 100_000 {
 		if _, due := s.Due(fmt.Sprint(i), time.Hour); due {

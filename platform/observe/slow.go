@@ -26,7 +26,7 @@ type Slow struct {
 // describe callback supplies the log attributes, and is called only if the request is logged.
 func (s *Slow) Note(now, took time.Duration, describe func() []any) {
 	if skipped, due := s.Due(now, took); due {
-		s.Say(took, skipped, describe())
+		s.Write(took, skipped, describe())
 	}
 }
 
@@ -51,8 +51,8 @@ func (s *Slow) Due(now, took time.Duration) (skipped int, due bool) {
 	return skipped, true
 }
 
-// Say logs a slow request for which Due returned true.
-func (s *Slow) Say(took time.Duration, skipped int, args []any) {
+// Write logs a slow request for which Due returned true.
+func (s *Slow) Write(took time.Duration, skipped int, args []any) {
 	args = append([]any{"took", took}, args...)
 	if skipped > 0 {
 		args = append(args, "not_logged", skipped)

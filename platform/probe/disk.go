@@ -26,9 +26,9 @@ const (
 )
 
 // Disk measures the disk that holds dir. It always uses the real file system.
-func Disk(ctx context.Context, place host.Place, dir string) (Result, error) {
+func Disk(ctx context.Context, location host.Location, dir string) (Result, error) {
 	files, name := vfs.OS(), path.Join(dir, fileName)
-	if err := ready(files, place, dir); err != nil {
+	if err := ready(files, location, dir); err != nil {
 		return Result{}, err
 	}
 	lock, err := files.Lock(name) // creates the file
@@ -51,7 +51,7 @@ func Disk(ctx context.Context, place host.Place, dir string) (Result, error) {
 }
 
 // ready returns an error if the disk that holds dir cannot be measured.
-func ready(files vfs.FS, place host.Place, dir string) error {
+func ready(files vfs.FS, location host.Location, dir string) error {
 	info, err := files.Stat(dir)
 	switch {
 	case errors.Is(err, vfs.ErrNotExist):
@@ -60,8 +60,8 @@ func ready(files vfs.FS, place host.Place, dir string) error {
 		return err
 	case !info.IsDir:
 		return fmt.Errorf("%s is a file: specify a directory", dir)
-	case place.FileSystem == "tmpfs" || place.FileSystem == "ramfs":
-		return fmt.Errorf("%s has no disk to measure: %s", dir, place.Unknown)
+	case location.FileSystem == "tmpfs" || location.FileSystem == "ramfs":
+		return fmt.Errorf("%s has no disk to measure: %s", dir, location.Unknown)
 	}
 	usage, err := files.Usage(dir)
 	if err != nil {

@@ -16,7 +16,7 @@ import (
 // The disk of the tests' own directory, whatever it is.
 func TestDisk(t *testing.T) {
 	dir := t.TempDir()
-	place := host.Place{FileSystem: "ext4"}
+	place := host.Location{FileSystem: "ext4"}
 	if err := os.WriteFile(filepath.Join(dir, fileName), []byte("of a probe that was killed"), 0o644); err != nil {
 		t.Fatal(err)
 	}
@@ -54,22 +54,22 @@ func TestDisksThatCannotBeMeasured(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, c := range []struct {
-		dir   string
-		place host.Place
-		says  string
+		dir     string
+		place   host.Location
+		reports string
 	}{
-		{"/new", host.Place{}, "does not exist"},
-		{"/file", host.Place{}, "is a file"},
-		{"/data", host.Place{FileSystem: "tmpfs", Unknown: "/data is in memory"}, "is in memory"},
+		{"/new", host.Location{}, "does not exist"},
+		{"/file", host.Location{}, "is a file"},
+		{"/data", host.Location{FileSystem: "tmpfs", Unknown: "/data is in memory"}, "is in memory"},
 	} {
-		if err := ready(mem, c.place, c.dir); err == nil || !strings.Contains(err.Error(), c.says) {
-			t.Errorf("%s: %v, want %q", c.dir, err, c.says)
+		if err := ready(mem, c.place, c.dir); err == nil || !strings.Contains(err.Error(), c.reports) {
+			t.Errorf("%s: %v, want %q", c.dir, err, c.reports)
 		}
 	}
-	if err := ready(mem, host.Place{FileSystem: "ext4"}, "/data"); err != nil {
+	if err := ready(mem, host.Location{FileSystem: "ext4"}, "/data"); err != nil {
 		t.Error(err)
 	}
-	if err := ready(full{mem}, host.Place{FileSystem: "ext4"}, "/data"); err == nil || !strings.Contains(err.Error(), "has 12 MB") {
+	if err := ready(full{mem}, host.Location{FileSystem: "ext4"}, "/data"); err == nil || !strings.Contains(err.Error(), "has 12 MB") {
 		t.Errorf("a full disk: %v", err)
 	}
 }

@@ -75,9 +75,9 @@ func Measure(ctx context.Context, file File, reader io.ReaderAt, now func() time
 	if reader == nil {
 		return r, nil
 	}
-	places := rand.New(rand.NewPCG(1, 2)) // the same offsets on every run
+	offsets := rand.New(rand.NewPCG(1, 2)) // the same offsets on every run
 	r.Read, err = m.repeat(readsMax, readTime, func() error {
-		_, err := reader.ReadAt(m.buffer[:block], places.Int64N(long/block)*block)
+		_, err := reader.ReadAt(m.buffer[:block], offsets.Int64N(long/block)*block)
 		return err
 	})
 	if errors.Is(err, syscall.EINVAL) { // the file system accepted O_DIRECT but rejects direct reads

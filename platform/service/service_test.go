@@ -116,15 +116,15 @@ func TestTheWatchdogHearsOfProgressAlone(t *testing.T) {
 		t.Fatal(err)
 	}
 	b := make([]byte, 64)
-	for told := 0; ; told++ {
+	for reported := 0; ; reported++ {
 		_ = l.SetReadDeadline(time.Now().Add(10 * time.Second))
 		n, err := l.Read(b)
 		if err != nil {
 			t.Fatal(err)
 		}
 		if string(b[:n]) == "END" {
-			if told != 3 {
-				t.Errorf("told %d times, want 3", told)
+			if reported != 3 {
+				t.Errorf("told %d times, want 3", reported)
 			}
 			break
 		}

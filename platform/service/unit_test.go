@@ -11,24 +11,24 @@ import (
 )
 
 // fakeUnit is a service whose manager answers from a list.
-func fakeUnit(t *testing.T, answers ...string) (Unit, *[]string) {
-	var asked []string
+func fakeUnit(t *testing.T, responses ...string) (Unit, *[]string) {
+	var requested []string
 	return Unit{
 		DropIn: filepath.Join(t.TempDir(), "cairn.service.d/data.conf"), Usual: "/var/lib/cairn",
 		Systemctl: func(args ...string) (string, error) {
-			asked = append(asked, strings.Join(args, " "))
-			if args[0] != "show" || len(answers) == 0 {
+			requested = append(requested, strings.Join(args, " "))
+			if args[0] != "show" || len(responses) == 0 {
 				return "", nil
 			}
-			answer := answers[0]
-			answers = answers[1:]
-			return answer, nil
+			response := responses[0]
+			responses = responses[1:]
+			return response, nil
 		},
-	}, &asked
+	}, &requested
 }
 
 func TestDataOfTheUnit(t *testing.T) {
-	u, asked := fakeUnit(t)
+	u, requested := fakeUnit(t)
 	if at := u.Data(); at != u.Usual {
 		t.Fatalf("the data are in %s at first", at)
 	}
@@ -40,7 +40,7 @@ func TestDataOfTheUnit(t *testing.T) {
 			t.Errorf("the data are in %q, want %q", at, dir)
 		}
 	}
-	if !slices.Contains(*asked, "daemon-reload") {
+	if !slices.Contains(*requested, "daemon-reload") {
 		t.Error("systemd was not told")
 	}
 	for _, dir := range []string{"/mnt/a\"b", "/mnt/100%", "/mnt/a\nUser=root", `/mnt/a\b`} {
@@ -58,17 +58,17 @@ func TestDataOfTheUnit(t *testing.T) {
 
 func TestStartOfTheUnit(t *testing.T) {
 	for _, c := range []struct {
-		name    string
-		answers []string
-		serves  bool
-		fails   bool
+		name      string
+		responses []string
+		serves    bool
+		fails     bool
 	}{
 		{"serves soon", []string{"NRestarts=0\nActiveState=activating", "NRestarts=0\nActiveState=active"}, true, false},
 		{"ends again and again", []string{"NRestarts=0\nActiveState=activating", "NRestarts=1\nActiveState=activating"}, false, true},
 		{"does not start", []string{"NRestarts=0\nActiveState=failed"}, false, true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			u, _ := fakeUnit(t, c.answers...)
+			u, _ := fakeUnit(t, c.responses...)
 			serves, err := u.Start(time.Minute)
 			if serves != c.serves || (err != nil) != c.fails {
 				t.Errorf("it serves: %t, error %v", serves, err)

@@ -36,7 +36,7 @@ type round struct {
 	jobs   []submission
 	shared map[Job]func() error // the flushes of the jobs that their Group handles
 	lanes  []lane
-	inTurn int // how many single flushes, one after the other, the round stands for
+	serial int // how many single flushes, one after the other, the round stands for
 	left   int // workers that have not reported back yet; accessed only by the syncer's actor
 	began  time.Duration
 }
@@ -51,7 +51,7 @@ type lane struct {
 }
 
 func newRound(kind int, jobs []submission, lanesMax int, now time.Duration) *round {
-	r := &round{kind: kind, jobs: jobs, inTurn: (len(jobs) + lanesMax - 1) / lanesMax, began: now}
+	r := &round{kind: kind, jobs: jobs, serial: (len(jobs) + lanesMax - 1) / lanesMax, began: now}
 	if kind == foregroundRound && len(jobs) > lanesMax {
 		r.shared = shareFlushes(jobs, lanesMax+1)
 	}

@@ -50,7 +50,7 @@ func TestGroupSharesAFlushOnlyIfItExceedsTheLanes(t *testing.T) {
 		}
 		r := newRound(c.kind, jobs, lanesMax, 0)
 		r.finish()
-		if !slices.Equal(got, c.want) || group.calls != c.calls || len(r.lanes) != c.lanes || r.inTurn != 2 {
+		if !slices.Equal(got, c.want) || group.calls != c.calls || len(r.lanes) != c.lanes || r.serial != 2 {
 			t.Errorf("%s: %v after %d shared flushes on %d lanes", name, got, group.calls, len(r.lanes))
 		}
 	}

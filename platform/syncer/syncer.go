@@ -63,7 +63,7 @@ type Config struct {
 
 // Syncer schedules and runs the flushes of one device.
 type Syncer struct {
-	box   *mailbox.Mailbox[message]
+	inbox *mailbox.Mailbox[message]
 	owner *owner // the scheduling state; Close reads it only after the mailbox has stopped
 }
 
@@ -95,8 +95,8 @@ func New(rt mailbox.Runtime, cfg Config) *Syncer {
 		seconds:  cfg.Observer.Metrics.Histogram("cairn_syncer_round_seconds", "device", cfg.Name),
 	}
 	s := &Syncer{owner: o}
-	s.box = mailbox.New(rt, "syncer "+cfg.Name, cfg.WaitingMax, o)
-	o.box = s.box
+	s.inbox = mailbox.New(rt, "syncer "+cfg.Name, cfg.WaitingMax, o)
+	o.inbox = s.inbox
 	return s
 }
 
@@ -104,7 +104,7 @@ func New(rt mailbox.Runtime, cfg Config) *Syncer {
 // the syncer's goroutines, and must do nothing but post a message. If the request is refused,
 // Submit itself calls the callback with ErrFull or ErrClosed.
 func (s *Syncer) Submit(class Class, job Job, done func(error)) {
-	err := s.box.Send(message{class: class, job: job, done: done})
+	err := s.inbox.Send(message{class: class, job: job, done: done})
 	switch {
 	case err == nil:
 	case errors.Is(err, mailbox.ErrClosed):
@@ -131,8 +131,8 @@ func (s *Syncer) RecordCommit(requests int, took time.Duration) {
 // Close fails all waiting submissions with ErrClosed and waits for the flushes in progress to
 // finish. After that the syncer touches no file. Close may be called more than once.
 func (s *Syncer) Close() {
-	s.box.Post(message{stop: true})
-	s.box.Close()
+	s.inbox.Post(message{stop: true})
+	s.inbox.Close()
 	for _, r := range s.owner.running {
 		if r != nil {
 			r.finish()
@@ -144,7 +144,7 @@ func (s *Syncer) Close() {
 // collects submissions for the next.
 type owner struct {
 	rt       mailbox.Runtime
-	box      *mailbox.Mailbox[message]
+	inbox    *mailbox.Mailbox[message]
 	cfg      Config
 	waiting  [classes][]submission
 	index    map[waitKey]*[]func(error)
@@ -164,11 +164,11 @@ type owner struct {
 const averageWindow = 16
 
 // recordRound adds the duration of a batch of flushes to the histogram, and updates the moving
-// average of the flush latency. inTurn is how many of the flushes ran one after the other. It is
+// average of the flush latency. serial is how many of the flushes ran one after the other. It is
 // safe for concurrent use, but the average may then miss a sample.
-func (o *owner) recordRound(took time.Duration, inTurn int) {
+func (o *owner) recordRound(took time.Duration, serial int) {
 	o.seconds.Observe(took.Seconds())
-	each, mean := int64(took)/int64(inTurn), o.flushTime.Load()
+	each, mean := int64(took)/int64(serial), o.flushTime.Load()
 	if mean == 0 {
 		mean = each
 	}
@@ -211,7 +211,7 @@ func (o *owner) Step(now clock.Now, batch []message) time.Duration {
 			m.round.left--
 			if m.round.left == 0 {
 				if r := m.round; r.kind == foregroundRound {
-					o.recordRound(now.Mono-r.began, r.inTurn)
+					o.recordRound(now.Mono-r.began, r.serial)
 				}
 				o.running[m.round.kind] = nil
 			}
@@ -309,6 +309,6 @@ func (o *owner) start(kind int, now clock.Now) {
 		o.behind.Add(len(jobs))
 	}
 	for i := range r.lanes {
-		o.rt.Spawn("flush", func() { r.flush(i) }, func() { o.box.Post(message{round: r}) })
+		o.rt.Spawn("flush", func() { r.flush(i) }, func() { o.inbox.Post(message{round: r}) })
 	}
 }

@@ -39,18 +39,18 @@ func TestManySubmissionsShareOneFlush(t *testing.T) {
 	var trace []string
 	f := &file{name: "f", trace: &trace}
 	sy := New(s, Config{Name: "d"})
-	answered := 0
+	responded := 0
 	for range 64 {
 		f.written++
 		sy.Submit(Log, f, func(err error) {
 			if err != nil {
 				t.Error(err)
 			}
-			answered++
+			responded++
 		})
 	}
-	if !s.RunUntil(time.Second, func() bool { return answered == 64 }) {
-		t.Fatalf("%d of 64 answered", answered)
+	if !s.RunUntil(time.Second, func() bool { return responded == 64 }) {
+		t.Fatalf("%d of 64 answered", responded)
 	}
 	if f.flushes != 1 {
 		t.Fatalf("64 submissions took %d flushes, want 1", f.flushes)
@@ -187,7 +187,7 @@ func TestRaftDoesNotStarveTheOthers(t *testing.T) {
 	var trace []string
 	raft := &file{name: "raft", trace: &trace}
 	sy := New(s, Config{Name: "d"})
-	answered := false
+	responded := false
 	var again func(error)
 	again = func(err error) {
 		if err == nil {
@@ -195,9 +195,9 @@ func TestRaftDoesNotStarveTheOthers(t *testing.T) {
 		}
 	}
 	sy.Submit(Raft, raft, again)
-	sy.Submit(Log, &file{name: "log", trace: &trace}, func(err error) { answered = err == nil })
-	s.RunUntil(time.Second, func() bool { return answered || raft.flushes > 1000 })
-	if !answered {
+	sy.Submit(Log, &file{name: "log", trace: &trace}, func(err error) { responded = err == nil })
+	s.RunUntil(time.Second, func() bool { return responded || raft.flushes > 1000 })
+	if !responded {
 		t.Fatalf("%d flushes of the raft log and none of the partition's", raft.flushes)
 	}
 	sy.Close()
@@ -209,17 +209,17 @@ func TestCloseAnswersEverybody(t *testing.T) {
 		s := scheduler(seed)
 		var trace []string
 		sy := New(s, Config{Name: "d", ParallelMax: 2})
-		answers := make([][]error, 12)
-		for i := range answers {
+		responses := make([][]error, 12)
+		for i := range responses {
 			f := &file{name: fmt.Sprint(i), trace: &trace}
-			sy.Submit(Class(i%int(classes)), f, func(err error) { answers[i] = append(answers[i], err) })
+			sy.Submit(Class(i%int(classes)), f, func(err error) { responses[i] = append(responses[i], err) })
 			for range s.Rand().IntN(3) {
 				s.Step()
 			}
 		}
 		sy.Close()
 		sy.Close()
-		for i, a := range answers {
+		for i, a := range responses {
 			if len(a) != 1 || a[0] != nil && !errors.Is(a[0], ErrClosed) {
 				t.Fatalf("seed %d: submission %d was answered %v", seed, i, a)
 			}

@@ -27,8 +27,8 @@ func Columns(out io.Writer) int {
 	return columns(f)
 }
 
-// Ask prints each prompt and reads a one-line answer to it from the terminal, with echo turned off.
-func Ask(in *os.File, out io.Writer, prompts ...string) (answers []string, err error) {
+// Prompt prints each prompt and reads a one-line answer to it from the terminal, with echo turned off.
+func Prompt(in *os.File, out io.Writer, prompts ...string) (replies []string, err error) {
 	restore, err := hideInput(in)
 	if err != nil {
 		return nil, fmt.Errorf("terminal: %w", err)
@@ -42,7 +42,7 @@ func Ask(in *os.File, out io.Writer, prompts ...string) (answers []string, err e
 		if err != nil {
 			return nil, fmt.Errorf("terminal: %w", err)
 		}
-		answers = append(answers, strings.TrimRight(line, "\r\n"))
+		replies = append(replies, strings.TrimRight(line, "\r\n"))
 	}
-	return answers, nil
+	return replies, nil
 }

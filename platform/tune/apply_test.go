@@ -219,8 +219,8 @@ func TestWhatSomebodyHasChangedSinceIsPutBackWithForceOnly(t *testing.T) {
 	k.values[swappiness] = "30"
 	for range 2 {
 		results, err = Revert(k, j, false)
-		told := slices.DeleteFunc(results, func(r Result) bool { return r.Error == "" })
-		if err != nil || len(told) != 1 || told[0].File != swappiness || k.values[swappiness] != "30" || !strings.Contains(told[0].Error, "set it to 1, but it has been changed since; the original value is 60") {
+		reported := slices.DeleteFunc(results, func(r Result) bool { return r.Error == "" })
+		if err != nil || len(reported) != 1 || reported[0].File != swappiness || k.values[swappiness] != "30" || !strings.Contains(reported[0].Error, "set it to 1, but it has been changed since; the original value is 60") {
 			t.Fatalf("%+v, %v", results, err)
 		}
 	}

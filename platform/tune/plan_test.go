@@ -97,7 +97,7 @@ func facts(t *rapid.T) Facts {
 		Name: "disk", Kind: rapid.SampledFrom(kindsOf).Draw(t, "kind"),
 		Schedulers: rapid.SliceOfDistinct(rapid.SampledFrom([]string{"none", "noop", "mq-deadline", "deadline", "bfq", "kyber", "cfq"}), rapid.ID[string]).Draw(t, "schedulers"),
 	}
-	f := Facts{Values: map[string]string{}, Data: host.Place{Device: d.Name, Disks: []string{d.Name}}}
+	f := Facts{Values: map[string]string{}, Data: host.Location{Device: d.Name, Disks: []string{d.Name}}}
 	f.Machine.Disks = []host.Disk{d}
 	f.Machine.CPU.Count = rapid.IntRange(0, 300).Draw(t, "cpus")
 	f.Machine.Memory.Total = rapid.Uint64Range(0, 1<<42).Draw(t, "memory")

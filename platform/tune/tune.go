@@ -25,7 +25,7 @@ import (
 type Facts struct {
 	Machine host.Machine
 	Dir     string // cairn's data directory; it need not exist yet
-	Data    host.Place
+	Data    host.Location
 	// Measured is the result of `cairn probe` for the data disk, or zero if the disk was not
 	// probed.
 	Measured probe.Result
@@ -36,7 +36,7 @@ type Facts struct {
 // Look reads the machine's hardware description and current kernel settings. dir is the node's data
 // directory.
 func Look(root host.Root, dir string) Facts {
-	f := Facts{Machine: root.Machine(), Dir: dir, Data: root.Place(dir), Values: map[string]string{}}
+	f := Facts{Machine: root.Machine(), Dir: dir, Data: root.Location(dir), Values: map[string]string{}}
 	f.Measured, _ = probe.Find(vfs.OS(), path.Join(string(root), dir), probe.Name(f.disks()))
 	kernel := Files(root)
 	files := f.files()

@@ -24,7 +24,7 @@ type CacheConfig struct {
 	// InUseMax is the maximum number of files in use at the same time, a safeguard below the
 	// descriptor limit. Beyond it, Acquire fails with ErrCacheFull. 0 means 8 times FilesMax.
 	InUseMax int
-	// Elastic lets Acquire exceed InUseMax. The holders must then heed Handle.Pressure.
+	// Elastic lets Acquire exceed InUseMax. The holders must then respect Handle.Pressure.
 	Elastic bool
 	// WindowBytesMax limits the memory that Handle.Mapped keeps mapped and locked, as does
 	// RLIMIT_MEMLOCK. With 0, every read is a system call.
@@ -80,7 +80,7 @@ type cacheEntry struct {
 	handles    int
 	detached   bool          // the entry is not in Cache.entries
 	forgotten  atomic.Bool   // the entry has left Cache.entries; read without mu
-	place      *list.Element // position in Cache.idle; nil if the entry has handles or is detached
+	element    *list.Element // position in Cache.idle; nil if the entry has handles or is detached
 	mapping    *cacheMapping // the newest and therefore longest mapping
 }
 
@@ -90,7 +90,7 @@ type cacheMapping struct {
 	entry    *cacheEntry
 	handles  int
 	detached bool          // no longer the entry's current mapping
-	place    *list.Element // position in Cache.idleMaps; nil if the mapping has handles or is detached
+	element  *list.Element // position in Cache.idleMaps; nil if the mapping has handles or is detached
 }
 
 // NewCache returns an empty cache. FilesMax and MappingsMax are raised to at least 1.
@@ -155,9 +155,9 @@ func (c *Cache) hasCapacityLocked() bool {
 // useLocked adds a handle to an entry.
 func (c *Cache) useLocked(e *cacheEntry) {
 	e.handles++
-	if e.place != nil {
-		c.idle.Remove(e.place)
-		e.place, e.rank = nil, c.open-c.idle.Len()
+	if e.element != nil {
+		c.idle.Remove(e.element)
+		e.element, e.rank = nil, c.open-c.idle.Len()
 	}
 }
 
@@ -306,9 +306,9 @@ func (h *Handle) Mapping(length int64) (Mapping, error) {
 func (c *Cache) takeLocked(h *Handle, m *cacheMapping) Mapping {
 	var drop garbage
 	m.handles++
-	if m.place != nil {
-		c.idleMaps.Remove(m.place)
-		m.place = nil
+	if m.element != nil {
+		c.idleMaps.Remove(m.element)
+		m.element = nil
 	}
 	c.releaseMappingLocked(h, &drop)
 	h.mapping = m
@@ -353,7 +353,7 @@ func (c *Cache) releaseMappingLocked(h *Handle, drop *garbage) {
 		drop.mappings = append(drop.mappings, m.Mapping)
 		return
 	}
-	m.place = c.idleMaps.PushBack(m)
+	m.element = c.idleMaps.PushBack(m)
 	c.trimLocked(drop)
 }
 
@@ -370,7 +370,7 @@ func (c *Cache) releaseEntry(e *cacheEntry) {
 		if e.detached {
 			c.dropLocked(e, &drop)
 		} else {
-			e.place = c.idle.PushBack(e)
+			e.element = c.idle.PushBack(e)
 			c.trimLocked(&drop)
 		}
 	}
@@ -399,9 +399,9 @@ func (c *Cache) detachLocked(e *cacheEntry, drop *garbage) {
 	e.detached = true
 	e.forgotten.Store(true)
 	delete(c.entries, e.key)
-	if e.place != nil {
-		c.idle.Remove(e.place)
-		e.place = nil
+	if e.element != nil {
+		c.idle.Remove(e.element)
+		e.element = nil
 		c.dropLocked(e, drop)
 	}
 }
@@ -422,9 +422,9 @@ func (c *Cache) detachMappingLocked(e *cacheEntry, drop *garbage) {
 		return
 	}
 	e.mapping, m.detached = nil, true
-	if m.place != nil {
-		c.idleMaps.Remove(m.place)
-		m.place = nil
+	if m.element != nil {
+		c.idleMaps.Remove(m.element)
+		m.element = nil
 		c.maps--
 		drop.mappings = append(drop.mappings, m.Mapping)
 	}

@@ -133,8 +133,8 @@ func (n *memNode) write(p []byte, off int64) (written int, err error) {
 	if off > memFileMax-int64(len(p)) {
 		return 0, syscall.EFBIG
 	}
-	if room := n.reserve(off, end); room < end {
-		p, err = p[:room-off], syscall.ENOSPC
+	if reserved := n.reserve(off, end); reserved < end {
+		p, err = p[:reserved-off], syscall.ENOSPC
 	}
 	if len(p) > 0 {
 		n.grow(off + int64(len(p)))

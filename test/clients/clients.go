@@ -61,7 +61,7 @@ func Start(ctx context.Context, kafka, zookeeper []string) (l *Clients, err erro
 	if l.Session, err = znodes.StartSession(l.ledger, "/load", sessionTimeout, zookeeper...); err != nil || kafka == nil {
 		return l, err
 	}
-	if l.Admin, err = records.NewAdmin(l.ledger, kafka, func(box int) string { return kafka[box-1] }); err != nil {
+	if l.Admin, err = records.NewAdmin(l.ledger, kafka, func(nodeID int) string { return kafka[nodeID-1] }); err != nil {
 		return l, err
 	}
 	for _, topic := range l.ledger.Topics() {

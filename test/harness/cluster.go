@@ -109,7 +109,7 @@ func (c *Cluster) add(cfg Config, members []string) *Node {
 		flags = append(flags, "--box", strconv.Itoa(id), "--join", strings.Join(members, ","))
 	}
 	var err error
-	n.Box, err = box.New(box.Config{
+	n.Node, err = box.New(box.Config{
 		Binary: cfg.Binary, Data: filepath.Join(n.Dir, "data"), Log: n.Log, Prefix: n.confine(cfg), Flags: append(flags, cfg.Flags...),
 	})
 	Must(t, err)

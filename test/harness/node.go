@@ -20,7 +20,7 @@ import (
 
 // Node is a cairn process, whose addresses and data stay the same when it restarts.
 type Node struct {
-	*box.Box
+	*box.Node
 	Cluster *Cluster
 	ID      int
 	Dir     string // holds the data directory; the mount point of Disk
@@ -44,7 +44,7 @@ type Node struct {
 // Use selects the binary for the node's next start, and for its commands.
 func (n *Node) Use(binary string) {
 	n.binary = binary
-	n.Box.Use(binary)
+	n.Node.Use(binary)
 }
 
 // Configure replaces cairn.toml, which the node reads at its next start.

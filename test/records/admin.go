@@ -14,21 +14,21 @@ import (
 )
 
 const (
-	lookMax = time.Second // for one box's metadata
+	lookMax = time.Second // for one node's metadata
 	// MetadataVersion names topics by name and tells the leader's epoch.
 	MetadataVersion = 9
 )
 
-// Admin asks boxes how things stand. The main goroutine owns it.
+// Admin asks nodes how things stand. The main goroutine owns it.
 type Admin struct {
 	ledger  *Ledger
-	address func(box int) string
+	address func(nodeID int) string
 	kgo     *kgo.Client
-	Client  *kadm.Client // asks any box
+	Client  *kadm.Client // asks any node
 }
 
-// NewAdmin makes one that asks any box.
-func NewAdmin(ledger *Ledger, seeds []string, address func(box int) string) (*Admin, error) {
+// NewAdmin makes one that asks any node.
+func NewAdmin(ledger *Ledger, seeds []string, address func(nodeID int) string) (*Admin, error) {
 	client, err := kgo.NewClient(ClientOptions(seeds)...)
 	if err != nil {
 		return nil, err
@@ -39,7 +39,7 @@ func NewAdmin(ledger *Ledger, seeds []string, address func(box int) string) (*Ad
 // Close ends it.
 func (a *Admin) Close() { a.kgo.Close() }
 
-// Partition is one of any topic, as all boxes say.
+// Partition is one of any topic, as all nodes say.
 type Partition struct {
 	Topic     string
 	Partition int32
@@ -47,19 +47,19 @@ type Partition struct {
 	Epoch     int32
 }
 
-// Look returns all partitions if all boxes say the same of them and every replica is in sync; else
+// Look returns all partitions if all nodes say the same of them and every replica is in sync; else
 // an error says what is not so.
 func (a *Admin) Look(ctx context.Context) ([]Partition, error) {
 	var all []Partition
-	for box := 1; box <= boxes.Count; box++ {
-		one, err := a.lookAt(ctx, box)
+	for nodeID := 1; nodeID <= boxes.Count; nodeID++ {
+		one, err := a.lookAt(ctx, nodeID)
 		if err != nil {
-			return nil, fmt.Errorf("box %d: %w", box, err)
+			return nil, fmt.Errorf("box %d: %w", nodeID, err)
 		}
-		if box > 1 {
+		if nodeID > 1 {
 			for i := range max(len(one), len(all)) {
 				if i >= len(one) || i >= len(all) || one[i] != all[i] {
-					return nil, fmt.Errorf("box %d and box 1 do not say the same of %d and %d partitions", box, len(one), len(all))
+					return nil, fmt.Errorf("box %d and box 1 do not say the same of %d and %d partitions", nodeID, len(one), len(all))
 				}
 			}
 		}
@@ -68,19 +68,19 @@ func (a *Admin) Look(ctx context.Context) ([]Partition, error) {
 	return all, nil
 }
 
-func (a *Admin) lookAt(ctx context.Context, box int) ([]Partition, error) {
-	w, err := Dial(ctx, a.address(box))
+func (a *Admin) lookAt(ctx context.Context, nodeID int) ([]Partition, error) {
+	w, err := Dial(ctx, a.address(nodeID))
 	if err != nil {
 		return nil, err
 	}
 	defer w.Close()
 	q := kmsg.NewPtrMetadataRequest()
 	q.SetVersion(MetadataVersion)
-	answer, err := w.Ask(q, lookMax)
+	response, err := w.Request(q, lookMax)
 	if err != nil {
 		return nil, err
 	}
-	m := answer.(*kmsg.MetadataResponse)
+	m := response.(*kmsg.MetadataResponse)
 	if len(m.Brokers) != boxes.Count {
 		return nil, fmt.Errorf("%d brokers", len(m.Brokers))
 	}
@@ -106,8 +106,8 @@ func (a *Admin) lookAt(ctx context.Context, box int) ([]Partition, error) {
 }
 
 // Whole waits until Look has nothing to say.
-func (a *Admin) Whole(ctx context.Context, patience time.Duration) ([]Partition, error) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+func (a *Admin) Whole(ctx context.Context, timeout time.Duration) ([]Partition, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	var last error // what an ended context says is of no use
 	for {
@@ -184,8 +184,8 @@ func (a *Admin) Again(ctx context.Context) error {
 }
 
 // Drain waits until every group has committed the end of every partition, and returns the ends.
-func (a *Admin) Drain(ctx context.Context, patience time.Duration) (ends []int64, err error) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+func (a *Admin) Drain(ctx context.Context, timeout time.Duration) (ends []int64, err error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	var last error // as in Whole
 	for {

@@ -15,7 +15,7 @@ import (
 
 const (
 	dialMax     = 200 * time.Millisecond
-	answerMax   = 16 << 20
+	responseMax = 16 << 20
 	clientName  = "records"
 	unsupported = 35
 )
@@ -38,11 +38,11 @@ func Dial(ctx context.Context, address string) (*Conn, error) {
 	return &Conn{nc: nc}, nil
 }
 
-// Ask sends a request at the version that it is set to, and reads its response. After an error the
+// Request sends a request at the version that it is set to, and reads its response. After an error the
 // connection is of no use.
-func (w *Conn) Ask(q kmsg.Request, patience time.Duration) (kmsg.Response, error) {
+func (w *Conn) Request(q kmsg.Request, timeout time.Duration) (kmsg.Response, error) {
 	w.correlation++
-	if err := w.nc.SetDeadline(time.Now().Add(patience)); err != nil {
+	if err := w.nc.SetDeadline(time.Now().Add(timeout)); err != nil {
 		return nil, err
 	}
 	if _, err := w.nc.Write(formatter.AppendRequest(nil, q, w.correlation)); err != nil {
@@ -53,7 +53,7 @@ func (w *Conn) Ask(q kmsg.Request, patience time.Duration) (kmsg.Response, error
 		return nil, err
 	}
 	size := binary.BigEndian.Uint32(head[:])
-	if size < 4 || size > answerMax {
+	if size < 4 || size > responseMax {
 		return nil, fmt.Errorf("an answer of %d bytes", size)
 	}
 	b := make([]byte, size)

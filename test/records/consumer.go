@@ -74,7 +74,7 @@ func (c *Consumer) assigned(_ context.Context, _ *kgo.Client, partitions map[str
 	defer c.mu.Unlock()
 	for topic, all := range partitions {
 		for _, p := range all {
-			if place := c.ledger.Place(topic, p); place >= 0 {
+			if place := c.ledger.StagingPath(topic, p); place >= 0 {
 				delete(c.due, place)
 				c.at[place] = &position{-1, c.ledger.Floor(c.group, place)}
 			}
@@ -87,7 +87,7 @@ func (c *Consumer) revoked(_ context.Context, _ *kgo.Client, partitions map[stri
 	defer c.mu.Unlock()
 	for topic, all := range partitions {
 		for _, p := range all {
-			place := c.ledger.Place(topic, p)
+			place := c.ledger.StagingPath(topic, p)
 			delete(c.due, place)
 			delete(c.at, place)
 		}
@@ -110,7 +110,7 @@ func (c *Consumer) consume(ctx context.Context) {
 	}
 }
 
-// failed looks at the error of a fetch. Boxes die, and kgo tries again; what it does not try again
+// failed looks at the error of a fetch. Nodes die, and kgo tries again; what it does not try again
 // is a violation, and so is the loss of records. A member that was away for too long is told so by
 // ErrGroupSession, and joins again.
 func (c *Consumer) failed(topic string, partition int32, err error) {
@@ -125,7 +125,7 @@ func (c *Consumer) failed(topic string, partition int32, err error) {
 // check looks at one record: it must follow its predecessor, and the first one not lie before what
 // was committed.
 func (c *Consumer) check(r *kgo.Record) {
-	place := c.ledger.Place(r.Topic, r.Partition)
+	place := c.ledger.StagingPath(r.Topic, r.Partition)
 	id, err := ReadValue(r.Value)
 	if err != nil || place < 0 {
 		c.ledger.Violation("%s-%d: group %d was given at %d %v", r.Topic, r.Partition, c.group, r.Offset, err)
@@ -170,7 +170,7 @@ func (c *Consumer) commit(ctx context.Context) {
 		}
 		for _, t := range response.Topics {
 			for _, p := range t.Partitions {
-				if place := c.ledger.Place(t.Topic, p.Partition); place >= 0 && kerr.ErrorForCode(p.ErrorCode) == nil {
+				if place := c.ledger.StagingPath(t.Topic, p.Partition); place >= 0 && kerr.ErrorForCode(p.ErrorCode) == nil {
 					c.ledger.Committed(c.group, place, sent[place].Offset)
 					delete(c.due, place)
 				}
@@ -204,10 +204,10 @@ func (c *Consumer) Close() {
 // Watcher asks for the committed offsets of a group again and again: none may lie before one that
 // was acknowledged.
 type Watcher struct {
-	cancel context.CancelFunc
-	done   sync.WaitGroup
-	client *kgo.Client
-	asked  int
+	cancel    context.CancelFunc
+	done      sync.WaitGroup
+	client    *kgo.Client
+	requested int
 }
 
 // StartWatcher begins.
@@ -239,7 +239,7 @@ func (w *Watcher) look(ctx context.Context, ledger *Ledger, group int) {
 	if err != nil || fetched.Error() != nil {
 		return
 	}
-	w.asked++
+	w.requested++
 	for place, floor := range floors {
 		at, ok := fetched.Lookup(ledger.Places[place].Topic, ledger.Places[place].Partition)
 		if floor > 0 && (!ok || at.At < floor) {

@@ -19,8 +19,8 @@ const (
 	skipAfter  = 1 << 20 // numbers of a key that a run leaves out after one that was killed: what it made is in doubt
 )
 
-// Standing is where a ledger stands, beside the acknowledgements.
-type Standing struct {
+// State is where a ledger stands, beside the acknowledgements.
+type State struct {
 	Made   []int64
 	Doubts [][]span
 	Probe  int64
@@ -35,11 +35,11 @@ type Journal struct {
 	out  *bufio.Writer
 }
 
-// Standing is where the ledger stands. Nothing may be under way if clean is told.
-func (l *Ledger) Standing(ends []int64, clean bool) Standing {
+// State is where the ledger stands. Nothing may be under way if clean is told.
+func (l *Ledger) State(ends []int64, clean bool) State {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	s := Standing{Made: slices.Clone(l.made), Doubts: slices.Clone(l.doubts), Probe: l.probe, Clean: clean, Ends: ends}
+	s := State{Made: slices.Clone(l.made), Doubts: slices.Clone(l.doubts), Probe: l.probe, Clean: clean, Ends: ends}
 	for g := range l.seats {
 		s.Floors[g] = make([]int64, len(l.Places))
 		for p := range l.seats[g] {
@@ -50,7 +50,7 @@ func (l *Ledger) Standing(ends []int64, clean bool) Standing {
 }
 
 // Restore fills a new ledger from a Standing and the acknowledgements beside it.
-func (l *Ledger) Restore(dir string, s *Standing) error {
+func (l *Ledger) Restore(dir string, s *State) error {
 	copy(l.made, s.Made)
 	copy(l.doubts, s.Doubts)
 	l.probe = s.Probe

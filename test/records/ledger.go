@@ -73,8 +73,8 @@ func (l *Ledger) Topics() (topics []string) {
 	return topics
 }
 
-// Place finds a partition; -1 for one that is not of the load.
-func (l *Ledger) Place(topic string, partition int32) int {
+// StagingPath finds a partition; -1 for one that is not of the load.
+func (l *Ledger) StagingPath(topic string, partition int32) int {
 	return slices.Index(l.Places, Place{topic, partition})
 }
 

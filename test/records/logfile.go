@@ -11,7 +11,7 @@ import (
 
 // Log is a replica's log, as its files say it.
 type Log struct {
-	Box     int
+	NodeID  int
 	Batches []Batch
 	Files   int
 }
@@ -26,13 +26,13 @@ func (l *Log) End() int64 {
 
 // ReadLog reads all segments of a partition's directory, one behind the other. Offsets must follow
 // each other, without a gap unless the log is compacted.
-func ReadLog(box int, dir string, compacted bool) (*Log, error) {
+func ReadLog(nodeID int, dir string, compacted bool) (*Log, error) {
 	names, err := filepath.Glob(filepath.Join(dir, "*.log"))
 	if err != nil {
 		return nil, err
 	}
 	slices.Sort(names)
-	l := &Log{Box: box, Files: len(names)}
+	l := &Log{NodeID: nodeID, Files: len(names)}
 	for _, name := range names {
 		b, err := os.ReadFile(name)
 		if err != nil {
@@ -60,21 +60,21 @@ func Differ(a, b *Log) string {
 	for i := range min(len(a.Batches), len(b.Batches)) {
 		x, y := a.Batches[i], b.Batches[i]
 		if !bytes.Equal(x.Bytes, y.Bytes) {
-			return fmt.Sprintf("box %d has %s, box %d has %s", a.Box, x, b.Box, y)
+			return fmt.Sprintf("box %d has %s, box %d has %s", a.NodeID, x, b.NodeID, y)
 		}
 	}
 	if a.End() != b.End() {
-		return fmt.Sprintf("box %d ends at %d, box %d at %d", a.Box, a.End(), b.Box, b.End())
+		return fmt.Sprintf("box %d ends at %d, box %d at %d", a.NodeID, a.End(), b.NodeID, b.End())
 	}
 	return ""
 }
 
-// DifferCompacted says where two logs part of which each box compacts its own, as in Kafka: "" when
+// DifferCompacted says where two logs part of which each node compacts its own, as in Kafka: "" when
 // they end at one offset and the last record of each key is the same. One without a value may be
 // gone by now.
 func DifferCompacted(a, b *Log) string {
 	if a.End() != b.End() {
-		return fmt.Sprintf("box %d ends at %d, box %d at %d", a.Box, a.End(), b.Box, b.End())
+		return fmt.Sprintf("box %d ends at %d, box %d at %d", a.NodeID, a.End(), b.NodeID, b.End())
 	}
 	x, err := a.last()
 	y, other := b.last()
@@ -83,11 +83,11 @@ func DifferCompacted(a, b *Log) string {
 	}
 	for key, offset := range x {
 		if there, ok := y[key]; !ok || there != offset {
-			return fmt.Sprintf("key %q is last at offset %s of box %d, and at %s (%t) of box %d", key, offset, a.Box, there, ok, b.Box)
+			return fmt.Sprintf("key %q is last at offset %s of box %d, and at %s (%t) of box %d", key, offset, a.NodeID, there, ok, b.NodeID)
 		}
 	}
 	if len(x) != len(y) {
-		return fmt.Sprintf("box %d has %d keys, box %d %d", a.Box, len(x), b.Box, len(y))
+		return fmt.Sprintf("box %d has %d keys, box %d %d", a.NodeID, len(x), b.NodeID, len(y))
 	}
 	return ""
 }

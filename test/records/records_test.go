@@ -11,8 +11,8 @@ import (
 )
 
 // logOf makes a log of one-record batches.
-func logOf(box int, ids ...ID) *Log {
-	l := &Log{Box: box}
+func logOf(nodeID int, ids ...ID) *Log {
+	l := &Log{NodeID: nodeID}
 	for i, id := range ids {
 		b := batchAt(Value(id, 40), time.UnixMilli(1))
 		b[7] = byte(i) // the base offset, which lies outside the CRC
@@ -175,8 +175,8 @@ func TestLogsDiffer(t *testing.T) {
 // Replicas of a compacted log may hold other records, but the last of each key; one that is null
 // may be gone.
 func TestCompactedLogsDiffer(t *testing.T) {
-	keyed := func(box int, from byte, all ...string) *Log {
-		l := &Log{Box: box}
+	keyed := func(nodeID int, from byte, all ...string) *Log {
+		l := &Log{NodeID: nodeID}
 		for i, v := range all {
 			var b Batch
 			body := []byte{0, 0, 0, 2, v[0]}
@@ -252,7 +252,7 @@ func TestALedgerGoesOn(t *testing.T) {
 		}
 		l.Acked(0, l.Next(0), 7)
 		l.Committed(1, 0, 8)
-		s := l.Standing([]int64{8}, clean)
+		s := l.State([]int64{8}, clean)
 		if err := j.Close(); err != nil {
 			t.Fatal(err)
 		}

@@ -23,9 +23,9 @@ func main() {
 	zookeeper := flag.String("zookeeper", "127.0.0.1:2181", "address for ZooKeeper's clients; empty: none")
 	keep := flag.String("keep", "", "name of a topic and a znode to leave there")
 	find := flag.String("find", "", "name of a topic and a znode that an earlier round has left: they are only read")
-	patience := flag.Duration("patience", 30*time.Second, "how long everything may take")
+	timeout := flag.Duration("patience", 30*time.Second, "how long everything may take")
 	flag.Parse()
-	ctx, cancel := context.WithTimeout(context.Background(), *patience)
+	ctx, cancel := context.WithTimeout(context.Background(), *timeout)
 	defer cancel()
 	r := round{name: fmt.Sprintf("round-%d", os.Getpid()), write: true, remove: true}
 	switch {

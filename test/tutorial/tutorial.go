@@ -30,7 +30,7 @@ const (
 	newTerminal = "Read the central Kafka"
 )
 
-const patience = 2 * time.Minute
+const timeout = 2 * time.Minute
 
 // Reader is what a reader of the tutorial has.
 type Reader struct {
@@ -100,7 +100,7 @@ func (r Reader) Follow(ctx context.Context, file string) error {
 func (r Reader) run(ctx context.Context, script, output string) error {
 	words := func(text string) string { return strings.Join(strings.Fields(text), " ") }
 	expected := regexp.MustCompile("^" + strings.ReplaceAll(strings.NewReplacer(" … ", "…", "… ", "…", " …", "…").Replace(regexp.QuoteMeta(words(output))), "…", ".*") + "$")
-	for deadline := time.Now().Add(patience); ; time.Sleep(500 * time.Millisecond) {
+	for deadline := time.Now().Add(timeout); ; time.Sleep(500 * time.Millisecond) {
 		got, err := r.Shell(script)
 		switch {
 		case output == "" || err == nil && expected.MatchString(words(got)):

@@ -158,6 +158,6 @@ func (s *Session) Close() {
 	for _, w := range s.writers {
 		w.cancel()
 	}
-	s.Conn.Close() // ends a writer's request that waits for a box that is not there
+	s.Conn.Close() // ends a writer's request that waits for a node that is not there
 	s.Pause()
 }

@@ -37,7 +37,7 @@ func (v Volume) Write(w io.WriterAt, files []File) error {
 		return err
 	}
 	next := uint32(2)
-	if err := v.place(root, g, &next); err != nil {
+	if err := v.allocate(root, g, &next); err != nil {
 		return err
 	}
 	table := make([]byte, g.table*sectorSize)
@@ -87,8 +87,8 @@ func tree(files []File) (*node, error) {
 	return root, nil
 }
 
-// place assigns consecutive clusters to n and its descendants, starting at cluster *next.
-func (v Volume) place(n *node, g geometry, next *uint32) error {
+// allocate assigns consecutive clusters to n and its descendants, starting at cluster *next.
+func (v Volume) allocate(n *node, g geometry, next *uint32) error {
 	size := int64(len(n.data))
 	if n.dir {
 		slices.SortFunc(n.children, func(a, b *node) int { return cmp.Compare(a.name, b.name) })
@@ -103,7 +103,7 @@ func (v Volume) place(n *node, g geometry, next *uint32) error {
 	}
 	*next += uint32(n.clusters)
 	for _, child := range n.children {
-		if err := v.place(child, g, next); err != nil {
+		if err := v.allocate(child, g, next); err != nil {
 			return err
 		}
 	}

@@ -255,7 +255,7 @@ func describeNode(c *cobra.Command, at givenAddress, loginFlags []string) (id st
 	probe.SetContext(ctx)
 	cluster, err := FetchAPI(probe, clusterArea, (*client.Client).Cluster)
 	if err == nil {
-		err = ConsoleCall(probe, http.MethodGet, "/listeners", nil, &listeners)
+		err = HTTPCall(probe, http.MethodGet, "/listeners", nil, &listeners)
 	}
 	return cluster.ID, listeners, err
 }

@@ -40,8 +40,8 @@ func TestUnreachableAdvertisedAddressIsExplained(t *testing.T) {
 func TestStartAdviceIsOnlyForAnAddressWithoutAListener(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
-		err         error
-		start, asks bool // to start a node, and to use --ca
+		err             error
+		start, requests bool // to start a node, and to use --ca
 	}{
 		{&net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}, true, false},
 		{&net.OpError{Op: "dial", Err: &net.OpError{Op: "read", Err: io.ErrClosedPipe}}, true, false}, // a name lookup
@@ -52,7 +52,7 @@ func TestStartAdviceIsOnlyForAnAddressWithoutAListener(t *testing.T) {
 	} {
 		err := Unreachable("Kafka", "127.0.0.1:9092", "--bootstrap", fmt.Errorf("ping: %w", c.err))
 		exit, ok := errors.AsType[*ExitError](err)
-		if !ok || exit.Code != ExitUnready || strings.Contains(err.Error(), "cairn start") != c.start || strings.Contains(Advice(err), "--ca") != c.asks {
+		if !ok || exit.Code != ExitUnready || strings.Contains(err.Error(), "cairn start") != c.start || strings.Contains(Advice(err), "--ca") != c.requests {
 			t.Errorf("%v: got %v and the advice %q", c.err, err, Advice(err))
 		}
 	}

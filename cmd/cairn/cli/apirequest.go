@@ -34,7 +34,7 @@ type APIArea struct {
 
 // Call sends a request. The body is nil, a file as []byte, or a value for JSON. The result may be
 // nil.
-func (a APIArea) Call(ctx context.Context, at *ConsoleClient, method, path string, body, result any) error {
+func (a APIArea) Call(ctx context.Context, at *HTTPClient, method, path string, body, result any) error {
 	_, err := fetchFrom(ctx, at, a, func(node *client.Client, ctx context.Context) (any, error) {
 		return nil, node.Do(ctx, method, path, body, result)
 	})
@@ -43,7 +43,7 @@ func (a APIArea) Call(ctx context.Context, at *ConsoleClient, method, path strin
 
 // Send is Call for the node that the flags select.
 func (a APIArea) Send(c *cobra.Command, method, path string, body, result any) error {
-	at, err := ConsoleOf(c)
+	at, err := HTTPClientOf(c)
 	if err != nil {
 		return err
 	}
@@ -52,14 +52,14 @@ func (a APIArea) Send(c *cobra.Command, method, path string, body, result any) e
 
 // FetchAPI calls a method of the API's client for the node that the flags select.
 func FetchAPI[T any](c *cobra.Command, a APIArea, method func(*client.Client, context.Context) (T, error)) (result T, _ error) {
-	at, err := ConsoleOf(c)
+	at, err := HTTPClientOf(c)
 	if err != nil {
 		return result, err
 	}
 	return fetchFrom(c.Context(), at, a, method)
 }
 
-func fetchFrom[T any](ctx context.Context, at *ConsoleClient, a APIArea, method func(*client.Client, context.Context) (T, error)) (result T, _ error) {
+func fetchFrom[T any](ctx context.Context, at *HTTPClient, a APIArea, method func(*client.Client, context.Context) (T, error)) (result T, _ error) {
 	if a.Timeout > 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, a.Timeout)

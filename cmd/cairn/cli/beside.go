@@ -19,7 +19,7 @@ import (
 //  3. The context's address, CAIRN_HTTP, or the default port of a bootstrap server, if it reports
 //     Kafka's cluster ID. A user without a role cannot read that ID. It then suffices that the
 //     address comes from the same place as Kafka's, or that both have their default ports.
-func ConsoleBesideKafka(c *cobra.Command, flag string) (*ConsoleClient, error) {
+func ConsoleBesideKafka(c *cobra.Command, flag string) (*HTTPClient, error) {
 	if text, _ := c.Flags().GetString(flag); text != "" {
 		return consoleAt(c, splitAddresses(text)[0])
 	}
@@ -75,11 +75,11 @@ func besideBrokers(bootstrap string) (addresses []string, usual bool) {
 }
 
 // consoleAt returns a client for an HTTP address, with the command's login.
-func consoleAt(c *cobra.Command, address string) (*ConsoleClient, error) {
+func consoleAt(c *cobra.Command, address string) (*HTTPClient, error) {
 	probe, err := probeCommand(c, givenAddress{flag: "http", text: address}, slices.Concat(contexts.TrustFlags, contexts.IdentityFlags))
 	if err != nil {
 		return nil, err
 	}
 	probe.SetContext(c.Context())
-	return ConsoleOf(probe)
+	return HTTPClientOf(probe)
 }

@@ -75,7 +75,7 @@ func (t *target) String() string {
 // commands whose standard output is empty, and says nothing with --json. The text is a sentence
 // without its full stop.
 func Changed(c *cobra.Command, format string, args ...any) {
-	tell(c, fmt.Sprintf("%s %s.", fmt.Sprintf(format, args...), targetOf(c.Context())))
+	printNotice(c, fmt.Sprintf("%s %s.", fmt.Sprintf(format, args...), targetOf(c.Context())))
 }
 
 // AddIfNotExists adds --if-not-exists to a command that creates the things that the noun names.
@@ -86,11 +86,11 @@ func AddIfNotExists(c *cobra.Command, noun string) *bool {
 // AlreadyExists reports that --if-not-exists has applied. With --json, it prints the name under the
 // given key.
 func AlreadyExists(c *cobra.Command, noun, key, name string) error {
-	tell(c, fmt.Sprintf("The %s %s already exists %s, and was left as it is.", noun, name, targetOf(c.Context())))
+	printNotice(c, fmt.Sprintf("The %s %s already exists %s, and was left as it is.", noun, name, targetOf(c.Context())))
 	return NewPrinter(c).Result("", map[string]any{key: name, "created": false})
 }
 
-func tell(c *cobra.Command, text string) {
+func printNotice(c *cobra.Command, text string) {
 	if !NewPrinter(c).JSON {
 		_, _ = fmt.Fprintln(c.ErrOrStderr(), plaintext.EscapeName(text))
 	}

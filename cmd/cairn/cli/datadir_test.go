@@ -20,9 +20,9 @@ func TestTuneFindsTheData(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	finds := func(want, said string) {
+	finds := func(want, reported string) {
 		t.Helper()
-		if got, err := DataDir(said, root); err != nil || got != want {
+		if got, err := DataDir(reported, root); err != nil || got != want {
 			t.Errorf("%s, %v; want %s", got, err, want)
 		}
 	}

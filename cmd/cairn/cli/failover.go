@@ -21,7 +21,7 @@ import (
 // concurrent use.
 type Failover struct {
 	c       *cobra.Command
-	first   *ConsoleClient
+	first   *HTTPClient
 	listed  []string // the addresses in the command's flag
 	last    string   // the address of the node in use
 	cluster atomic.Pointer[api.ClusterStatus]
@@ -30,7 +30,7 @@ type Failover struct {
 
 // NewFailover starts at the node of ConsoleBesideKafka, which it asks for the other nodes in the
 // background. The flag may list several addresses.
-func NewFailover(c *cobra.Command, flag string, first *ConsoleClient) *Failover {
+func NewFailover(c *cobra.Command, flag string, first *HTTPClient) *Failover {
 	f := &Failover{c: c, first: first, last: first.At}
 	if text, _ := c.Flags().GetString(flag); text != "" {
 		f.listed = splitAddresses(text)
@@ -55,7 +55,7 @@ func (f *Failover) MayRecover() bool { return f.reached.Load() || len(f.listed) 
 
 // Next returns a client for the next node. The brokers are the hosts of the Kafka cluster. They are
 // tried with the first node's port unless the flag is set, which may name another cluster.
-func (f *Failover) Next(ctx context.Context, brokers []string) *ConsoleClient {
+func (f *Failover) Next(ctx context.Context, brokers []string) *HTTPClient {
 	all := f.addresses(brokers)
 	for range all {
 		f.last = all[(slices.Index(all, f.last)+1)%len(all)]
@@ -70,7 +70,7 @@ func (f *Failover) Next(ctx context.Context, brokers []string) *ConsoleClient {
 }
 
 // Within returns a client for the same node whose requests have a timeout.
-func (at *ConsoleClient) Within(timeout time.Duration) *ConsoleClient {
+func (at *HTTPClient) Within(timeout time.Duration) *HTTPClient {
 	limited, web := *at, *at.Client
 	limited.Client, web.Timeout = &web, timeout
 	return &limited
@@ -101,7 +101,7 @@ func (f *Failover) addresses(brokers []string) []string {
 
 // inCluster guards against an address that a node has reported, but that leads to another cluster
 // from here, as a loopback address can.
-func (f *Failover) inCluster(ctx context.Context, at *ConsoleClient) bool {
+func (f *Failover) inCluster(ctx context.Context, at *HTTPClient) bool {
 	cluster := f.cluster.Load()
 	if cluster == nil || slices.Contains(f.listed, f.last) {
 		return true

@@ -21,8 +21,8 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// ConsoleClient is a client for a node's HTTP API, over TCP or over the node's unix socket.
-type ConsoleClient struct {
+// HTTPClient is a client for a node's HTTP API, over TCP or over the node's unix socket.
+type HTTPClient struct {
 	Client *http.Client
 	Base   string // URL prefix: scheme and host
 	At     string // address to show in messages
@@ -49,7 +49,7 @@ func dialBuffered(ctx context.Context, network, address string) (net.Conn, error
 
 type tlsKey struct{}
 
-// UseTLS makes ConsoleOf ignore the login flags, because this TLS configuration authenticates both ends.
+// UseTLS makes HTTPClientOf ignore the login flags, because this TLS configuration authenticates both ends.
 func UseTLS(c *cobra.Command, config *tls.Config) {
 	c.SetContext(context.WithValue(c.Context(), tlsKey{}, config))
 }
@@ -60,8 +60,8 @@ func secureClient(config *tls.Config) *http.Client {
 	return &http.Client{Transport: t}
 }
 
-// ConsoleOf returns a client for the node that the flags select.
-func ConsoleOf(c *cobra.Command) (*ConsoleClient, error) {
+// HTTPClientOf returns a client for the node that the flags select.
+func HTTPClientOf(c *cobra.Command) (*HTTPClient, error) {
 	n, err := selectSocket(c, "http")
 	if err != nil {
 		return nil, err
@@ -74,20 +74,20 @@ func ConsoleOf(c *cobra.Command) (*ConsoleClient, error) {
 	if len(addresses) > 1 && IsAboutOneMachine(c) {
 		return nil, Usage("%s acts on one machine: name only that one with --address", c.CommandPath())
 	}
-	at, err := newConsoleClient(c, addresses)
+	at, err := newHTTPClient(c, addresses)
 	if err != nil || len(addresses) == 1 {
 		return at, err
 	}
 	return selectNode(c, at, addresses), nil
 }
 
-// newConsoleClient returns a client for the first address, with a login that is safe for all.
-func newConsoleClient(c *cobra.Command, addresses []string) (*ConsoleClient, error) {
+// newHTTPClient returns a client for the first address, with a login that is safe for all.
+func newHTTPClient(c *cobra.Command, addresses []string) (*HTTPClient, error) {
 	address := addresses[0]
 	if config, ok := c.Context().Value(tlsKey{}).(*tls.Config); ok {
-		return &ConsoleClient{Client: secureClient(config), Base: "https://" + address, At: address}, nil
+		return &HTTPClient{Client: secureClient(config), Base: "https://" + address, At: address}, nil
 	}
-	at := &ConsoleClient{Client: Web, Base: "http://" + address, At: address}
+	at := &HTTPClient{Client: Web, Base: "http://" + address, At: address}
 	secure, err := tlsOf(c)
 	if err != nil {
 		return nil, err
@@ -106,20 +106,20 @@ func newConsoleClient(c *cobra.Command, addresses []string) (*ConsoleClient, err
 	return at, err
 }
 
-// LocalConsoleOf is like ConsoleOf, but for commands in which --user names the user that the
+// LocalHTTPClientOf is like HTTPClientOf, but for commands in which --user names the user that the
 // command is about, rather than the user to authenticate as. On the node's own machine it uses the
 // unix socket, which needs no authentication.
-func LocalConsoleOf(c *cobra.Command) (*ConsoleClient, error) {
+func LocalHTTPClientOf(c *cobra.Command) (*HTTPClient, error) {
 	if _, given := AddressGiven(c, "http"); !given {
 		if n, _ := LocalNode(c.Context()); n != "" {
 			return n.Console(), CheckTarget(c, "http", n)
 		}
 	}
-	return ConsoleOf(c)
+	return HTTPClientOf(c)
 }
 
 // Do sends a request for path, with the user's credentials if there are any.
-func (at *ConsoleClient) Do(ctx context.Context, method, path string, header http.Header, body io.Reader) (*http.Response, error) {
+func (at *HTTPClient) Do(ctx context.Context, method, path string, header http.Header, body io.Reader) (*http.Response, error) {
 	r, err := http.NewRequestWithContext(ctx, method, at.Base+path, body)
 	if err != nil {
 		return nil, Usage("--http %s: %w", at.At, err)
@@ -149,15 +149,15 @@ func AuthError(resp *http.Response, respBody []byte) error {
 	return nil
 }
 
-// ConsoleCall sends a request to a node's HTTP API. The body is nil, or a value for JSON. If the
+// HTTPCall sends a request to a node's HTTP API. The body is nil, or a value for JSON. If the
 // last argument is not nil, the JSON response is decoded into it.
-func ConsoleCall(c *cobra.Command, method, path string, body, into any) error {
-	return ConsoleCallWithin(30*time.Second, c, method, path, body, into)
+func HTTPCall(c *cobra.Command, method, path string, body, into any) error {
+	return HTTPCallWithin(30*time.Second, c, method, path, body, into)
 }
 
-// ConsoleCallWithin is like ConsoleCall, with the given timeout.
-func ConsoleCallWithin(limit time.Duration, c *cobra.Command, method, path string, body, into any) error {
-	at, err := ConsoleOf(c)
+// HTTPCallWithin is like HTTPCall, with the given timeout.
+func HTTPCallWithin(limit time.Duration, c *cobra.Command, method, path string, body, into any) error {
+	at, err := HTTPClientOf(c)
 	if err != nil {
 		return err
 	}
@@ -168,7 +168,7 @@ func ConsoleCallWithin(limit time.Duration, c *cobra.Command, method, path strin
 // done.
 func Post(path, done string) func(*cobra.Command, []string) error {
 	return func(c *cobra.Command, _ []string) error {
-		if err := ConsoleCall(c, http.MethodPost, path, struct{}{}, nil); err != nil {
+		if err := HTTPCall(c, http.MethodPost, path, struct{}{}, nil); err != nil {
 			return err
 		}
 		return NewPrinter(c).Result(done, map[string]any{"ok": true})
@@ -180,7 +180,7 @@ func Post(path, done string) func(*cobra.Command, []string) error {
 func Print[T any](path string, show func(Printer, T) error) func(*cobra.Command, []string) error {
 	return func(c *cobra.Command, _ []string) error {
 		var got T
-		if err := ConsoleCall(c, http.MethodGet, path, nil, &got); err != nil {
+		if err := HTTPCall(c, http.MethodGet, path, nil, &got); err != nil {
 			return err
 		}
 		out := NewPrinter(c)
@@ -192,7 +192,7 @@ func Print[T any](path string, show func(Printer, T) error) func(*cobra.Command,
 }
 
 // CallWithin is like call with a timeout. If into is not nil, the JSON response is decoded into it.
-func (at *ConsoleClient) CallWithin(ctx context.Context, limit time.Duration, method, path string, body, into any) error {
+func (at *HTTPClient) CallWithin(ctx context.Context, limit time.Duration, method, path string, body, into any) error {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	respBody, err := at.Call(ctx, method, path, body)
@@ -204,7 +204,7 @@ func (at *ConsoleClient) CallWithin(ctx context.Context, limit time.Duration, me
 
 // Call sends a request and returns the response body, or the error that the node reported. The body
 // is nil, or a value for JSON.
-func (at *ConsoleClient) Call(ctx context.Context, method, path string, body any) (_ []byte, err error) {
+func (at *HTTPClient) Call(ctx context.Context, method, path string, body any) (_ []byte, err error) {
 	var encoded []byte
 	if body != nil {
 		if encoded, err = json.Marshal(body); err != nil {
@@ -215,13 +215,13 @@ func (at *ConsoleClient) Call(ctx context.Context, method, path string, body any
 }
 
 // Send is like call, but streams a request body of any content type.
-func (at *ConsoleClient) Send(ctx context.Context, method, path, kind string, body io.Reader) ([]byte, error) {
+func (at *HTTPClient) Send(ctx context.Context, method, path, kind string, body io.Reader) ([]byte, error) {
 	resp, err := at.Do(ctx, method, path, http.Header{"Content-Type": {kind}}, body)
 	if err != nil {
 		return nil, Unreachable("cairn's HTTP API", at.At, "--http", err)
 	}
 	defer func() { _ = resp.Body.Close() }() // read-only
-	respBody, err := io.ReadAll(io.LimitReader(resp.Body, AnswerBytesMax))
+	respBody, err := io.ReadAll(io.LimitReader(resp.Body, ResponseBytesMax))
 	if err != nil || resp.StatusCode == http.StatusOK {
 		return respBody, err
 	}
@@ -247,12 +247,12 @@ type StatusError struct {
 func (r *StatusError) Error() string { return r.Message }
 
 // Versioned returns a client of the node's /api/v1.
-func (at *ConsoleClient) Versioned(responseBytesMax int64) (*client.Client, error) {
+func (at *HTTPClient) Versioned(responseBytesMax int64) (*client.Client, error) {
 	return client.New(client.Config{URL: at.Base, User: at.Login.User, Password: at.Login.Password, HTTP: at.Client, ResponseBytesMax: responseBytesMax})
 }
 
 // WithExitCode gives an exit code to the client's error for a request that has not reached the node.
-func (at *ConsoleClient) WithExitCode(err error) error {
+func (at *HTTPClient) WithExitCode(err error) error {
 	switch {
 	case errors.Is(err, client.ErrInvalidName):
 		return Usage("%w", err)
@@ -263,7 +263,7 @@ func (at *ConsoleClient) WithExitCode(err error) error {
 }
 
 // Elsewhere returns a client for another node's HTTP address, with the same credentials.
-func (at *ConsoleClient) Elsewhere(address string) *ConsoleClient {
+func (at *HTTPClient) Elsewhere(address string) *HTTPClient {
 	other := *at
 	scheme, _, _ := strings.Cut(at.Base, "://")
 	other.Base, other.At = scheme+"://"+address, address
@@ -271,12 +271,12 @@ func (at *ConsoleClient) Elsewhere(address string) *ConsoleClient {
 }
 
 // Show fetches path and decodes the JSON response.
-func (at *ConsoleClient) Show(ctx context.Context, path string, into any) error {
+func (at *HTTPClient) Show(ctx context.Context, path string, into any) error {
 	return at.CallWithin(ctx, 10*time.Second, http.MethodGet, path, nil, into)
 }
 
-// AnswerBytesMax is the maximum size of an HTTP response body that is read into memory.
-const AnswerBytesMax = 4 << 20
+// ResponseBytesMax is the maximum size of an HTTP response body that is read into memory.
+const ResponseBytesMax = 4 << 20
 
 // ErrUnknownPath means that the server responded with 404.
 var ErrUnknownPath = errors.New("the server does not support this request")
@@ -285,7 +285,7 @@ var ErrUnknownPath = errors.New("the server does not support this request")
 var ErrAccessDenied = errors.New("access denied")
 
 // Get fetches path and decodes the JSON response, even if the status is 503.
-func (at *ConsoleClient) Get(ctx context.Context, path string, into any) error {
+func (at *HTTPClient) Get(ctx context.Context, path string, into any) error {
 	resp, err := at.Do(ctx, http.MethodGet, path, nil, nil)
 	if err != nil {
 		return err
@@ -294,7 +294,7 @@ func (at *ConsoleClient) Get(ctx context.Context, path string, into any) error {
 	if resp.StatusCode == http.StatusNotFound {
 		return ErrUnknownPath
 	}
-	got, err := io.ReadAll(io.LimitReader(resp.Body, AnswerBytesMax))
+	got, err := io.ReadAll(io.LimitReader(resp.Body, ResponseBytesMax))
 	if err != nil {
 		return err
 	}

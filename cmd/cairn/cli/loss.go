@@ -29,9 +29,9 @@ func AddYes(c *cobra.Command) *cobra.Command {
 	return c
 }
 
-// Asks reports whether a command may ask a question that earlier releases did not. A script must not
+// IsInteractive reports whether a command may ask a question that earlier releases did not. A script must not
 // block, even if it runs in a terminal.
-func Asks(c *cobra.Command) bool {
+func IsInteractive(c *cobra.Command) bool {
 	in, isFile := c.InOrStdin().(*os.File)
 	errs, _ := c.ErrOrStderr().(*os.File)
 	yes, _ := c.Flags().GetBool("yes")
@@ -54,7 +54,7 @@ func WarnOfLoss(c *cobra.Command, all ...loss.Loss) bool {
 // ConfirmLoss is WarnOfLoss, and then asks a person who has typed the command. It returns ErrDeclined
 // or nil. It asks only once, even if the command is Repeatable.
 func ConfirmLoss(c *cobra.Command, all ...loss.Loss) error {
-	if !WarnOfLoss(c, all...) || !Asks(c) {
+	if !WarnOfLoss(c, all...) || !IsInteractive(c) {
 		return nil
 	}
 	if !Confirm(c, fmt.Sprintf("Continue %s?", plaintext.EscapeName(targetOf(c.Context()).String()))) {
@@ -68,7 +68,7 @@ func ConfirmLoss(c *cobra.Command, all ...loss.Loss) error {
 func BacklogsBesideKafka(c *cobra.Command) []api.Backlog {
 	_, hasKafka := AddressGiven(c, "bootstrap")
 	_, hasHTTP := AddressGiven(c, "http")
-	if hasKafka && !hasHTTP && !hasAddress(c) && targetOf(c.Context()).context == "" && !Asks(c) {
+	if hasKafka && !hasHTTP && !hasAddress(c) && targetOf(c.Context()).context == "" && !IsInteractive(c) {
 		return nil
 	}
 	outer := c.Context()

@@ -60,7 +60,7 @@ var errNotReady = errors.New("the node is not ready")
 
 // selectNode returns a client for the first data node that is ready. Without one, it prefers a node
 // that responds, because that node can say what is wrong.
-func selectNode(c *cobra.Command, at *ConsoleClient, addresses []string) *ConsoleClient {
+func selectNode(c *cobra.Command, at *HTTPClient, addresses []string) *HTTPClient {
 	t := targetOf(c.Context())
 	start := max(slices.Index(addresses, t.selected()), 0)
 	addresses = slices.Concat(addresses[start:], addresses[:start])
@@ -83,16 +83,16 @@ func selectNode(c *cobra.Command, at *ConsoleClient, addresses []string) *Consol
 }
 
 // checkReady sends no password, so that a wrong one counts as one failed login.
-func (at *ConsoleClient) checkReady(ctx context.Context) error {
+func (at *HTTPClient) checkReady(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, DialTime)
 	defer cancel()
-	anonymous := ConsoleClient{Client: at.Client, Base: at.Base, At: at.At}
+	anonymous := HTTPClient{Client: at.Client, Base: at.Base, At: at.At}
 	resp, err := anonymous.Do(ctx, http.MethodGet, "/readyz", nil, nil)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = resp.Body.Close() }() // read-only
-	if resp.StatusCode != http.StatusOK || resp.Header.Get(console.WitnessHeader) != "" {
+	if resp.StatusCode != http.StatusOK || resp.Header.Get(httpserver.WitnessHeader) != "" {
 		return errNotReady
 	}
 	return nil

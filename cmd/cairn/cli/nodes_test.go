@@ -37,7 +37,9 @@ func TestTheOwnerFindsOnlyTheSocketOfTheWantedNode(t *testing.T) {
 	go http.Serve(l, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		io.WriteString(w, `{"node":1,"nodes":[{"id":1,"summary":{"kafka":"127.0.0.1:1"}}]}`)
 	}))
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.Header().Set(console.DataHeader, url.PathEscape(data)) }))
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set(httpserver.DataHeader, url.PathEscape(data))
+	}))
 	defer server.Close()
 	for address, found := range map[string]bool{"127.0.0.1:1": true, "127.0.0.1:2": false} {
 		if got := ownSocket(t.Context(), server.Listener.Addr().String(), givenAddress{flag: "bootstrap", text: address}); (got != "") != found {

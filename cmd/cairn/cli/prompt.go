@@ -20,22 +20,22 @@ import (
 const SecretMax = 4096
 
 // Confirm asks a yes-or-no question. It returns false if standard input is not a terminal.
-func Confirm(c *cobra.Command, question string) bool {
+func Confirm(c *cobra.Command, prompt string) bool {
 	if !terminal.Is(c.InOrStdin()) {
 		return false
 	}
-	_, _ = fmt.Fprint(c.ErrOrStderr(), question+" [y/N] ")
-	answer, err := bufio.NewReader(c.InOrStdin()).ReadString('\n')
+	_, _ = fmt.Fprint(c.ErrOrStderr(), prompt+" [y/N] ")
+	reply, err := bufio.NewReader(c.InOrStdin()).ReadString('\n')
 	if err != nil {
 		_, _ = fmt.Fprintln(c.ErrOrStderr()) // the terminal has not echoed a line break
 		return false
 	}
-	answer = strings.ToLower(strings.TrimSpace(answer))
-	return answer == "y" || answer == "yes"
+	reply = strings.ToLower(strings.TrimSpace(reply))
+	return reply == "y" || reply == "yes"
 }
 
-// AskPassword reads a new password and validates it before any node is contacted.
-func AskPassword(c *cobra.Command, file string) (password string, err error) {
+// PromptPassword reads a new password and validates it before any node is contacted.
+func PromptPassword(c *cobra.Command, file string) (password string, err error) {
 	if file != "" {
 		password, err = passwordIn(file)
 	} else {
@@ -44,7 +44,7 @@ func AskPassword(c *cobra.Command, file string) (password string, err error) {
 	if err != nil {
 		return "", err
 	}
-	return password, access.CheckPassword(password)
+	return password, auth.CheckPassword(password)
 }
 
 // ReadPassword returns the first line of standard input. On a terminal, it asks each of the prompts
@@ -59,14 +59,14 @@ func ReadPassword(c *cobra.Command, prompts ...string) (string, error) {
 		text, _ = plaintext.Decode(text)
 		return FirstLine(text), nil
 	}
-	answers, err := terminal.Ask(in.(*os.File), c.ErrOrStderr(), prompts...)
+	replies, err := terminal.Prompt(in.(*os.File), c.ErrOrStderr(), prompts...)
 	if err != nil {
 		return "", err
 	}
-	if len(slices.Compact(answers)) > 1 {
+	if len(slices.Compact(replies)) > 1 {
 		return "", errors.New("the passwords do not match")
 	}
-	return answers[0], nil
+	return replies[0], nil
 }
 
 // passwordIn returns the first line of a file.

@@ -18,9 +18,9 @@ import (
 // implement it, so that no other group imports the parsers.
 type Schemas interface {
 	// NewDecoder takes bareNumbers as schemafmt.Decoder.SetBareNumbers does.
-	NewDecoder(ctx context.Context, node *ConsoleClient, assumed AssumedSchema, bareNumbers bool) SchemaDecoder
+	NewDecoder(ctx context.Context, node *HTTPClient, assumed AssumedSchema, bareNumbers bool) SchemaDecoder
 	// NewEncoder gets a version of a subject. The message may be empty.
-	NewEncoder(ctx context.Context, node *ConsoleClient, subject, version, message string) (SchemaEncoder, error)
+	NewEncoder(ctx context.Context, node *HTTPClient, subject, version, message string) (SchemaEncoder, error)
 	// DropHeader removes the header that names the schema of a record's key, or else of its value.
 	DropHeader(r *kgo.Record, ofKey bool)
 }

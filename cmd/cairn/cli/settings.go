@@ -64,9 +64,9 @@ func readSetting(c *cobra.Command, key, file string) (string, error) {
 	case file != "-":
 		data, err = plaintext.ReadFile(file)
 	case terminal.Is(in):
-		var answers []string
-		answers, err = terminal.Ask(in.(*os.File), c.ErrOrStderr(), key+": ")
-		data = []byte(strings.Join(answers, ""))
+		var replies []string
+		replies, err = terminal.Prompt(in.(*os.File), c.ErrOrStderr(), key+": ")
+		data = []byte(strings.Join(replies, ""))
 	default:
 		if data, err = io.ReadAll(io.LimitReader(in, plaintext.BytesMax+1)); len(data) > plaintext.BytesMax {
 			err = fmt.Errorf("standard input has more than %d bytes", plaintext.BytesMax)
@@ -85,7 +85,7 @@ func readSetting(c *cobra.Command, key, file string) (string, error) {
 
 // CallWithSecrets is like Send, but refuses to send a body to another machine without TLS.
 func (a APIArea) CallWithSecrets(c *cobra.Command, method, path string, body, result any) error {
-	at, err := ConsoleOf(c)
+	at, err := HTTPClientOf(c)
 	if err != nil {
 		return err
 	}

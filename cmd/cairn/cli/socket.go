@@ -60,12 +60,12 @@ func findLocalSocket(c *cobra.Command, flag string) LocalSocket {
 func ownSocket(ctx context.Context, address string, wanted givenAddress) LocalSocket {
 	probe, cancel := context.WithTimeout(ctx, localTimeout)
 	defer cancel()
-	resp, err := (&ConsoleClient{Client: Web, Base: "http://" + address}).Do(probe, http.MethodGet, "/listeners", nil, nil)
+	resp, err := (&HTTPClient{Client: Web, Base: "http://" + address}).Do(probe, http.MethodGet, "/listeners", nil, nil)
 	if err != nil {
 		return ""
 	}
 	_ = resp.Body.Close() // only the header is needed
-	data, _ := url.PathUnescape(resp.Header.Get(console.DataHeader))
+	data, _ := url.PathUnescape(resp.Header.Get(httpserver.DataHeader))
 	n := LocalSocket(unixsocket.Paths(data)[0])
 	if info, err := os.Stat(string(n)); data == "" || err != nil || int(host.InodeOf(info).UID) != os.Geteuid() {
 		return ""
@@ -113,7 +113,7 @@ func selectedSocket(ctx context.Context) LocalSocket {
 // awaitsCluster reports whether the node at an HTTP address has yet to form or join a cluster. In
 // earlier releases, such a node has no socket, and only reports what it is waiting for.
 func awaitsCluster(ctx context.Context, address string) bool {
-	at := ConsoleClient{Client: Web, Base: "http://" + address, At: address}
+	at := HTTPClient{Client: Web, Base: "http://" + address, At: address}
 	refused, ok := errors.AsType[*StatusError](at.CallWithin(ctx, localTimeout, http.MethodGet, "/listeners", nil, nil))
 	return ok && refused.Status == http.StatusServiceUnavailable
 }
@@ -135,7 +135,7 @@ func LocalNode(ctx context.Context) (n LocalSocket, is node.Nearby) {
 		if !n.trusted(ctx) {
 			continue
 		}
-		if err := n.ask(ctx, &is); err == nil || errors.Is(err, context.DeadlineExceeded) {
+		if err := n.status(ctx, &is); err == nil || errors.Is(err, context.DeadlineExceeded) {
 			return n, is
 		}
 	}
@@ -183,13 +183,13 @@ func (n LocalSocket) web() *http.Client {
 }
 
 // Console returns an HTTP client that uses the socket.
-func (n LocalSocket) Console() *ConsoleClient {
-	return &ConsoleClient{Client: n.web(), Base: "http://node", At: string(n)}
+func (n LocalSocket) Console() *HTTPClient {
+	return &HTTPClient{Client: n.web(), Base: "http://node", At: string(n)}
 }
 
-// ask fetches the node's status, such as whether its ports require authentication, through the
+// status fetches the node's status, such as whether its ports require authentication, through the
 // socket.
-func (n LocalSocket) ask(ctx context.Context, is *node.Nearby) error {
+func (n LocalSocket) status(ctx context.Context, is *node.Nearby) error {
 	ctx, cancel := context.WithTimeout(ctx, localTimeout)
 	defer cancel()
 	return n.Console().Get(ctx, node.Local, is)
@@ -201,7 +201,7 @@ func (n LocalSocket) speak(ctx context.Context, protocol, path string) (net.Conn
 	if err != nil {
 		return nil, err
 	}
-	return console.Speak(c, protocol, path, DialTime)
+	return httpserver.Speak(c, protocol, path, DialTime)
 }
 
 // Kafka connects to a broker through the socket. Clients of the socket are given placeholder broker

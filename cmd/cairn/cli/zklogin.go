@@ -37,13 +37,13 @@ const (
 func (c *saslConn) Read(b []byte) (int, error) {
 	if !c.begun {
 		c.begun = true
-		answer, err := readFrame(c.Conn)
+		reply, err := readFrame(c.Conn)
 		if err != nil {
 			return 0, err
 		}
 		// Authenticate only if the server granted a session; a session timeout of 0 means that it
 		// did not.
-		if len(answer) >= sessionBegins+4 && binary.BigEndian.Uint32(answer[sessionBegins:]) != 0 {
+		if len(reply) >= sessionBegins+4 && binary.BigEndian.Uint32(reply[sessionBegins:]) != 0 {
 			if err := c.logIn(); err != nil {
 				select {
 				case c.refused <- err:
@@ -52,7 +52,7 @@ func (c *saslConn) Read(b []byte) (int, error) {
 				return 0, err
 			}
 		}
-		c.buffered = append(binary.BigEndian.AppendUint32(nil, uint32(len(answer))), answer...)
+		c.buffered = append(binary.BigEndian.AppendUint32(nil, uint32(len(reply))), reply...)
 	}
 	if len(c.buffered) == 0 {
 		return c.Conn.Read(b)
@@ -74,15 +74,15 @@ func (c *saslConn) logIn() error {
 		return nil
 	}
 	// Unlike DIGEST-MD5, PLAIN also works for an admin who was created without --zookeeper.
-	if answer := access.AnswerPlain(challenge, c.login.User, c.login.Password); answer != nil && c.encrypted {
-		_, err := c.exchange(answer)
+	if reply := auth.RespondPlain(challenge, c.login.User, c.login.Password); reply != nil && c.encrypted {
+		_, err := c.exchange(reply)
 		return err
 	}
-	check, answer, err := access.AnswerDigestMD5(challenge, c.login.User, c.login.Password)
+	check, reply, err := auth.RespondDigestMD5(challenge, c.login.User, c.login.Password)
 	if err != nil {
 		return err
 	}
-	last, err := c.exchange(answer)
+	last, err := c.exchange(reply)
 	if err == nil && !check.Check(last) {
 		err = errors.New("the server failed to prove that it knows the password")
 	}

@@ -167,7 +167,7 @@ func (h *History) before(index int) (_ *api.FleetReport, found bool) {
 func (h *History) alternates(after time.Time) bool {
 	for i, a := range h.Entries {
 		for _, b := range h.Entries[i+1:] {
-			if a.Received.After(after) && exclusive(a.Report, b.Report) && h.turns(a.Report, b.Report) >= 4 {
+			if a.Received.After(after) && exclusive(a.Report, b.Report) && h.alternations(a.Report, b.Report) >= 4 {
 				return true
 			}
 		}
@@ -183,9 +183,9 @@ func exclusive(a, b *api.FleetReport) bool {
 	return a.Node == b.Node || a.Quorum && b.Quorum || a.ClusterID != b.ClusterID && a.ClusterID != "" && b.ClusterID != ""
 }
 
-// turns counts the runs of reports by two senders in the same roles. A former leader that is cut off
+// alternations counts the runs of reports by two senders in the same roles. A former leader that is cut off
 // keeps its Sender, and rightly alternates with its successor.
-func (h *History) turns(a, b *api.FleetReport) int {
+func (h *History) alternations(a, b *api.FleetReport) int {
 	var senders []string
 	for _, e := range h.Entries {
 		if r := e.Report; r != nil && (r.Sender == a.Sender && r.Quorum == a.Quorum || r.Sender == b.Sender && r.Quorum == b.Quorum) {

@@ -21,7 +21,7 @@ import (
 // without a clock battery boots in 1970, and no operator is on site to renew certificates. The end
 // date is RFC 5280's value for "no expiration" (section 4.1.2.5). Client certificates are revoked
 // instead: by deleting the user, or by changing the id that the user's certificates must contain
-// (access.User.Certificate).
+// (auth.User.Certificate).
 var (
 	always  = time.Unix(0, 0)
 	forever = time.Date(9999, 12, 31, 23, 59, 59, 0, time.UTC)
@@ -155,7 +155,7 @@ const userURIPrefix = "urn:cairn:user:"
 
 // User generates a private key and a client certificate for a user, as PEM. The certificate
 // contains the given id, and is accepted only while the user's record has the same id
-// (access.User.Certificate). During an overlap, the next CA signs the certificate.
+// (auth.User.Certificate). During an overlap, the next CA signs the certificate.
 func (a *Authority) User(name, id string) ([]byte, error) {
 	if a.next != nil {
 		return a.next.User(name, id)

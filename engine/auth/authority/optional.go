@@ -9,7 +9,7 @@ import (
 // Optional returns the TLS policy of a listener that has no TLS settings of its own. The listener
 // presents the node's certificate, and accepts the certificates of cluster users but does not
 // require them.
-func Optional(own func(*tls.ClientHelloInfo) (*tls.Certificate, error), ca func() *Authority, users *access.Users) *Policy {
+func Optional(own func(*tls.ClientHelloInfo) (*tls.Certificate, error), ca func() *Authority, users *auth.Users) *Policy {
 	return &Policy{Own: own, Authority: ca, Users: users, Clients: tls.RequestClientCert}
 }
 

@@ -19,7 +19,7 @@ type Policy struct {
 	// Authority returns the cluster CA, or nil if there is none yet. A client certificate signed by
 	// that CA identifies a cluster user, who is looked up in Users.
 	Authority func() *Authority
-	Users     *access.Users
+	Users     *auth.Users
 	// Trusted returns the operator's own CAs. If the function or its result is nil, there are none.
 	// For a client certificate signed by one of these CAs, the Mapping field turns the subject into
 	// the principal.
@@ -78,7 +78,7 @@ var (
 )
 
 // Client authenticates the client's certificate. It returns nil, nil if the client presented none.
-func (p *Policy) Client(s tls.ConnectionState) (*access.Client, error) {
+func (p *Policy) Client(s tls.ConnectionState) (*auth.Client, error) {
 	if len(s.PeerCertificates) == 0 {
 		return nil, nil
 	}
@@ -108,7 +108,7 @@ func (p *Policy) Client(s tls.ConnectionState) (*access.Client, error) {
 	if !ok || name == "" {
 		return nil, fmt.Errorf("no rule in ssl.principal.mapping.rules matches the certificate subject %q", subject)
 	}
-	who := access.Vouched(name).CertifiedBy(signer)
+	who := auth.External(name).CertifiedBy(signer)
 	return &who, nil
 }
 

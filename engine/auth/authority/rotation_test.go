@@ -99,8 +99,8 @@ func TestSuccessorsHaveDistinctNamesOfEqualLength(t *testing.T) {
 func TestStagesOfARotation(t *testing.T) {
 	old, next := twoCAs(t)
 	overlap := old.WithNext(next)
-	users := access.New(new(access.Memory))
-	if err := users.Create(t.Context(), "anna", "correct horse", access.Admin, false); err != nil {
+	users := auth.New(new(auth.Memory))
+	if err := users.Create(t.Context(), "anna", "correct horse", auth.Admin, false); err != nil {
 		t.Fatal(err)
 	}
 	id, err := users.NewCertificates(t.Context(), "anna", false)
@@ -125,7 +125,7 @@ func TestStagesOfARotation(t *testing.T) {
 		Trusted: func() *x509.CertPool { return store }, Now: time.Now, GoodClock: func() bool { return true },
 	}
 	issued := map[*Authority]tls.ConnectionState{old: connection(old), next: connection(overlap)}
-	connected := map[*Authority]access.Client{}
+	connected := map[*Authority]auth.Client{}
 
 	for _, stage := range []struct {
 		name    string
@@ -148,7 +148,7 @@ func TestStagesOfARotation(t *testing.T) {
 			if want != (err == nil) || !want && !errors.Is(err, errRetiredCA) {
 				t.Errorf("%s: a certificate from the %s CA: %v", stage.name, name, err)
 			}
-			if who, ok := connected[ca]; ok && (users.Is(who) != want || (users.RoleOf(who) == access.Admin) != want) {
+			if who, ok := connected[ca]; ok && (users.Is(who) != want || (users.RoleOf(who) == auth.Admin) != want) {
 				t.Errorf("%s: an open connection with a certificate from the %s CA: want valid=%v", stage.name, name, want)
 			}
 			for _, year := range []int{1970, 2026, 2090} {

@@ -145,7 +145,7 @@ func (i *Issuer) load(ctx context.Context) {
 	}
 }
 
-// CheckToken implements access.TokenCheck.
+// CheckToken implements auth.TokenCheck.
 func (i *Issuer) CheckToken(token string) (name string, expiry time.Time, err error) {
 	keys := i.state.Load().keys
 	now, synchronized := i.deps.Now()

@@ -22,7 +22,7 @@ var (
 type Principal struct {
 	// User is the authenticated cluster user, or nil for an anonymous client. A service may set it
 	// only if the client has logged in over TLS or loopback.
-	User *access.Client `json:"-"`
+	User *auth.Client `json:"-"`
 	// Certified means that User has logged in with a client certificate.
 	Certified bool `json:"certified,omitempty"`
 	// Owner means that the client uses the node's Unix socket, and so has full access.

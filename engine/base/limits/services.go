@@ -54,8 +54,8 @@ const (
 	APITicketsMax          = 64
 	APITicketsPerCallerMax = 8
 	APITicketAgeMax        = time.Minute
-	// ServiceAnswerBytesMax is the maximum size of another node's response to a query.
-	ServiceAnswerBytesMax = 4 << 20
+	// ServiceResponseBytesMax is the maximum size of another node's response to a query.
+	ServiceResponseBytesMax = 4 << 20
 	// A login session ends after APISessionIdleMax without a request, or APISessionAgeMax after the
 	// login.
 	APISessionIdleMax = 12 * time.Hour

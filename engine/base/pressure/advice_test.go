@@ -1,4 +1,4 @@
-package strain
+package pressure
 
 import (
 	"math/rand/v2"

@@ -1,19 +1,19 @@
-package strain
+package pressure
 
 // recoverySamples is how many consecutive samples must show less pressure on a resource before its
 // reported level drops. Without this delay, a temperature that fluctuates around a threshold would
 // cause a log line every minute.
 const recoverySamples = 5
 
-// Nerve applies hysteresis to the pressure level of one resource. The zero value means no pressure.
-type Nerve struct {
+// Hysteresis applies hysteresis to the pressure level of one resource. The zero value means no pressure.
+type Hysteresis struct {
 	Level      Level
 	lowSamples int // consecutive samples below Level
 }
 
-// Feel takes a new sample and reports whether Level has changed. The level rises immediately, but
+// Observe takes a new sample and reports whether Level has changed. The level rises immediately, but
 // drops only after recoverySamples consecutive lower samples.
-func (n *Nerve) Feel(found Level) (changed bool) {
+func (n *Hysteresis) Observe(found Level) (changed bool) {
 	if found < n.Level {
 		if n.lowSamples++; n.lowSamples < recoverySamples {
 			return false

@@ -22,7 +22,7 @@ func named(name *string) acl.Filter {
 
 // leading is a room whose controller works.
 func leading(t *testing.T) *freeSpace {
-	r := newRoom(1, Config{})
+	r := newSpace(1, Config{})
 	r.tree.Register(catalog.Registration{Path: catalog.BrokerPath(0), Data: catalog.EncodeBroker(&catalog.Broker{Incarnation: incarnation})}, func(err error) {
 		if err != nil {
 			t.Fatal(err)

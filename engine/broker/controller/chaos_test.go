@@ -13,11 +13,11 @@ import (
 )
 
 // TestChaos: whatever fails, every request is answered exactly once, what was answered is what the
-// catalog shows, leader epochs never go back, a box that starts leads only with an epoch above its
+// catalog shows, leader epochs never go back, a node that starts leads only with an epoch above its
 // log's, and no producer id is given twice.
 func TestChaos(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		r := newRoom(rapid.Uint64().Draw(t, "seed"), Config{})
+		r := newSpace(rapid.Uint64().Draw(t, "seed"), Config{})
 		c := &chaos{t: t, freeSpace: r, epochs: map[string]int32{}, given: map[int64]bool{}}
 		r.catalog.OnChange(c.watch)
 		r.tree.fail = c.fail
@@ -36,8 +36,8 @@ func TestChaos(t *testing.T) {
 			r.clock.Advance(5 * time.Second)
 			r.settle()
 		}
-		if c.asked != c.answered {
-			t.Fatalf("%d requests, %d answers", c.asked, c.answered)
+		if c.requested != c.responded {
+			t.Fatalf("%d requests, %d answers", c.requested, c.responded)
 		}
 		for topic := range r.catalog.Current().Topics() {
 			for i, p := range topic.Partitions {
@@ -54,12 +54,12 @@ func TestChaos(t *testing.T) {
 }
 
 type chaos struct {
-	t               *rapid.T
-	freeSpace       *freeSpace
-	asked, answered int
-	epochs          map[string]int32
-	given           map[int64]bool
-	restarts        int
+	t                    *rapid.T
+	freeSpace            *freeSpace
+	requested, responded int
+	epochs               map[string]int32
+	given                map[int64]bool
+	restarts             int
 }
 
 // fail lets multis fail now and then, applied or not.
@@ -103,9 +103,9 @@ func (c *chaos) watch(_, after *catalog.Snapshot) {
 	}
 }
 
-// reply counts an answer and returns whether it may be believed.
+// reply counts a response and returns whether it may be believed.
 func (c *chaos) reply(err error) bool {
-	c.answered++
+	c.responded++
 	return err == nil
 }
 
@@ -114,7 +114,7 @@ func (c *chaos) step() {
 	name := rapid.SampledFrom([]string{"a", "b", "c.d", "c_d"}).Draw(c.t, "name")
 	switch rapid.IntRange(0, 9).Draw(c.t, "what") {
 	case 0, 1, 2:
-		c.asked++
+		c.requested++
 		topic := NewTopic{Name: name, Partitions: int32(rapid.IntRange(1, 5).Draw(c.t, "n")), ReplicationFactor: 1}
 		r.c.CreateTopics(CreateTopics{Topics: []NewTopic{topic}, Timeout: 20 * time.Second}, func(results []CreatedTopic) {
 			if got := r.catalog.Current().Topic(name); c.reply(asError(results[0].Err)) && (got == nil || got.ID != results[0].ID || len(got.Partitions) < int(topic.Partitions)) {
@@ -122,14 +122,14 @@ func (c *chaos) step() {
 			}
 		})
 	case 3, 4:
-		c.asked++
+		c.requested++
 		r.c.DeleteTopics(DeleteTopics{Topics: []TopicRef{{Name: &name}}, Timeout: 20 * time.Second}, func(results []DeletedTopic) {
 			if c.reply(asError(results[0].Err)) && r.catalog.Current().TopicByID(results[0].ID) != nil {
 				c.t.Fatalf("%s was deleted and is there", name)
 			}
 		})
 	case 5:
-		c.asked++
+		c.requested++
 		count := int32(rapid.IntRange(2, 8).Draw(c.t, "count"))
 		r.c.CreatePartitions(CreatePartitions{Topics: []MorePartitions{{Topic: name, Count: count}}, Timeout: 20 * time.Second}, func(results []TopicResult) {
 			if got := r.catalog.Current().Topic(name); c.reply(asError(results[0].Err)) && len(got.Partitions) < int(count) {
@@ -137,7 +137,7 @@ func (c *chaos) step() {
 			}
 		})
 	case 6:
-		c.asked++
+		c.requested++
 		r.c.AllocateProducerIDs(func(first int64, n int32, err error) {
 			if c.reply(err) && c.given[first] {
 				c.t.Fatalf("producer ids from %d twice", first)
@@ -173,7 +173,7 @@ func asError(err *Error) error {
 
 // TestManyPartitions: a start with 10,000 partitions elects them all in bounded multis.
 func TestManyPartitions(t *testing.T) {
-	r := newRoom(1, Config{})
+	r := newSpace(1, Config{})
 	r.tree.lead(true)
 	r.register([]string{"0"})
 	r.settle()
@@ -204,7 +204,7 @@ func TestManyPartitions(t *testing.T) {
 // TestAutoCreate: a topic is created once, however often clients ask for it, and bad names are
 // refused at once.
 func TestAutoCreate(t *testing.T) {
-	r := newRoom(1, Config{})
+	r := newSpace(1, Config{})
 	r.tree.lead(true)
 	r.register([]string{"0"})
 	r.settle()
@@ -230,7 +230,7 @@ func TestAutoCreate(t *testing.T) {
 
 // TestBusy: more requests than the controller takes are refused, not queued.
 func TestBusy(t *testing.T) {
-	r := newRoom(1, Config{PendingMax: 3})
+	r := newSpace(1, Config{PendingMax: 3})
 	refused := 0
 	for range 5 {
 		r.c.EnsureTopic("x", func(err error) {
@@ -251,8 +251,8 @@ func TestBusy(t *testing.T) {
 // TestProducerIDs: ids come from blocks in order, none twice; an error fails those who wait and the
 // next try asks again.
 func TestProducerIDs(t *testing.T) {
-	var asked []func(int64, int32, error)
-	p := NewProducerIDs(func(done func(int64, int32, error)) { asked = append(asked, done) })
+	var requested []func(int64, int32, error)
+	p := NewProducerIDs(func(done func(int64, int32, error)) { requested = append(requested, done) })
 	var ids []int64
 	var failures int
 	next := func() {
@@ -267,16 +267,16 @@ func TestProducerIDs(t *testing.T) {
 	for range 5 {
 		next()
 	}
-	asked[0](1000, 2, nil)
-	asked[1](2000, 2, nil)
-	asked[2](0, 0, errors.New("no quorum"))
-	if len(asked) != 3 || fmt.Sprint(ids) != "[1000 1001 2000 2001]" || failures != 1 {
-		t.Fatal(len(asked), ids, failures)
+	requested[0](1000, 2, nil)
+	requested[1](2000, 2, nil)
+	requested[2](0, 0, errors.New("no quorum"))
+	if len(requested) != 3 || fmt.Sprint(ids) != "[1000 1001 2000 2001]" || failures != 1 {
+		t.Fatal(len(requested), ids, failures)
 	}
 	next()
-	asked[3](3000, 1000, nil)
+	requested[3](3000, 1000, nil)
 	next()
-	if fmt.Sprint(ids) != "[1000 1001 2000 2001 3000 3001]" || len(asked) != 4 {
-		t.Fatal(ids, len(asked))
+	if fmt.Sprint(ids) != "[1000 1001 2000 2001 3000 3001]" || len(requested) != 4 {
+		t.Fatal(ids, len(requested))
 	}
 }

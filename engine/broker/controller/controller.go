@@ -81,7 +81,7 @@ type Deps struct {
 // goroutine and never block. Their done callback is called once, on the controller's event loop,
 // and must not block.
 type Controller struct {
-	box      *mailbox.Mailbox[message]
+	inbox    *mailbox.Mailbox[message]
 	catalog  *catalog.Catalog
 	pending  atomic.Int64
 	capacity int64
@@ -101,13 +101,13 @@ func New(cfg Config, deps Deps) *Controller {
 		c.ensure = c.EnsureTopic
 	}
 	o := newOwner(cfg, deps)
-	c.box = mailbox.New(deps.Runtime, "controller", cfg.PendingMax+64, o)
-	o.post = c.box.Post
+	c.inbox = mailbox.New(deps.Runtime, "controller", cfg.PendingMax+64, o)
+	o.post = c.inbox.Post
 	var poked atomic.Bool
 	o.seen = func() { poked.Store(false) }
 	deps.Catalog.OnChange(func(_, _ *catalog.Snapshot) {
 		if !poked.Swap(true) { // coalesce changes: post no second message while one is still queued
-			c.box.Post(message{kind: catalogChanged})
+			c.inbox.Post(message{kind: catalogChanged})
 		}
 	})
 	deps.Tree.Leadership(func(l catalog.Leadership) {
@@ -115,15 +115,15 @@ func New(cfg Config, deps Deps) *Controller {
 		if deps.ReachedAt != nil {
 			m.reachedAt = deps.ReachedAt()
 		}
-		c.box.Post(m)
+		c.inbox.Post(m)
 	})
 	return c
 }
 
 // Close stops the controller and fails the waiting requests.
 func (c *Controller) Close() {
-	c.box.Post(message{kind: closing})
-	c.box.Close()
+	c.inbox.Post(message{kind: closing})
+	c.inbox.Close()
 }
 
 // CreateTopics creates topics, or only validates them if req.ValidateOnly is set.
@@ -199,7 +199,7 @@ func (c *Controller) submit(p plan, timeout time.Duration) {
 		return
 	}
 	m := message{kind: requested, request: &pending{plan: p, timeout: timeout, release: func() { c.pending.Add(-1) }}}
-	if err := c.box.Send(m); err != nil {
+	if err := c.inbox.Send(m); err != nil {
 		c.pending.Add(-1)
 		p.fail(errStopping)
 	}

@@ -29,7 +29,7 @@ type freeSpace struct {
 	c         *Controller
 	out       strings.Builder
 	epochs    map[int32][]PartitionEpoch
-	asked     []string
+	requested []string
 	holdDrop  bool
 	drops     []func(error)
 	mute      bool    // brokers do not answer for their epochs
@@ -40,7 +40,7 @@ type freeSpace struct {
 
 var incarnation = catalog.UUID{0xaa, 1}
 
-func newRoom(seed uint64, cfg Config) *freeSpace {
+func newSpace(seed uint64, cfg Config) *freeSpace {
 	r := &freeSpace{tree: newMemoryTree(), clock: clock.NewVirtual(time.UnixMilli(1_700_000_000_000)), epochs: map[int32][]PartitionEpoch{}, seed: seed}
 	r.scheduler = mailbox.NewScheduler(seed, r.clock)
 	r.catalog = catalog.New(catalog.Base{BrokerID: 0}, func(p catalog.Problem) { fmt.Fprintf(&r.out, "PROBLEM %s: %v\n", p.Path, p.Err) })
@@ -58,7 +58,7 @@ func newRoom(seed uint64, cfg Config) *freeSpace {
 }
 
 func (r *freeSpace) HighestEpochs(broker int32, done func([]PartitionEpoch, error)) {
-	r.asked = append(r.asked, fmt.Sprintf("epochs of broker %d", broker))
+	r.requested = append(r.requested, fmt.Sprintf("epochs of broker %d", broker))
 	if slices.Contains(r.down, broker) {
 		done(nil, errTimeout)
 	} else if !r.mute {
@@ -68,7 +68,7 @@ func (r *freeSpace) HighestEpochs(broker int32, done func([]PartitionEpoch, erro
 
 func (r *freeSpace) DropTopic(broker int32, topic catalog.UUID, done func(error)) {
 	t := r.catalog.Current().TopicByID(topic)
-	r.asked = append(r.asked, fmt.Sprintf("broker %d to drop %s", broker, t.Name))
+	r.requested = append(r.requested, fmt.Sprintf("broker %d to drop %s", broker, t.Name))
 	if r.holdDrop {
 		r.drops = append(r.drops, done)
 		return
@@ -107,12 +107,12 @@ func runScript(t *testing.T, file string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := newRoom(1, Config{PartitionsMax: 5000})
+	r := newSpace(1, Config{PartitionsMax: 5000})
 	var written strings.Builder
 	for block := range strings.SplitSeq(strings.TrimRight(string(text), "\n"), "\n\n") {
 		commands, want, _ := strings.Cut(block, "\n----")
 		r.out.Reset()
-		r.asked = nil
+		r.requested = nil
 		for line := range strings.Lines(commands) {
 			line = strings.TrimSpace(line)
 			if line != "" && !strings.HasPrefix(line, "#") {
@@ -248,7 +248,7 @@ func (r *freeSpace) run(f []string) {
 		}
 		r.clock.Advance(d)
 	case "asked":
-		r.printf("asked: %s", strings.Join(r.asked, ", "))
+		r.printf("asked: %s", strings.Join(r.requested, ", "))
 		return
 	case "dump":
 		r.dump(f[1:])

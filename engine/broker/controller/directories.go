@@ -41,14 +41,14 @@ func knownDirectory(f *facts, b *catalog.Broker, topic catalog.UUID, partition i
 	return catalog.ZeroUUID
 }
 
-// placed returns a copy of partition p with the missing log directories filled in, for the replicas
+// withDirectories returns a copy of partition p with the missing log directories filled in, for the replicas
 // on registered brokers. It returns p itself if nothing changes.
 //
 // If a broker has reported its logs and the directory of its replica is still unknown, placed
 // chooses a directory and returns recreated=true. The replica then starts empty in that directory,
 // and any data that it has in another directory is abandoned. This is never done to a replica in
 // the ISR or ELR, whose data is needed wherever it is.
-func placed(s *catalog.Snapshot, f *facts, t *catalog.Topic, index int32, p *catalog.Partition) (to *catalog.Partition, recreated bool) {
+func withDirectories(s *catalog.Snapshot, f *facts, t *catalog.Topic, index int32, p *catalog.Partition) (to *catalog.Partition, recreated bool) {
 	to = p
 	for i, r := range p.Replicas {
 		b := s.Broker(r)

@@ -151,7 +151,7 @@ func elect(s *catalog.Snapshot, f *facts, t *catalog.Topic, index int32, p *cata
 		next.Leader = catalog.NoLeader
 		return next, false
 	}
-	p, recreated := placed(s, f, t, index, p)
+	p, recreated := withDirectories(s, f, t, index, p)
 	next = p.State()
 	next.CheckedZxid, next.Unverified = s.Zxid, compared.unverified
 	next.ISR = without(p.ISR, func(r int32) bool { return !s.ReplicaOnline(p, r) || slices.Contains(compared.short, r) })

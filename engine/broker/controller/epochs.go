@@ -35,7 +35,7 @@ type epochs map[int32]*brokerEpochs
 type brokerEpochs struct {
 	brokerEpoch int64
 	known       bool // the broker has responded to Brokers.HighestEpochs
-	asked       bool // a Brokers.HighestEpochs request is in flight
+	requested   bool // a Brokers.HighestEpochs request is in flight
 	above       map[replicaKey]int32
 	directories map[replicaKey]catalog.UUID
 	logEnds
@@ -73,16 +73,16 @@ func (e epochs) directory(broker int32, topic catalog.UUID, partition int32) cat
 	return catalog.ZeroUUID
 }
 
-// ask reports whether the controller must now send Brokers.HighestEpochs to broker b, and notes that
+// beginRequest reports whether the controller must now send Brokers.HighestEpochs to broker b, and notes that
 // it does. It must ask each time the broker registers, and when a comparison of logs wants it.
-func (e epochs) ask(b *catalog.Broker, now time.Duration) bool {
+func (e epochs) beginRequest(b *catalog.Broker, now time.Duration) bool {
 	r := e[b.ID]
 	if r == nil || r.brokerEpoch != b.Epoch {
 		r = &brokerEpochs{brokerEpoch: b.Epoch, logEnds: logEnds{since: now}}
 		e[b.ID] = r
 	}
-	due := !r.asked && (!r.known || (r.wanted && now >= r.askAt))
-	r.asked = r.asked || due
+	due := !r.requested && (!r.known || (r.wanted && now >= r.requestAt))
+	r.requested = r.requested || due
 	return due
 }
 

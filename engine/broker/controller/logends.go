@@ -14,13 +14,13 @@ const endsRetryDelay = time.Second
 
 // logEnds holds the ends of a broker's logs, for the partitions that have an unverified replica.
 type logEnds struct {
-	ends   map[replicaKey]logEnd
-	zxid   int64         // of the metadata when the response was requested
-	silent bool          // the last request has failed
-	since  time.Duration // when this controller first saw the registration
-	lastAt time.Duration // when the last request ended
-	wanted bool          // ask again, at askAt
-	askAt  time.Duration
+	ends      map[replicaKey]logEnd
+	zxid      int64         // of the metadata when the response was requested
+	silent    bool          // the last request has failed
+	since     time.Duration // when this controller first saw the registration
+	lastAt    time.Duration // when the last request ended
+	wanted    bool          // ask again, at requestAt
+	requestAt time.Duration
 }
 
 // endState says whether the end of a log is known.
@@ -55,8 +55,8 @@ func (e epochs) end(b *catalog.Broker, key replicaKey, zxid int64, unverified bo
 }
 
 func (l *logEnds) want(at time.Duration) {
-	if !l.wanted || at < l.askAt {
-		l.wanted, l.askAt = true, at
+	if !l.wanted || at < l.requestAt {
+		l.wanted, l.requestAt = true, at
 	}
 }
 
@@ -107,16 +107,16 @@ func (c *comparing) resumeAt(now, deadline time.Duration) {
 	}
 }
 
-// askBrokers asks every newly registered broker for the highest leader epochs in its logs, which
+// requestEpochs asks every newly registered broker for the highest leader epochs in its logs, which
 // the controller needs before electing that broker. It asks again when a comparison needs newer log
 // ends. It skips a registration left over from this node's previous run, which is about to be
 // replaced.
-func (o *owner) askBrokers(s *catalog.Snapshot) {
+func (o *owner) requestEpochs(s *catalog.Snapshot) {
 	for b := range s.Brokers() {
 		if b.ID == o.cfg.BrokerID && b.Incarnation != o.cfg.Incarnation {
 			continue
 		}
-		if !o.facts.epochs.ask(b, o.now) {
+		if !o.facts.epochs.beginRequest(b, o.now) {
 			continue
 		}
 		m, post := message{kind: epochsReported, broker: b.ID, epoch: b.Epoch, zxid: s.Zxid}, o.post
@@ -132,7 +132,7 @@ func (o *owner) epochsReported(m *message) {
 	if r == nil || r.brokerEpoch != m.epoch {
 		return
 	}
-	r.asked, r.wanted, r.lastAt = false, false, o.now
+	r.requested, r.wanted, r.lastAt = false, false, o.now
 	if m.err == nil {
 		s := o.catalog.Current()
 		r.report(m.logs, s)
@@ -164,8 +164,8 @@ func (o *owner) forgetLogEnds() {
 func (o *owner) comparisonTimers() []time.Duration {
 	timers := []time.Duration{o.facts.comparing.at}
 	for _, r := range o.facts.epochs {
-		if r.wanted && !r.asked {
-			timers = append(timers, r.askAt)
+		if r.wanted && !r.requested {
+			timers = append(timers, r.requestAt)
 		}
 	}
 	return timers

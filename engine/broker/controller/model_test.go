@@ -39,15 +39,15 @@ type model struct {
 	parts     map[string]*modelPart
 	leaving   leaving // who was told to stop
 	records   int
-	asked     int
-	answered  int
+	requested int
+	responded int
 }
 
 type modelPart struct {
 	epoch   int32 // leader epoch
 	start   int   // where its log ended when it began
 	logs    map[int32][]int
-	vouched map[int32]int // in this epoch; absent before the first word
+	durable map[int32]int // in this epoch; absent before the first word
 	acked   []int
 	joining map[int32]int // how many proposals that name it are on their way
 	factor  int           // replicas that somebody has asked for
@@ -57,7 +57,7 @@ type modelPart struct {
 
 func newModel(t *rapid.T) *model {
 	m := &model{t: t, brokers: int32(rapid.IntRange(2, 5).Draw(t, "brokers")), parts: map[string]*modelPart{}, leaving: leaving{}}
-	m.freeSpace = newRoom(rapid.Uint64().Draw(t, "seed"), Config{})
+	m.freeSpace = newSpace(rapid.Uint64().Draw(t, "seed"), Config{})
 	m.freeSpace.catalog.OnChange(m.watch)
 	if rapid.Bool().Draw(t, "failures") {
 		m.freeSpace.tree.fail = m.fail
@@ -90,7 +90,7 @@ func (m *model) fail([]catalog.Op) (error, bool) {
 func (m *model) register(id int32) {
 	m.freeSpace.register([]string{fmt.Sprint(id), []string{"", "two"}[id%2]})
 	for _, part := range m.parts {
-		delete(part.vouched, id)
+		delete(part.durable, id)
 	}
 }
 
@@ -135,20 +135,20 @@ func (m *model) step() {
 		r.clock.Advance(time.Duration(rapid.IntRange(1, 900).Draw(m.t, "seconds")) * time.Second)
 	case 7:
 		if t, _, _, _ := m.any(); t != nil && rapid.IntRange(0, 9).Draw(m.t, "really") == 0 {
-			m.asked++
+			m.requested++
 			name := t.Name
-			r.c.DeleteTopics(DeleteTopics{Topics: []TopicRef{{Name: &name}}}, func([]DeletedTopic) { m.answered++ })
+			r.c.DeleteTopics(DeleteTopics{Topics: []TopicRef{{Name: &name}}}, func([]DeletedTopic) { m.responded++ })
 		}
 	case 8:
 		id := rapid.Int32Range(1, m.brokers-1).Draw(m.t, "leaves")
 		if b := s.Broker(id); b != nil {
-			m.asked++
+			m.requested++
 			m.leaving[id] = b.Epoch
-			r.c.Leave(Leave{Broker: id, BrokerEpoch: b.Epoch}, func(int, error) { m.answered++ })
+			r.c.Leave(Leave{Broker: id, BrokerEpoch: b.Epoch}, func(int, error) { m.responded++ })
 		}
 	case 9:
-		m.asked++
-		r.c.ControlRebalance(RebalanceControl{Pause: rapid.Bool().Draw(m.t, "pause")}, func(error) { m.answered++ })
+		m.requested++
+		r.c.ControlRebalance(RebalanceControl{Pause: rapid.Bool().Draw(m.t, "pause")}, func(error) { m.responded++ })
 	case 10:
 		id := rapid.Int32Range(0, m.brokers-1).Draw(m.t, "loses")
 		if b := s.Broker(id); b != nil && len(b.LogDirs) > 1 {
@@ -172,8 +172,8 @@ func (m *model) create() {
 		value := fmt.Sprint(n)
 		topic.Configs = []ConfigValue{{Name: "min.insync.replicas", Value: &value}}
 	}
-	m.asked++
-	m.freeSpace.c.CreateTopics(CreateTopics{Topics: []NewTopic{topic}}, func([]CreatedTopic) { m.answered++ })
+	m.requested++
+	m.freeSpace.c.CreateTopics(CreateTopics{Topics: []NewTopic{topic}}, func([]CreatedTopic) { m.responded++ })
 }
 
 // reassign wishes for other replicas of one or two partitions, or for those from before.
@@ -196,8 +196,8 @@ func (m *model) reassign() {
 		part.wished = true
 		req.Partitions = append(req.Partitions, one)
 	}
-	m.asked++
-	m.freeSpace.c.AlterReassignments(req, func([]PartitionResult) { m.answered++ })
+	m.requested++
+	m.freeSpace.c.AlterReassignments(req, func([]PartitionResult) { m.responded++ })
 }
 
 // replicate lets the leader append, a follower copy, something be acknowledged, and the ISR change.
@@ -214,7 +214,7 @@ func (m *model) replicate(t *catalog.Topic, index int32, p *catalog.Partition, p
 	for _, id := range p.Replicas {
 		if id != leader && s.ReplicaOnline(p, id) && rapid.IntRange(0, 2).Draw(m.t, "copy") > 0 {
 			part.logs[id] = slices.Clone(part.logs[leader])
-			part.vouched[id] = len(part.logs[id])
+			part.durable[id] = len(part.logs[id])
 		}
 	}
 	m.acknowledge(t, p, part, leader)
@@ -233,11 +233,11 @@ func (m *model) acknowledge(t *catalog.Topic, p *catalog.Partition, part *modelP
 		if id == leader || !slices.Contains(p.ISR, id) && part.joining[id] == 0 {
 			continue
 		}
-		vouched, ok := part.vouched[id]
+		durable, ok := part.durable[id]
 		if !ok {
 			return
 		}
-		bound = min(bound, vouched)
+		bound = min(bound, durable)
 	}
 	if bound > len(part.acked) {
 		part.acked = slices.Clone(part.logs[leader][:bound])
@@ -255,13 +255,13 @@ func (m *model) changeInSync(s *catalog.Snapshot, t *catalog.Topic, index int32,
 			epoch = b.Epoch
 		}
 		in := slices.Contains(p.ISR, id)
-		vouched, ok := part.vouched[id]
+		durable, ok := part.durable[id]
 		switch {
 		case id == leader:
 		case in && rapid.IntRange(0, 3).Draw(m.t, "leaves") == 0:
 			continue
 		case in:
-		case ok && epoch != 0 && vouched >= max(len(part.acked), part.start):
+		case ok && epoch != 0 && durable >= max(len(part.acked), part.start):
 			part.joining[id]++
 		default:
 			continue
@@ -269,9 +269,9 @@ func (m *model) changeInSync(s *catalog.Snapshot, t *catalog.Topic, index int32,
 		change.InSync = append(change.InSync, InSyncReplica{id, epoch})
 	}
 	joining := maps.Clone(part.joining)
-	m.asked++
+	m.requested++
 	m.freeSpace.c.AlterInSync(AlterInSync{Broker: leader, BrokerEpoch: s.Broker(leader).Epoch, Partitions: []InSyncChange{change}}, func([]InSyncResult) {
-		m.answered++
+		m.responded++
 		for id := range joining {
 			delete(part.joining, id)
 		}
@@ -290,7 +290,7 @@ func (m *model) watch(before, s *catalog.Snapshot) {
 			there[key] = true
 			part := m.parts[key]
 			if part == nil {
-				part = &modelPart{epoch: -1, logs: map[int32][]int{}, vouched: map[int32]int{}, joining: map[int32]int{}, factor: len(p.Replicas), before: p}
+				part = &modelPart{epoch: -1, logs: map[int32][]int{}, durable: map[int32]int{}, joining: map[int32]int{}, factor: len(p.Replicas), before: p}
 				m.parts[key] = part
 			}
 			m.check(s, t, int32(i), p, part)
@@ -333,11 +333,11 @@ func (m *model) check(s *catalog.Snapshot, t *catalog.Topic, index int32, p *cat
 		m.checkDirectories(t, index, p, fail)
 	}
 	part.factor = min(part.factor, len(p.Replicas))
-	part.wished = part.wished && m.asked > m.answered
+	part.wished = part.wished && m.requested > m.responded
 	for id := range part.logs {
 		if !slices.Contains(p.Replicas, id) && s.Broker(id) != nil { // one that is away keeps what it has
 			delete(part.logs, id)
-			delete(part.vouched, id)
+			delete(part.durable, id)
 		}
 	}
 	for _, id := range p.Replicas {
@@ -357,7 +357,7 @@ func (m *model) check(s *catalog.Snapshot, t *catalog.Topic, index int32, p *cat
 		if p.LeaderEpoch < part.epoch {
 			fail("leader epoch")
 		}
-		part.epoch, part.vouched, part.joining = p.LeaderEpoch, map[int32]int{}, map[int32]int{}
+		part.epoch, part.durable, part.joining = p.LeaderEpoch, map[int32]int{}, map[int32]int{}
 	}
 }
 
@@ -396,7 +396,7 @@ func (m *model) end() {
 				if leader := s.LeaderOf(p); leader != catalog.NoLeader {
 					for _, id := range p.Replicas {
 						part.logs[id] = slices.Clone(part.logs[leader])
-						part.vouched[id] = len(part.logs[id])
+						part.durable[id] = len(part.logs[id])
 					}
 				}
 			}
@@ -405,8 +405,8 @@ func (m *model) end() {
 		r.settle()
 	}
 	s := r.catalog.Current()
-	if m.asked != m.answered {
-		m.t.Fatalf("%d requests, %d answers", m.asked, m.answered)
+	if m.requested != m.responded {
+		m.t.Fatalf("%d requests, %d answers", m.requested, m.responded)
 	}
 	for t := range s.Topics() {
 		for i, p := range t.Partitions {

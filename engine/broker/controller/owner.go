@@ -424,7 +424,7 @@ func (o *owner) finish(err *Error) {
 		case err != nil:
 			p.plan.fail(err)
 		default:
-			p.plan.answer()
+			p.plan.respond()
 		}
 		p.release()
 	}

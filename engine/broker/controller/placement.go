@@ -104,7 +104,7 @@ func sites(s *catalog.Snapshot, f *facts, topic catalog.UUID, factor int) []*sit
 	return all
 }
 
-// place assigns replicas to new partitions:
+// placeReplicas assigns replicas to new partitions:
 //
 //   - The preferred leader is the broker that leads the fewest partitions of this topic, and then
 //     the fewest overall.
@@ -119,7 +119,7 @@ func sites(s *catalog.Snapshot, f *facts, topic catalog.UUID, factor int) []*sit
 //
 // As in Kafka's StripedReplicaPlacer, brokers without a rack form one rack. Unlike Kafka, place
 // also uses cluster-wide counts, because many small topics would not balance otherwise.
-func place(s *catalog.Snapshot, f *facts, topic catalog.UUID, first, partitions, factor int) ([][]int32, *Error) {
+func placeReplicas(s *catalog.Snapshot, f *facts, topic catalog.UUID, first, partitions, factor int) ([][]int32, *Error) {
 	all := sites(s, f, topic, factor)
 	n := len(all)
 	refused := func(reason string, args ...any) ([][]int32, *Error) {

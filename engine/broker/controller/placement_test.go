@@ -29,13 +29,13 @@ func TestPlacement(t *testing.T) {
 			id := catalog.UUID{byte(rapid.IntRange(0, 255).Draw(t, "id")), 1, 2, byte(rapid.IntRange(0, 255).Draw(t, "id")), byte(n)}
 			partitions, factor := rapid.IntRange(1, 30).Draw(t, "partitions"), rapid.IntRange(1, brokers).Draw(t, "factor")
 			name := fmt.Sprint("t", n)
-			first, err := place(w.now, f, id, 0, partitions, factor)
+			first, err := placeReplicas(w.now, f, id, 0, partitions, factor)
 			if err != nil {
 				t.Fatal(err)
 			}
 			w.do(create(catalog.TopicPath(name), catalog.EncodeTopic(catalog.TopicAssignment{ID: id, Partitions: first})))
 			grown := rapid.IntRange(0, 10).Draw(t, "grown")
-			second, err := place(w.now, f, id, partitions, grown, factor)
+			second, err := placeReplicas(w.now, f, id, partitions, grown, factor)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -83,12 +83,12 @@ func TestReplicasGoWhereThereIsRoom(t *testing.T) {
 		f, replicas := &facts{}, make([]int, 6)
 		for n := range 510 / factor { // 510 are ten times what the rooms of all add up to
 			id := catalog.UUID{byte(n), 1, byte(n >> 8)}
-			placed, err := place(w.now, f, id, 0, 1, factor)
+			withDirectories, err := placeReplicas(w.now, f, id, 0, 1, factor)
 			if err != nil {
 				t.Fatal(err)
 			}
-			w.do(create(catalog.TopicPath(fmt.Sprint("t", n)), catalog.EncodeTopic(catalog.TopicAssignment{ID: id, Partitions: placed})))
-			for _, id := range placed[0] {
+			w.do(create(catalog.TopicPath(fmt.Sprint("t", n)), catalog.EncodeTopic(catalog.TopicAssignment{ID: id, Partitions: withDirectories})))
+			for _, id := range withDirectories[0] {
 				replicas[id]++
 			}
 		}
@@ -102,7 +102,7 @@ func TestReplicasGoWhereThereIsRoom(t *testing.T) {
 
 // Topics of one partition, as most are, go where the least is.
 func TestSmallTopicsAreEven(t *testing.T) {
-	r := newRoom(3, Config{})
+	r := newSpace(3, Config{})
 	r.tree.lead(true)
 	for id := range 5 {
 		r.register([]string{fmt.Sprint(id)})

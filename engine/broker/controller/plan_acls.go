@@ -66,7 +66,7 @@ func grant(w *work, b acl.Binding) *Error {
 	return nil
 }
 
-func (g *granting) answer() { g.done(g.results) }
+func (g *granting) respond() { g.done(g.results) }
 
 func (g *granting) fail(err *Error) { g.done(slices.Repeat([]ACLResult{{err}}, len(g.acls))) }
 
@@ -117,6 +117,6 @@ func (r *revoking) find(acls *acl.Set) {
 	}
 }
 
-func (r *revoking) answer() { r.done(r.results) }
+func (r *revoking) respond() { r.done(r.results) }
 
 func (r *revoking) fail(err *Error) { r.done(slices.Repeat([]DeletedACLs{{Err: err}}, len(r.filters))) }

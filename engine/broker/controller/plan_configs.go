@@ -321,7 +321,7 @@ func endEligible(w *work, t *catalog.Topic) bool {
 	return true
 }
 
-func (a *alteration) answer() { a.done(a.results) }
+func (a *alteration) respond() { a.done(a.results) }
 
 func (a *alteration) fail(err *Error) {
 	results := make([]ResourceResult, 0, len(a.req.Resources))

@@ -69,7 +69,7 @@ func (c *contest) plan(w *work) *Error {
 	return nil
 }
 
-func (c *contest) answer() {
+func (c *contest) respond() {
 	if c.err != nil {
 		c.done(c.err)
 		return

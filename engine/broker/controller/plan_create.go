@@ -101,7 +101,7 @@ func (c *creation) check() {
 	}
 }
 
-func (c *creation) answer() { c.done(c.results) }
+func (c *creation) respond() { c.done(c.results) }
 
 func (c *creation) fail(err *Error) {
 	if !c.checked {
@@ -147,7 +147,7 @@ func (t *topicCreation) step(w *work, f *facts, trial bool) (result *CreatedTopi
 	if f.partitionsMax > 0 && w.now.PartitionCount()+len(replicas) > f.partitionsMax {
 		return refused(refuse(kerr.PolicyViolation, "The cluster's limit of %d partitions would be exceeded; it already has %d.", f.partitionsMax, w.now.PartitionCount()))
 	}
-	assignment := catalog.TopicAssignment{ID: t.id, Partitions: replicas, AutoReplication: auto, Placed: len(t.req.Assignments) > 0}
+	assignment := catalog.TopicAssignment{ID: t.id, Partitions: replicas, AutoReplication: auto, ManuallyAssigned: len(t.req.Assignments) > 0}
 	if len(overrides) > 0 || w.now.HasTopicConfig(t.req.Name) {
 		w.do(put(w.now.HasTopicConfig(t.req.Name), catalog.TopicConfigPath(t.req.Name), catalog.EncodeConfig(overrides)))
 	}
@@ -302,7 +302,7 @@ func assignNew(s *catalog.Snapshot, f *facts, t *topicCreation) (replicas [][]in
 	if factor == -1 {
 		factor, auto = s.Settings.ReplicationFactor(s.BrokerCount())
 	}
-	replicas, err = place(s, f, t.id, 0, partitions, factor)
+	replicas, err = placeReplicas(s, f, t.id, 0, partitions, factor)
 	return replicas, auto || t.auto, err
 }
 
@@ -418,7 +418,7 @@ func (e *ensuring) step(w *work, f *facts) outcome {
 	return ready
 }
 
-func (e *ensuring) answer() {
+func (e *ensuring) respond() {
 	if e.err != nil {
 		e.done(e.err)
 		return

@@ -52,12 +52,12 @@ func (d *deletion) step(w *work, f *facts) outcome {
 // check resolves the names and ids. The error messages match Kafka (ControllerApis.deleteTopics).
 func (d *deletion) check(s *catalog.Snapshot) {
 	d.checked = true
-	answerWith := func(name *string, id catalog.UUID, err *Error) {
+	respondWith := func(name *string, id catalog.UUID, err *Error) {
 		d.results = append(d.results, DeletedTopic{Name: name, ID: id, Err: err})
 	}
 	if !s.Settings.Bool("delete.topic.enable") {
 		for _, r := range d.req.Topics {
-			answerWith(r.Name, r.ID, &Error{Kind: kerr.TopicDeletionDisabled})
+			respondWith(r.Name, r.ID, &Error{Kind: kerr.TopicDeletionDisabled})
 		}
 		return
 	}
@@ -72,21 +72,21 @@ func (d *deletion) check(s *catalog.Snapshot) {
 	for _, r := range d.req.Topics {
 		switch {
 		case r.Name != nil && !r.ID.IsZero():
-			answerWith(r.Name, r.ID, refuse(kerr.InvalidRequest, "You may not specify both topic name and topic id."))
+			respondWith(r.Name, r.ID, refuse(kerr.InvalidRequest, "You may not specify both topic name and topic id."))
 		case r.Name != nil:
-			d.byName(s, *r.Name, names, ids, answerWith)
+			d.byName(s, *r.Name, names, ids, respondWith)
 		case r.ID.IsZero():
-			answerWith(nil, r.ID, refuse(kerr.InvalidRequest, "Neither topic name nor id were specified."))
+			respondWith(nil, r.ID, refuse(kerr.InvalidRequest, "Neither topic name nor id were specified."))
 		default:
-			d.byID(s, r.ID, ids, answerWith)
+			d.byID(s, r.ID, ids, respondWith)
 		}
 	}
 }
 
-func (d *deletion) byName(s *catalog.Snapshot, name string, names map[string]int, ids map[catalog.UUID]int, answerWith func(*string, catalog.UUID, *Error)) {
+func (d *deletion) byName(s *catalog.Snapshot, name string, names map[string]int, ids map[catalog.UUID]int, respondWith func(*string, catalog.UUID, *Error)) {
 	if names[name] != 1 {
 		if names[name] > 1 {
-			answerWith(&name, catalog.ZeroUUID, refuse(kerr.InvalidRequest, "Duplicate topic name."))
+			respondWith(&name, catalog.ZeroUUID, refuse(kerr.InvalidRequest, "Duplicate topic name."))
 		}
 		names[name] = 0
 		return
@@ -94,40 +94,40 @@ func (d *deletion) byName(s *catalog.Snapshot, name string, names map[string]int
 	t := s.Topic(name)
 	switch {
 	case t == nil || t.Deleting:
-		answerWith(&name, catalog.ZeroUUID, &Error{Kind: kerr.UnknownTopicOrPartition})
+		respondWith(&name, catalog.ZeroUUID, &Error{Kind: kerr.UnknownTopicOrPartition})
 	case ids[t.ID] > 0:
-		answerWith(&name, t.ID, refuse(kerr.InvalidRequest, "The provided topic name maps to an ID that was already supplied."))
+		respondWith(&name, t.ID, refuse(kerr.InvalidRequest, "The provided topic name maps to an ID that was already supplied."))
 		ids[t.ID] = 0
 	default:
-		d.found(t, answerWith)
+		d.found(t, respondWith)
 	}
 }
 
-func (d *deletion) byID(s *catalog.Snapshot, id catalog.UUID, ids map[catalog.UUID]int, answerWith func(*string, catalog.UUID, *Error)) {
+func (d *deletion) byID(s *catalog.Snapshot, id catalog.UUID, ids map[catalog.UUID]int, respondWith func(*string, catalog.UUID, *Error)) {
 	if ids[id] != 1 {
 		if ids[id] > 1 {
-			answerWith(nil, id, refuse(kerr.InvalidRequest, "Duplicate topic id."))
+			respondWith(nil, id, refuse(kerr.InvalidRequest, "Duplicate topic id."))
 		}
 		ids[id] = 0
 		return
 	}
 	t := s.TopicByID(id)
 	if t == nil || t.Deleting {
-		answerWith(nil, id, &Error{Kind: kerr.UnknownTopicID})
+		respondWith(nil, id, &Error{Kind: kerr.UnknownTopicID})
 		return
 	}
-	d.found(t, answerWith)
+	d.found(t, respondWith)
 }
 
-func (d *deletion) found(t *catalog.Topic, answerWith func(*string, catalog.UUID, *Error)) {
+func (d *deletion) found(t *catalog.Topic, respondWith func(*string, catalog.UUID, *Error)) {
 	if !slices.ContainsFunc(d.targets, func(x target) bool { return x.id == t.ID }) {
 		d.targets = append(d.targets, target{name: t.Name, id: t.ID})
 	}
 	name := t.Name
-	answerWith(&name, t.ID, nil)
+	respondWith(&name, t.ID, nil)
 }
 
-func (d *deletion) answer() { d.done(d.results) }
+func (d *deletion) respond() { d.done(d.results) }
 
 func (d *deletion) fail(err *Error) {
 	if !d.checked {

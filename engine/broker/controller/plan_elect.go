@@ -91,7 +91,7 @@ func (e *electing) elect(w *work, f *facts, tp TopicPartition) *Error {
 	return nil
 }
 
-func (e *electing) answer() {
+func (e *electing) respond() {
 	results := make([]PartitionResult, 0, len(e.order))
 	for _, tp := range e.order {
 		err := e.results[tp]
@@ -131,7 +131,7 @@ func (a *allocation) step(w *work, f *facts) outcome {
 	return ready
 }
 
-func (a *allocation) answer() {
+func (a *allocation) respond() {
 	if a.err != nil {
 		a.done(0, 0, a.err)
 		return

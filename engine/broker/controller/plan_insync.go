@@ -189,7 +189,7 @@ func eligibleLeaders(t *catalog.Topic, p *catalog.Partition, isr []int32) (elr [
 	return elr
 }
 
-func (a *inSyncAlteration) answer() { a.done(a.results) }
+func (a *inSyncAlteration) respond() { a.done(a.results) }
 
 func (a *inSyncAlteration) fail(err *Error) {
 	results := make([]InSyncResult, 0, len(a.req.Partitions))

@@ -70,7 +70,7 @@ func (l *leave) step(w *work, f *facts) outcome {
 	return ready
 }
 
-func (l *leave) answer() { l.done(l.led, l.err) }
+func (l *leave) respond() { l.done(l.led, l.err) }
 
 func (l *leave) fail(err *Error) { l.done(0, err) }
 

@@ -102,7 +102,7 @@ func more(s *catalog.Snapshot, f *facts, t *catalog.Topic, req MorePartitions) (
 		return nil, refuse(kerr.PolicyViolation, "The cluster's limit of %d partitions would be exceeded; it already has %d.", f.partitionsMax, s.PartitionCount())
 	}
 	if req.Assignments == nil {
-		return place(s, f, t.ID, have, added, t.ReplicationFactor())
+		return placeReplicas(s, f, t.ID, have, added, t.ReplicationFactor())
 	}
 	if len(req.Assignments) != added {
 		return nil, refuse(kerr.InvalidReplicaAssignment, "Attempted to add %d additional partition(s), but only %d assignment(s) were specified.",
@@ -116,7 +116,7 @@ func more(s *catalog.Snapshot, f *facts, t *catalog.Topic, req MorePartitions) (
 	return req.Assignments, nil
 }
 
-func (g *growth) answer() { g.done(g.results(nil)) }
+func (g *growth) respond() { g.done(g.results(nil)) }
 
 func (g *growth) fail(err *Error) { g.done(g.results(err)) }
 

@@ -87,7 +87,7 @@ func (q *QuotasOf) plan(w *work, validateOnly bool) *Error {
 	return nil
 }
 
-func (l *limiting) answer() { l.done(l.results) }
+func (l *limiting) respond() { l.done(l.results) }
 
 func (l *limiting) fail(err *Error) {
 	l.done(slices.Repeat([]QuotaResult{{err}}, len(l.q.Entities)))

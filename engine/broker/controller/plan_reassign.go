@@ -68,7 +68,7 @@ func (r *reassigning) step(w *work, f *facts) outcome {
 		before := g.size
 		g.set(one.Partition, to, state)
 		if one.Replicas != nil {
-			g.assignment.Placed = true
+			g.assignment.ManuallyAssigned = true
 			if len(one.Replicas) != len(g.topic.Partitions[one.Partition].Target()) {
 				g.assignment.AutoReplication = false // the replication factor is now explicit
 			}
@@ -288,7 +288,7 @@ func (r *reshape) plan(w *work) {
 	w.do(r.ops...)
 }
 
-func (r *reassigning) answer() { r.done(r.results) }
+func (r *reassigning) respond() { r.done(r.results) }
 
 func (r *reassigning) fail(err *Error) {
 	results := make([]PartitionResult, 0, len(r.req.Partitions))

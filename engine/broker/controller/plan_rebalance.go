@@ -36,7 +36,7 @@ func (r *rebalanceControl) step(w *work, _ *facts) outcome {
 	return ready
 }
 
-func (r *rebalanceControl) answer() { r.done(nil) }
+func (r *rebalanceControl) respond() { r.done(nil) }
 
 func (r *rebalanceControl) fail(err *Error) { r.done(err) }
 
@@ -144,6 +144,6 @@ func (r *rebalanceStatus) step(w *work, f *facts) outcome {
 	return ready
 }
 
-func (r *rebalanceStatus) answer() { r.done(r.status, nil) }
+func (r *rebalanceStatus) respond() { r.done(r.status, nil) }
 
 func (r *rebalanceStatus) fail(err *Error) { r.done(RebalanceStatus{}, err) }

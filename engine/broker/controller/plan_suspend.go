@@ -66,7 +66,7 @@ func (c *complaint) step(w *work, f *facts) outcome {
 	return ready
 }
 
-func (c *complaint) answer() { c.done(nil) }
+func (c *complaint) respond() { c.done(nil) }
 
 func (c *complaint) fail(err *Error) { c.done(err) }
 

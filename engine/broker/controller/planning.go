@@ -28,29 +28,29 @@ func (o *owner) plan() bool {
 		// first, so that a stream of requests cannot starve them.
 		o.planElections(w)
 	}
-	answered := false
+	responded := false
 	if !o.single || len(w.ops) == checks {
-		answered = o.planRequests(w)
+		responded = o.planRequests(w)
 	}
 	if !o.single {
 		o.planElections(w)
 		o.planHealing(w)
 		o.planBalance(w)
 	}
-	o.askBrokers(s)
+	o.requestEpochs(s)
 	if len(w.ops) > checks {
 		o.multi(w.ops)
 		return false
 	}
-	if answered {
+	if responded {
 		o.finish(nil) // the requests need no changes, or the metadata already shows the changes
 	}
-	return answered && len(o.requests) > 0
+	return responded && len(o.requests) > 0
 }
 
 // planRequests lets each waiting request, in order, add its operations to the metadata transaction
 // w. It reports whether any request will be complete once w is applied.
-func (o *owner) planRequests(w *work) (answered bool) {
+func (o *owner) planRequests(w *work) (responded bool) {
 	if !o.registered(w.now) {
 		return false
 	}
@@ -60,15 +60,15 @@ func (o *owner) planRequests(w *work) (answered bool) {
 			break
 		}
 		if p.plan.step(w, &o.facts) == ready {
-			p.inFlight, answered = true, true
+			p.inFlight, responded = true, true
 		}
 		p.part = len(w.ops) > before
-		if o.single && (p.part || answered) {
-			return answered
+		if o.single && (p.part || responded) {
+			return responded
 		}
 	}
 	o.single = false // each request has now been tried alone; resume combining them in one transaction
-	return answered
+	return responded
 }
 
 // notice marks the topics whose metadata has changed since the last planning run, so that they are

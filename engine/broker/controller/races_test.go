@@ -10,7 +10,7 @@ import (
 
 // started is a room whose controller leads, with brokers, behind some commands.
 func started(brokers int, commands ...[]string) *freeSpace {
-	r := newRoom(1, Config{PartitionsMax: 5000})
+	r := newSpace(1, Config{PartitionsMax: 5000})
 	r.run([]string{"lead"})
 	for i := range brokers {
 		r.run([]string{"register", string(rune('0' + i))})
@@ -28,15 +28,15 @@ func TestInSyncBehindAReassignment(t *testing.T) {
 	s := r.catalog.Current()
 	topic, before := s.Topic("t"), r.tree.multis
 	p := topic.Partition(0)
-	reassigned, asked := false, false
+	reassigned, requested := false, false
 	r.c.AlterReassignments(AlterReassignments{Timeout: time.Minute, Partitions: []Reassignment{{TopicPartition{"t", 0}, []int32{0, 2}}}},
 		func(x []PartitionResult) { reassigned = x[0].Err == nil })
 	r.c.AlterInSync(AlterInSync{Broker: 0, BrokerEpoch: s.Broker(0).Epoch, Partitions: []InSyncChange{{
 		Topic: topic.ID, Partition: 0, LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch, InSync: []InSyncReplica{{0, s.Broker(0).Epoch}}}}},
-		func(x []InSyncResult) { asked = x[0].Err != nil })
+		func(x []InSyncResult) { requested = x[0].Err != nil })
 	r.settle()
-	if !reassigned || !asked || r.tree.multis > before+2 {
-		t.Fatalf("reassigned: %v, in sync refused: %v, %d multis", reassigned, asked, r.tree.multis-before)
+	if !reassigned || !requested || r.tree.multis > before+2 {
+		t.Fatalf("reassigned: %v, in sync refused: %v, %d multis", reassigned, requested, r.tree.multis-before)
 	}
 }
 
@@ -89,18 +89,18 @@ func TestATopicDeletedWhileItIsMadeStaysDeleted(t *testing.T) {
 	r := started(2)
 	r.mute = true
 	r.run([]string{"register", "2"}) // it does not say what its logs hold: nothing is led by it yet
-	var answer *CreatedTopic
+	var response *CreatedTopic
 	r.c.CreateTopics(CreateTopics{Timeout: 20 * time.Second, Topics: []NewTopic{{Name: "t", Partitions: -1, ReplicationFactor: -1,
-		Assignments: []Assignment{{0, []int32{0}}, {1, []int32{2}}}}}}, func(x []CreatedTopic) { answer = &x[0] })
+		Assignments: []Assignment{{0, []int32{0}}, {1, []int32{2}}}}}}, func(x []CreatedTopic) { response = &x[0] })
 	r.settle()
-	if r.catalog.Current().Topic("t") == nil || answer != nil {
+	if r.catalog.Current().Topic("t") == nil || response != nil {
 		t.Fatal("it is not there, or done already")
 	}
 	before := r.tree.multis
 	r.run([]string{"delete", "t"})
 	r.settle()
-	if r.catalog.Current().Topic("t") != nil || answer == nil || answer.Err == nil || r.tree.multis > before+10 {
-		t.Fatalf("answered %+v, %d multis: %s", answer, r.tree.multis-before, r.out.String())
+	if r.catalog.Current().Topic("t") != nil || response == nil || response.Err == nil || r.tree.multis > before+10 {
+		t.Fatalf("answered %+v, %d multis: %s", response, r.tree.multis-before, r.out.String())
 	}
 }
 
@@ -112,7 +112,7 @@ func (r *freeSpace) offline(broker int32, list map[catalog.UUID][]int32) {
 	r.settle()
 }
 
-// A replica that stays offline on a disk that works is left to its box: nothing is begun anew, time
+// A replica that stays offline on a disk that works is left to its node: nothing is begun anew, time
 // and again, where it is. How long it was offline says nothing of another one there.
 func TestAReplicaThatStaysOffline(t *testing.T) {
 	r := started(3, []string{"create", "auto", "p=2"})
@@ -133,7 +133,7 @@ func TestAReplicaThatStaysOffline(t *testing.T) {
 	if p := topic().Partition(1); p.LeaderEpoch != other {
 		t.Fatalf("the other one: %d multis, epoch %d → %d: %+v", r.tree.multis-before, other, p.LeaderEpoch, p)
 	}
-	r.run([]string{"register", "3"}) // a box that has none of it
+	r.run([]string{"register", "3"}) // a node that has none of it
 	for range 30 {
 		r.run([]string{"advance", "2s"})
 	}
@@ -164,9 +164,9 @@ func TestTheLastReplicaThatMayHaveForgotten(t *testing.T) {
 // sync, and is let in again once it can.
 func TestAReplicaThatItsBrokerCannotServe(t *testing.T) {
 	r := started(3, []string{"create", "t", "assign=0,1,2:1,0,2"})
-	say := func(offline map[catalog.UUID][]int32) { r.offline(0, offline) }
+	report := func(offline map[catalog.UUID][]int32) { r.offline(0, offline) }
 	partition := func(i int32) *catalog.Partition { return r.catalog.Current().Topic("t").Partition(i) }
-	say(map[catalog.UUID][]int32{r.catalog.Current().Topic("t").ID: {0}})
+	report(map[catalog.UUID][]int32{r.catalog.Current().Topic("t").ID: {0}})
 	if p := partition(0); p.Leader != 1 || slices.Contains(p.ISR, 0) || p.LeaderEpoch != 1 {
 		t.Fatalf("%+v", p)
 	}
@@ -178,7 +178,7 @@ func TestAReplicaThatItsBrokerCannotServe(t *testing.T) {
 	if p := partition(0); p.Leader != 1 || slices.Contains(p.ISR, 0) {
 		t.Fatalf("let in though it is offline: %+v\n%s", p, r.out.String())
 	}
-	say(nil)
+	report(nil)
 	r.run([]string{"insync", "1", "t:0", "0,1,2"})
 	if p := partition(0); len(p.ISR) != 3 {
 		t.Fatalf("not let in again: %+v\n%s", p, r.out.String())

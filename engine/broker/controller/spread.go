@@ -70,7 +70,7 @@ func newSpread(s *catalog.Snapshot, f *facts) *spread {
 		return v
 	}
 	for t := range s.Topics() {
-		if t.Deleting || t.Placed || catalog.IsPrivate(t.Name) {
+		if t.Deleting || t.ManuallyAssigned || catalog.IsPrivate(t.Name) {
 			continue
 		}
 		skew := map[int32]int{}

@@ -17,7 +17,7 @@ import (
 func TestMovesComeToAnEnd(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		brokers, racks := rapid.IntRange(1, 8).Draw(t, "brokers"), rapid.IntRange(1, 4).Draw(t, "racks")
-		disks, placed := rapid.Bool().Draw(t, "disks"), rapid.Bool().Draw(t, "placed")
+		disks, withDirectories := rapid.Bool().Draw(t, "disks"), rapid.Bool().Draw(t, "placed")
 		w := &work{now: catalog.Empty(catalog.Base{}), unbounded: true}
 		rackOf := map[int32]string{}
 		used := func() int {
@@ -31,7 +31,7 @@ func TestMovesComeToAnEnd(t *testing.T) {
 			w.do(create(catalog.BrokerPath(id), catalog.EncodeBroker(&catalog.Broker{ID: id, Rack: rackOf[id], UsedTenths: used()})))
 		}
 		for n := range rapid.IntRange(1, 8).Draw(t, "topics") {
-			a := catalog.TopicAssignment{ID: catalog.UUID{1, 15: byte(n)}, Placed: placed && n%2 == 0}
+			a := catalog.TopicAssignment{ID: catalog.UUID{1, 15: byte(n)}, ManuallyAssigned: withDirectories && n%2 == 0}
 			factor := rapid.IntRange(1, min(brokers, 3)).Draw(t, "factor")
 			some := rapid.IntRange(factor, brokers).Draw(t, "some") // the others are new
 			for range rapid.IntRange(1, 12).Draw(t, "partitions") {
@@ -64,8 +64,8 @@ func TestMovesComeToAnEnd(t *testing.T) {
 				break
 			}
 			was := p.topic.Partitions[p.index].Replicas
-			if len(to) != len(was) || len(slices.Compact(slices.Sorted(slices.Values(to)))) != len(to) || crowded(to) > crowded(was) || p.topic.Placed {
-				t.Fatalf("%s-%d (placed: %v) moves from %v to %v, racks %v", p.topic.Name, p.index, p.topic.Placed, was, to, rackOf)
+			if len(to) != len(was) || len(slices.Compact(slices.Sorted(slices.Values(to)))) != len(to) || crowded(to) > crowded(was) || p.topic.ManuallyAssigned {
+				t.Fatalf("%s-%d (placed: %v) moves from %v to %v, racks %v", p.topic.Name, p.index, p.topic.ManuallyAssigned, was, to, rackOf)
 			}
 			a := catalog.AssignmentOf(p.topic)
 			a.Partitions = slices.Clone(a.Partitions)
@@ -90,7 +90,7 @@ func TestMovesComeToAnEnd(t *testing.T) {
 			}
 		}
 		exchanges(t, w.now, f)
-		if disks || placed || racks > 1 {
+		if disks || withDirectories || racks > 1 {
 			return
 		}
 		f.load.follow(w.now)
@@ -166,7 +166,7 @@ func BenchmarkNothingToMove(b *testing.B) {
 	f := &facts{removed: func(int32) bool { return false }}
 	for n := range 100 {
 		id := catalog.UUID{1, 14: byte(n >> 8), 15: byte(n)}
-		replicas, err := place(w.now, f, id, 0, 100, 3)
+		replicas, err := placeReplicas(w.now, f, id, 0, 100, 3)
 		if err != nil {
 			b.Fatal(err)
 		}

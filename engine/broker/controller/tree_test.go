@@ -10,7 +10,7 @@ import (
 	"cairn/engine/kafka/catalog"
 )
 
-// memoryTree is a catalog.Tree of one box: multis are applied when deliver is called, so that tests
+// memoryTree is a catalog.Tree of one node: multis are applied when deliver is called, so that tests
 // decide when.
 type memoryTree struct {
 	nodes      map[string]*memoryNode

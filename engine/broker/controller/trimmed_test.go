@@ -142,9 +142,9 @@ func TestPlacementFollowsCapacity(t *testing.T) {
 		for id, capacity := range c.capacities {
 			w.do(create(catalog.BrokerPath(int32(id)), catalog.EncodeBroker(&catalog.Broker{Capacity: capacity})))
 		}
-		placed, err := place(w.now, &facts{}, catalog.UUID{1}, 0, 12, 3)
+		withDirectories, err := placeReplicas(w.now, &facts{}, catalog.UUID{1}, 0, 12, 3)
 		got := load{brokers: map[int32]brokerLoad{}}
-		for _, replicas := range placed {
+		for _, replicas := range withDirectories {
 			got.add(replicas, 1)
 		}
 		if has := got.brokers[0]; err != nil || has.replicas > c.replicas || has.replicas < c.replicas-1 || has.leaders > c.leaders || has.leaders < c.leaders-1 {

@@ -136,11 +136,11 @@ const (
 // changes only the plan's own state. It may be called repeatedly on newer snapshots, and must give
 // a correct result even if the operations of earlier calls were lost or their outcome is unknown.
 //
-// At the end, either the answer method or the fail method is called, exactly once.
+// At the end, either the respond method or the fail method is called, exactly once.
 type plan interface {
 	step(w *work, f *facts) outcome
-	// answer completes the request with the results that the last call of step computed.
-	answer()
+	// respond completes the request with the results that the last call of step computed.
+	respond()
 	// fail completes the request with err for each of its topics, partitions or other items that
 	// has no error yet.
 	fail(err *Error)

@@ -69,7 +69,7 @@ func (c *Coordinators) ClientState() []budget.Usage {
 	}
 	responses := make(chan []budget.Usage, len(others))
 	for _, other := range others {
-		peer.Ask(c.deps.Peers, other, rpcClientState, nothing{}, func(r clientStateResponse, _ error) { responses <- r.Accounts })
+		peer.Request(c.deps.Peers, other, rpcClientState, nothing{}, func(r clientStateResponse, _ error) { responses <- r.Accounts })
 	}
 	timeout := time.NewTimer(c.cfg.ReportTimeout)
 	defer timeout.Stop()

@@ -90,13 +90,13 @@ func (c *Coordinators) Close() {
 type nothing struct{}
 
 // Handlers returns the handlers for requests from other brokers.
-func (c *Coordinators) Handlers() map[string]peer.Question {
-	return map[string]peer.Question{
-		rpcJoin:        peer.Answer(c.handleJoin),
-		rpcHanging:     peer.Answer(c.handleHanging),
-		rpcMark:        peer.Answer(c.handleMark),
-		rpcClientState: peer.Answer(c.handleClientState),
-		rpcHeldBack:    peer.Answer(c.handleHeldBack),
+func (c *Coordinators) Handlers() map[string]peer.Handler {
+	return map[string]peer.Handler{
+		rpcJoin:        peer.NewHandler(c.handleJoin),
+		rpcHanging:     peer.NewHandler(c.handleHanging),
+		rpcMark:        peer.NewHandler(c.handleMark),
+		rpcClientState: peer.NewHandler(c.handleClientState),
+		rpcHeldBack:    peer.NewHandler(c.handleHeldBack),
 	}
 }
 

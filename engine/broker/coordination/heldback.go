@@ -40,7 +40,7 @@ func (c *Coordinators) HeldBack(long time.Duration) HeldBack {
 	}
 	found := make(chan HeldBack, len(others))
 	for _, other := range others {
-		peer.Ask(c.deps.Peers, other, rpcHeldBack, heldBackRequest{long}, func(h HeldBack, _ error) { found <- h })
+		peer.Request(c.deps.Peers, other, rpcHeldBack, heldBackRequest{long}, func(h HeldBack, _ error) { found <- h })
 	}
 	late := time.NewTimer(c.cfg.ReportTimeout)
 	defer late.Stop()

@@ -79,7 +79,7 @@ type (
 )
 
 // Join implements kafkaserver.Transactions.
-func (c *Coordinators) Join(ctx context.Context, q *txn.Add, done func(txn.Answer)) {
+func (c *Coordinators) Join(ctx context.Context, q *txn.Add, done func(txn.Response)) {
 	s := c.deps.Catalog.Current()
 	leader := int32(-1)
 	if topic := s.Topic(catalog.TransactionStateTopic); topic != nil {
@@ -87,29 +87,29 @@ func (c *Coordinators) Join(ctx context.Context, q *txn.Add, done func(txn.Answe
 	}
 	switch {
 	case leader == c.cfg.ID:
-		c.Ask(ctx, q, done)
+		c.Submit(ctx, q, done)
 		return
 	case leader < 0 || c.deps.Peers == nil:
 		done(txn.Refuse(kerr.CoordinatorNotAvailable))
 		return
 	}
 	parts := splitPartitions(q.Partitions)
-	var answer txn.Answer
+	var response txn.Response
 	gather(len(parts), func(i int, one func(func())) {
-		peer.Ask(c.deps.Peers, leader, rpcJoin, joinRequest{[]byte(q.ID), q.Producer, q.Epoch, parts[i], q.Version, q.Verify}, func(a joined, err error) {
+		peer.Request(c.deps.Peers, leader, rpcJoin, joinRequest{[]byte(q.ID), q.Producer, q.Epoch, parts[i], q.Version, q.Verify}, func(a joined, err error) {
 			one(func() {
-				answer.Missing = append(answer.Missing, a.Missing...)
+				response.Missing = append(response.Missing, a.Missing...)
 				if err != nil {
-					answer.Err = controller.AsError(err).Kind
+					response.Err = controller.AsError(err).Kind
 				}
 			})
 		})
-	}, func() { done(answer) })
+	}, func() { done(response) })
 }
 
 func (c *Coordinators) handleJoin(_ int32, q joinRequest, done func(joined, error)) {
 	add := &txn.Add{Target: txn.Target{ID: string(q.ID)}, Producer: q.Producer, Epoch: q.Epoch, Partitions: q.Partitions, Version: q.Version, Verify: q.Verify}
-	c.Ask(c.deps.Running, add, func(a txn.Answer) {
+	c.Submit(c.deps.Running, add, func(a txn.Response) {
 		if a.Err != nil {
 			done(joined{}, &controller.Error{Kind: a.Err})
 			return
@@ -124,7 +124,7 @@ func (c *Coordinators) CheckHangingOn(broker int32, q txn.Hanging, done func(err
 		c.CheckHanging(c.deps.Running, q, done)
 		return
 	}
-	peer.Ask(c.deps.Peers, broker, rpcHanging, q, func(_ nothing, err error) { done(err) })
+	peer.Request(c.deps.Peers, broker, rpcHanging, q, func(_ nothing, err error) { done(err) })
 }
 
 func (c *Coordinators) handleHanging(_ int32, q txn.Hanging, done func(nothing, error)) {
@@ -227,16 +227,16 @@ func (c *Coordinators) markIn(s *catalog.Snapshot, m txn.Markers, epoch int32, d
 	slices.SortFunc(parts, func(a, b part) int { return int(a.leader) - int(b.leader) })
 	gather(len(parts), func(i int, one func(func())) {
 		q := markRequest{m.Producer, m.Epoch, epoch, m.Commit, m.Version, parts[i].partitions}
-		answer := func(a marked, _ error) { // the coordinator retries unmarked partitions
+		respond := func(a marked, _ error) { // the coordinator retries unmarked partitions
 			one(func() { settled = append(settled, a.Marked...) })
 		}
 		switch {
 		case parts[i].leader == c.cfg.ID:
-			c.handleMark(c.cfg.ID, q, answer)
+			c.handleMark(c.cfg.ID, q, respond)
 		case c.deps.Peers == nil:
-			answer(marked{}, nil)
+			respond(marked{}, nil)
 		default:
-			peer.Ask(c.deps.Peers, parts[i].leader, rpcMark, q, answer)
+			peer.Request(c.deps.Peers, parts[i].leader, rpcMark, q, respond)
 		}
 	}, func() { done(settled) })
 }

@@ -21,7 +21,7 @@ func (t *transactions) admits(level budget.Level) bool {
 
 // evict removes idle transactional ids from memory, in all partitions, if the node's memory budget
 // for them is nearly used up. Their records stay in the log.
-func (k *txnKind) evict(all iter.Seq[shard[txn.Request, txn.Answer]]) {
+func (k *txnKind) evict(all iter.Seq[shard[txn.Request, txn.Response]]) {
 	account, now := k.budget.TransactionalIDs, txnTime(k.now)
 	if account.Excess() == 0 || !account.StartPass(now.Mono, k.budget.EvictionPause()) {
 		return

@@ -29,16 +29,16 @@ func (b *txnBench) withBudget(bytes int64) *budget.Budget {
 	return deps.Budget
 }
 
-func (b *txnBench) init(id string) txn.Answer {
-	return b.ask(&txn.Init{Target: txn.Target{ID: id}, Timeout: time.Minute, Producer: -1, Epoch: -1})
+func (b *txnBench) init(id string) txn.Response {
+	return b.request(&txn.Init{Target: txn.Target{ID: id}, Timeout: time.Minute, Producer: -1, Epoch: -1})
 }
 
-func (b *txnBench) add(id string, p txn.Answer) *kerr.Error {
-	return b.ask(&txn.Add{Target: txn.Target{ID: id}, Producer: p.Producer, Epoch: p.Epoch, Partitions: []txn.Partition{{Topic: "t"}}}).Err
+func (b *txnBench) add(id string, p txn.Response) *kerr.Error {
+	return b.request(&txn.Add{Target: txn.Target{ID: id}, Producer: p.Producer, Epoch: p.Epoch, Partitions: []txn.Partition{{Topic: "t"}}}).Err
 }
 
 func (b *txnBench) inMemory(id string) bool {
-	return b.ask(&txn.Describe{Target: txn.Target{ID: id}}).Err == nil
+	return b.request(&txn.Describe{Target: txn.Target{ID: id}}).Err == nil
 }
 
 func TestTransactionalIDsAreEvictedAndRestored(t *testing.T) {
@@ -102,7 +102,7 @@ func TestExistingGroupsContinueAfterALoadBeyondTheBudget(t *testing.T) {
 	b := newBench(t, 1)
 	b.start()
 	commitError := func(id string, partition int32) *kerr.Error {
-		a := b.ask(commit(id, partition, 1)).now().(*group.CommitAnswer)
+		a := b.request(commit(id, partition, 1)).now().(*group.CommitResponse)
 		if a.Err != nil {
 			return a.Err
 		}
@@ -120,7 +120,7 @@ func TestExistingGroupsContinueAfterALoadBeyondTheBudget(t *testing.T) {
 	if err := commitError("new", 0); err != kerr.PolicyViolation {
 		t.Errorf("a new group: %v", err)
 	}
-	if added, joined := commitError("g0", 1), b.ask(join("g1", "")).now().Failure(); added != nil || joined != nil {
+	if added, joined := commitError("g0", 1), b.request(join("g1", "")).now().Failure(); added != nil || joined != nil {
 		t.Errorf("existing groups: a new offset %v, a new member %v", added, joined)
 	}
 	partition := int32(2)

@@ -54,12 +54,12 @@ type Deps struct {
 
 // Coordinator is the group coordinator of a node. Its methods may be called from any goroutine.
 type Coordinator struct {
-	handle[group.Request, group.Answer]
+	handle[group.Request, group.Response]
 	deps Deps
 	kind *groupKind
 }
 
-type groupMessage = message[group.Request, group.Answer]
+type groupMessage = message[group.Request, group.Response]
 
 var groupMetrics = metricNames{
 	"cairn_group_appends_total", "cairn_group_appends_failed_total", "cairn_group_records_total",
@@ -91,10 +91,10 @@ func New(cfg Config, deps Deps) *Coordinator {
 	return c
 }
 
-// Ask submits a request to its group, and takes ownership of q. It blocks while the coordinator's
+// Submit submits a request to its group, and takes ownership of q. It blocks while the coordinator's
 // message queue is full, so it should be called only from the goroutine of a client connection.
 //
-// The done callback is called exactly once, with the Answer type that matches q, and must not
+// The done callback is called exactly once, with the Response type that matches q, and must not
 // block. It runs on the coordinator's goroutine, or on the caller's if the request cannot be
 // queued.
 //
@@ -104,21 +104,21 @@ func New(cfg Config, deps Deps) *Coordinator {
 //   - COORDINATOR_LOAD_IN_PROGRESS while that partition is being loaded;
 //   - COORDINATOR_NOT_AVAILABLE if the append failed, too many requests are waiting, or the node is
 //     stopping.
-func (c *Coordinator) Ask(ctx context.Context, q group.Request, done func(group.Answer)) {
+func (c *Coordinator) Submit(ctx context.Context, q group.Request, done func(group.Response)) {
 	if j, ok := q.(*group.Join); ok && j.MemberID == "" {
 		j.Unique = c.deps.Unique()
 	}
 	if b, ok := q.(*group.Beat); ok && b.MemberID == "" && b.Epoch == 0 {
 		b.MemberID = c.deps.Unique()
 	}
-	c.ask(ctx, c.deps.PartitionFor(q.GroupID()), q, done)
+	c.submit(ctx, c.deps.PartitionFor(q.GroupID()), q, done)
 }
 
 // List calls done once with the groups that this node coordinates, filtered by state unless states
 // is empty. It fails with COORDINATOR_LOAD_IN_PROGRESS while any partition is being loaded.
 func (c *Coordinator) List(ctx context.Context, states []string, done func([]group.Listed, *kerr.Error)) {
 	m := groupMessage{what: msgDo, do: func() { done(c.list(states)) }}
-	if err := c.owner.box.Put(ctx, m); err != nil {
+	if err := c.owner.inbox.Put(ctx, m); err != nil {
 		done(nil, kerr.CoordinatorNotAvailable)
 	}
 }
@@ -126,14 +126,14 @@ func (c *Coordinator) List(ctx context.Context, states []string, done func([]gro
 // TopicsDeleted removes the committed offsets of deleted topics.
 func (c *Coordinator) TopicsDeleted(names []string) {
 	names = slices.Clone(names)
-	c.owner.box.Post(groupMessage{what: msgDo, do: func() { c.topicsDeleted(names) }})
+	c.owner.inbox.Post(groupMessage{what: msgDo, do: func() { c.topicsDeleted(names) }})
 }
 
 // EndTransaction applies a commit or abort marker that was written to a partition of
 // __consumer_offsets. The done callback is called once, and receives true if the marker was applied
 // to the groups in memory.
 func (c *Coordinator) EndTransaction(partition int32, producer int64, commit bool, done func(bool)) {
-	err := c.owner.box.Send(groupMessage{what: msgDo, do: func() { done(c.endTransaction(partition, producer, commit)) }})
+	err := c.owner.inbox.Send(groupMessage{what: msgDo, do: func() { done(c.endTransaction(partition, producer, commit)) }})
 	if err != nil {
 		done(false)
 	}
@@ -142,4 +142,4 @@ func (c *Coordinator) EndTransaction(partition int32, producer int64, commit boo
 // Drain prepares the coordinator for shutdown, without blocking. Waiting JoinGroup and SyncGroup
 // requests, which could otherwise wait for minutes, get COORDINATOR_NOT_AVAILABLE, as do all new
 // requests. Offset commits that are in flight complete normally.
-func (c *Coordinator) Drain() { c.owner.box.Post(groupMessage{what: msgDrain}) }
+func (c *Coordinator) Drain() { c.owner.inbox.Post(groupMessage{what: msgDrain}) }

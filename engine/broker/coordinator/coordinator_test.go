@@ -19,12 +19,12 @@ import (
 func TestWhoIsAsked(t *testing.T) {
 	b := newBench(t, 1)
 	heartbeat := &group.Heartbeat{Target: group.To("g")}
-	if err := b.ask(commit("g", 0, 1)).now().Failure(); err != kerr.NotCoordinator {
+	if err := b.request(commit("g", 0, 1)).now().Failure(); err != kerr.NotCoordinator {
 		t.Fatalf("not led: %v", err)
 	}
 	b.Lead(0, b.log, 1)
-	asked, beat, fetch := b.ask(commit("g", 0, 1)), b.ask(heartbeat), b.ask(&group.FetchOffsets{Target: group.To("g")})
-	if err := asked.now().Failure(); err != kerr.CoordinatorLoadInProgress {
+	requested, beat, fetch := b.request(commit("g", 0, 1)), b.request(heartbeat), b.request(&group.FetchOffsets{Target: group.To("g")})
+	if err := requested.now().Failure(); err != kerr.CoordinatorLoadInProgress {
 		t.Fatalf("loading: %v", err)
 	}
 	if err := beat.now().Failure(); err != nil {
@@ -34,20 +34,20 @@ func TestWhoIsAsked(t *testing.T) {
 		t.Fatalf("fetch while loading: %v", err)
 	}
 	b.start()
-	waiting := b.ask(join("g", ""))
+	waiting := b.request(join("g", ""))
 	b.run(time.Second)
-	b.ask(join("g", "")) // rebalances: the first must join again, the second waits
+	b.request(join("g", "")) // rebalances: the first must join again, the second waits
 	b.run(time.Second)
 	if !waiting.here() {
 		t.Fatal("the first join was not answered")
 	}
-	parked := b.ask(join("g", ""))
+	parked := b.request(join("g", ""))
 	b.run(time.Second)
 	b.Resign(0)
 	if err := parked.now().Failure(); err != kerr.NotCoordinator {
 		t.Fatalf("after resigning: %v", err)
 	}
-	if err := b.ask(commit("g", 0, 1)).now().Failure(); err != kerr.NotCoordinator {
+	if err := b.request(commit("g", 0, 1)).now().Failure(); err != kerr.NotCoordinator {
 		t.Fatalf("not led any more: %v", err)
 	}
 }
@@ -57,14 +57,14 @@ func TestAnswersWaitForTheLog(t *testing.T) {
 	b := newBench(t, 2)
 	b.start()
 	b.log.auto = false
-	first := b.ask(commit("g", 0, 1))
+	first := b.request(commit("g", 0, 1))
 	b.run(time.Second)
 	var more []*reply
 	for i := range 20 {
-		more = append(more, b.ask(commit(fmt.Sprint("g", i), 0, int64(i))))
+		more = append(more, b.request(commit(fmt.Sprint("g", i), 0, int64(i))))
 	}
-	other := b.ask(&group.FetchOffsets{Target: group.To("untouched"), All: true})
-	same := b.ask(&group.FetchOffsets{Target: group.To("g"), All: true})
+	other := b.request(&group.FetchOffsets{Target: group.To("untouched"), All: true})
+	same := b.request(&group.FetchOffsets{Target: group.To("g"), All: true})
 	b.run(time.Second)
 	if first.here() || more[0].here() || same.here() {
 		t.Fatal("answered before the high watermark passed")
@@ -77,7 +77,7 @@ func TestAnswersWaitForTheLog(t *testing.T) {
 	}
 	b.log.finish(true, nil)
 	first.now()
-	if f := same.now().(*group.FetchAnswer); f.Topics[0].Partitions[0].Offset != 1 {
+	if f := same.now().(*group.FetchResponse); f.Topics[0].Partitions[0].Offset != 1 {
 		t.Fatalf("fetched %+v", f)
 	}
 	b.run(time.Second)
@@ -97,13 +97,13 @@ func TestFailedAppend(t *testing.T) {
 	for _, inLog := range []bool{false, true} {
 		b := newBench(t, 3)
 		b.start()
-		if b.ask(commit("g", 0, 1)).now().Failure() != nil {
+		if b.request(commit("g", 0, 1)).now().Failure() != nil {
 			t.Fatal("commit failed")
 		}
 		b.log.auto = false
-		r := b.ask(commit("g", 0, 2))
-		parked := b.ask(join("h", ""))
-		fetch := b.ask(&group.FetchOffsets{Target: group.To("g"), All: true})
+		r := b.request(commit("g", 0, 2))
+		parked := b.request(join("h", ""))
+		fetch := b.request(&group.FetchOffsets{Target: group.To("g"), All: true})
 		b.run(100 * time.Millisecond)
 		b.log.finish(inLog, errDisk)
 		b.log.committed = b.log.end
@@ -136,7 +136,7 @@ func TestFailuresInARowDoNotReplayWithoutEnd(t *testing.T) {
 	b.log.auto = false
 	before := b.log.reads
 	for range 600 {
-		r := b.ask(commit("g", 0, 9))
+		r := b.request(commit("g", 0, 9))
 		b.run(100 * time.Millisecond)
 		if len(b.log.under) > 0 {
 			b.log.finish(false, errDisk)
@@ -156,16 +156,16 @@ func TestFailuresInARowDoNotReplayWithoutEnd(t *testing.T) {
 func TestFencedAppendGivesUp(t *testing.T) {
 	b := newBench(t, 5)
 	b.start()
-	b.log.epoch = 2 // somebody else was elected and this box has not heard of it
-	if err := b.ask(commit("g", 0, 1)).now().Failure(); err != kerr.NotCoordinator {
+	b.log.epoch = 2 // somebody else was elected and this node has not heard of it
+	if err := b.request(commit("g", 0, 1)).now().Failure(); err != kerr.NotCoordinator {
 		t.Fatal(err)
 	}
 	b.run(time.Minute)
-	if err := b.ask(commit("g", 0, 1)).now().Failure(); err != kerr.NotCoordinator {
+	if err := b.request(commit("g", 0, 1)).now().Failure(); err != kerr.NotCoordinator {
 		t.Fatal(err)
 	}
 	b.start() // led again, in the new epoch
-	if err := b.ask(commit("g", 0, 1)).now().Failure(); err != nil {
+	if err := b.request(commit("g", 0, 1)).now().Failure(); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -226,7 +226,7 @@ func TestLoad(t *testing.T) {
 		t.Errorf("removed: %v", got)
 	}
 	q := &group.FetchOffsets{Target: group.To("open"), Topics: []group.TopicPartitions{{Topic: "t", Partitions: []int32{0}}}, RequireStable: true}
-	if f := b.ask(q).now().(*group.FetchAnswer); f.Topics[0].Partitions[0].Err != kerr.UnstableOffsetCommit {
+	if f := b.request(q).now().(*group.FetchResponse); f.Topics[0].Partitions[0].Err != kerr.UnstableOffsetCommit {
 		t.Errorf("stable: %+v", f)
 	}
 }
@@ -238,7 +238,7 @@ func TestLoadWaitsForTheHighWatermark(t *testing.T) {
 	b.log.committed = 0
 	b.Lead(0, b.log, 1)
 	b.run(time.Second)
-	if err := b.ask(&group.FetchOffsets{Target: group.To("g")}).now().Failure(); err != kerr.CoordinatorLoadInProgress {
+	if err := b.request(&group.FetchOffsets{Target: group.To("g")}).now().Failure(); err != kerr.CoordinatorLoadInProgress {
 		t.Fatal(err)
 	}
 	b.log.committed = b.log.end
@@ -257,7 +257,7 @@ func TestCutOffCoordinatorRedirects(t *testing.T) {
 	b.Lead(0, b.log, 1)
 	b.run(time.Second)
 	for _, q := range []group.Request{commit("g", 0, 2), &group.Heartbeat{Target: group.To("g")}} {
-		if err := b.ask(q).now().Failure(); err != kerr.NotCoordinator {
+		if err := b.request(q).now().Failure(); err != kerr.NotCoordinator {
 			t.Errorf("%T: got %v, want NOT_COORDINATOR", q, err)
 		}
 	}
@@ -270,7 +270,7 @@ func TestDamagedLogIsNotGuessed(t *testing.T) {
 	b.log.bytes[at] ^= 1
 	b.Lead(0, b.log, 1)
 	b.run(time.Minute)
-	if err := b.ask(commit("g", 0, 2)).now().Failure(); err != kerr.CoordinatorLoadInProgress {
+	if err := b.request(commit("g", 0, 2)).now().Failure(); err != kerr.CoordinatorLoadInProgress {
 		t.Fatal(err)
 	}
 	list := errors.New("not called")
@@ -289,7 +289,7 @@ func TestDamagedLogIsNotGuessed(t *testing.T) {
 func TestExpiryNeedsAGoodClock(t *testing.T) {
 	b := newBench(t, 9)
 	b.start()
-	b.ask(commit("g", 0, 1)).now()
+	b.request(commit("g", 0, 1)).now()
 	b.good = false
 	b.clock.JumpWall(30 * 24 * time.Hour)
 	b.run(time.Hour)
@@ -309,7 +309,7 @@ func TestExpiryNeedsAGoodClock(t *testing.T) {
 func TestDeletedTopicsLoseTheirOffsets(t *testing.T) {
 	b := newBench(t, 10)
 	b.start()
-	b.ask(commit("g", 0, 1)).now()
+	b.request(commit("g", 0, 1)).now()
 	b.TopicsDeleted([]string{"t"})
 	if len(b.offsets("g")) != 0 {
 		t.Fatal("offset of a deleted topic")
@@ -320,13 +320,13 @@ func TestCloseAnswersEverybody(t *testing.T) {
 	b := newBench(t, 11)
 	b.start()
 	b.log.auto = false
-	r := b.ask(commit("g", 0, 1))
+	r := b.request(commit("g", 0, 1))
 	b.run(time.Second)
 	b.Close()
 	if !r.here() || r.a.Failure() != kerr.CoordinatorNotAvailable {
 		t.Fatalf("answered %v", r.a)
 	}
-	if err := b.ask(commit("g", 0, 1)).now().Failure(); err != kerr.CoordinatorNotAvailable {
+	if err := b.request(commit("g", 0, 1)).now().Failure(); err != kerr.CoordinatorNotAvailable {
 		t.Fatal(err)
 	}
 }
@@ -356,7 +356,7 @@ func TestLargeAppendsAreSplit(t *testing.T) {
 	for i := range int32(500) {
 		q.Topics[0].Partitions = append(q.Topics[0].Partitions, group.CommitPartition{Partition: i, Offset: 1, Metadata: string(text)})
 	}
-	for i, err := range b.ask(q).now().(*group.CommitAnswer).Partitions {
+	for i, err := range b.request(q).now().(*group.CommitResponse).Partitions {
 		if err != nil {
 			t.Fatal(i, err)
 		}
@@ -402,7 +402,7 @@ func faults(t *testing.T, seed uint64) {
 				tried[p] = map[int64]bool{}
 			}
 			tried[p][offset] = true
-			b.Ask(t.Context(), commit("g", p, offset), func(a group.Answer) {
+			b.Submit(t.Context(), commit("g", p, offset), func(a group.Response) {
 				busy[p] = false
 				if a.Failure() == nil {
 					acked[p] = offset
@@ -469,7 +469,7 @@ func FuzzLoad(f *testing.F) {
 			binary.BigEndian.PutUint32(whole[17:], batch.Checksum(whole))
 		}
 		b := newBench(t, 1)
-		l := &load[group.Request, group.Answer]{shard: b.kind.open(0, 1, clock.Now{}), openMax: 1 << 20}
+		l := &load[group.Request, group.Response]{shard: b.kind.open(0, 1, clock.Now{}), openMax: 1 << 20}
 		var opener batch.Opener
 		if next, err := l.replay(data, 0, &opener); err == nil && next < 0 {
 			t.Fatalf("goes on at offset %d", next)
@@ -488,7 +488,7 @@ func TestTopicsDeletedMeanwhile(t *testing.T) {
 	if got := b.offsets("g"); len(got) != 0 {
 		t.Fatalf("deleted while loading: %v", got)
 	}
-	b.ask(commit("g", 0, 2)).now() // a new topic of that name
+	b.request(commit("g", 0, 2)).now() // a new topic of that name
 	b.log.auto = false
 	b.TopicsDeleted([]string{"t"})
 	b.run(time.Second)
@@ -498,7 +498,7 @@ func TestTopicsDeletedMeanwhile(t *testing.T) {
 	if got := b.offsets("g"); len(got) != 0 {
 		t.Fatalf("the append of the removal failed: %v", got)
 	}
-	b.ask(commit("g", 0, 3)).now()
+	b.request(commit("g", 0, 3)).now()
 	b.Resign(0)
 	b.start()
 	if got := b.offsets("g"); got[0] != 3 {
@@ -511,14 +511,14 @@ func TestTopicsDeletedMeanwhile(t *testing.T) {
 func TestDrain(t *testing.T) {
 	b := newBench(t, 15)
 	b.start()
-	first := b.ask(join("g", ""))
+	first := b.request(join("g", ""))
 	b.run(time.Second)
-	member := first.now().(*group.JoinAnswer).MemberID
-	b.ask(join("g", ""))
-	sync := b.ask(&group.Sync{Target: group.To("other")})
-	rejoin := b.ask(join("g", ""))
+	member := first.now().(*group.JoinResponse).MemberID
+	b.request(join("g", ""))
+	sync := b.request(&group.Sync{Target: group.To("other")})
+	rejoin := b.request(join("g", ""))
 	b.log.auto = false
-	committed := b.ask(commit("simple", 0, 1))
+	committed := b.request(commit("simple", 0, 1))
 	b.run(100 * time.Millisecond)
 	b.Drain()
 	if err := rejoin.now().Failure(); err != kerr.CoordinatorNotAvailable {
@@ -527,7 +527,7 @@ func TestDrain(t *testing.T) {
 	if sync.now(); committed.here() {
 		t.Fatal("the commit was answered before the log was")
 	}
-	if err := b.ask(&group.Heartbeat{Target: group.To("g"), MemberID: member, Generation: 1}).now().Failure(); err != kerr.CoordinatorNotAvailable {
+	if err := b.request(&group.Heartbeat{Target: group.To("g"), MemberID: member, Generation: 1}).now().Failure(); err != kerr.CoordinatorNotAvailable {
 		t.Fatalf("heartbeat: %v", err)
 	}
 	b.log.finish(true, nil)

@@ -59,7 +59,7 @@ type deletions struct {
 	in     uint64 // number of the record batch with the tombstones; 0 until it is being appended
 }
 
-func (k *groupKind) open(partition, _ int32, now clock.Now) shard[group.Request, group.Answer] {
+func (k *groupKind) open(partition, _ int32, now clock.Now) shard[group.Request, group.Response] {
 	if k.deletions[partition] == nil {
 		k.deletions[partition] = &deletions{}
 	}
@@ -73,15 +73,15 @@ func (k *groupKind) forget(partition int32) { delete(k.deletions, partition) }
 
 // begin passes the current settings and the remaining memory budget to the groups of every loaded
 // partition.
-func (k *groupKind) begin(now clock.Now, o *owner[group.Request, group.Answer]) {
+func (k *groupKind) begin(now clock.Now, o *owner[group.Request, group.Response]) {
 	k.now, k.settings = now, k.deps.Settings()
-	k.loading = slices.ContainsFunc(o.parts, func(p *part[group.Request, group.Answer]) bool { return p.load != nil })
+	k.loading = slices.ContainsFunc(o.parts, func(p *part[group.Request, group.Response]) bool { return p.load != nil })
 	for l := range o.active {
 		l.(*groups).Configure(k.settings, k.spare())
 	}
 }
 
-func (k *groupKind) end(all iter.Seq[shard[group.Request, group.Answer]]) {
+func (k *groupKind) end(all iter.Seq[shard[group.Request, group.Response]]) {
 	var bytes, offsets, count int64
 	for l := range all {
 		g := l.(*groups)
@@ -100,7 +100,7 @@ func (k *groupKind) end(all iter.Seq[shard[group.Request, group.Answer]]) {
 //     has lost the group.
 //   - OffsetFetch gets NOT_COORDINATOR instead of COORDINATOR_NOT_AVAILABLE, because clients before
 //     Kafka 3.9 do not handle the latter.
-func (k *groupKind) refuse(q group.Request, err *kerr.Error) group.Answer {
+func (k *groupKind) refuse(q group.Request, err *kerr.Error) group.Response {
 	err = redirectIfCutOff(err, k.deps.Serving)
 	switch q.(type) {
 	case sharegroup.Request:
@@ -145,9 +145,9 @@ type groups struct {
 	at    group.Time // when loading of the partition began
 	sweep sweep
 
-	shares       *sharegroup.Groups
-	shareAnswers []outgoing[group.Answer]
-	appends      appends
+	shares         *sharegroup.Groups
+	shareResponses []outgoing[group.Response]
+	appends        appends
 
 	holder     *budget.Holder
 	evictAfter time.Duration
@@ -177,8 +177,8 @@ func (g *groups) loaded(now clock.Now) []any {
 	return []any{"groups", g.Len(), "offsets", g.Offsets()}
 }
 
-func (g *groups) ask(now clock.Now, to ticket, q group.Request) {
-	if g.askShares(to, q) {
+func (g *groups) submit(now clock.Now, to ticket, q group.Request) {
+	if g.submitShares(to, q) {
 		return
 	}
 	group.SetTicket(q, group.Ticket(to))
@@ -190,10 +190,10 @@ func (g *groups) ask(now clock.Now, to ticket, q group.Request) {
 	}
 }
 
-func (g *groups) answers() (all []outgoing[group.Answer]) {
-	all, g.shareAnswers = g.shareAnswers, nil
+func (g *groups) responses() (all []outgoing[group.Response]) {
+	all, g.shareResponses = g.shareResponses, nil
 	for _, r := range g.TakeReplies() {
-		all = append(all, outgoing[group.Answer]{ticket(r.To), g.appends.ofConsumers(r.After), r.Answer})
+		all = append(all, outgoing[group.Response]{ticket(r.To), g.appends.ofConsumers(r.After), r.Response})
 	}
 	return all
 }

@@ -62,7 +62,7 @@ func (o *owner[Q, A]) begin(p *part[Q, A]) {
 	}
 	l := p.load
 	o.loads.Inc()
-	o.runtime.Spawn("load "+o.name, l.run, func() { o.box.Post(message[Q, A]{what: msgLoaded, load: l}) })
+	o.runtime.Spawn("load "+o.name, l.run, func() { o.inbox.Post(message[Q, A]{what: msgLoaded, load: l}) })
 }
 
 // unload discards a partition's in-memory state. It also changes p.incarnation, the number with

@@ -151,22 +151,22 @@ func (b *bench) start() {
 	b.t.Helper()
 	b.Lead(0, b.log, b.log.epoch)
 	if !b.s.RunUntil(time.Minute, func() bool {
-		return b.ask(&group.Describe{Target: group.To("x")}).now().Failure() == kerr.GroupIDNotFound
+		return b.request(&group.Describe{Target: group.To("x")}).now().Failure() == kerr.GroupIDNotFound
 	}) {
 		b.t.Fatal("never active")
 	}
 }
 
-// reply is an answer that may come later.
+// reply is a response that may come later.
 type reply struct {
 	b *bench
-	a group.Answer
+	a group.Response
 }
 
 func (r *reply) here() bool { return r.a != nil }
 
-// now runs until the answer is there.
-func (r *reply) now() group.Answer {
+// now runs until the response is there.
+func (r *reply) now() group.Response {
 	r.b.t.Helper()
 	if !r.b.s.RunUntil(time.Hour, r.here) {
 		r.b.t.Fatal("never answered")
@@ -174,9 +174,9 @@ func (r *reply) now() group.Answer {
 	return r.a
 }
 
-func (b *bench) ask(q group.Request) *reply {
+func (b *bench) request(q group.Request) *reply {
 	r := &reply{b: b}
-	b.Ask(b.t.Context(), q, func(a group.Answer) {
+	b.Submit(b.t.Context(), q, func(a group.Response) {
 		if r.a != nil {
 			b.t.Error("answered twice")
 		}
@@ -196,7 +196,7 @@ func commit(g string, partition int32, offset int64) *group.Commit {
 // offsets reads what is committed.
 func (b *bench) offsets(g string) map[int32]int64 {
 	b.t.Helper()
-	a := b.ask(&group.FetchOffsets{Target: group.To(g), All: true}).now().(*group.FetchAnswer)
+	a := b.request(&group.FetchOffsets{Target: group.To(g), All: true}).now().(*group.FetchResponse)
 	if a.Err != nil {
 		b.t.Fatal(a.Err)
 	}

@@ -53,7 +53,7 @@ type owner[Q, A any] struct {
 	runtime  mailbox.Runtime
 	observer *observe.Observer
 	kind     kind[Q, A]
-	box      *mailbox.Mailbox[message[Q, A]]
+	inbox    *mailbox.Mailbox[message[Q, A]]
 	now      clock.Now
 
 	parts        []*part[Q, A] // sorted by partition
@@ -80,7 +80,7 @@ func newOwner[Q, A any](name string, names metricNames, l limits.Group, runtime 
 	o.loads = m.Counter(names.loads)
 	o.loadSeconds = m.Histogram(names.loadSeconds)
 	m.Gauge(names.parked, func() float64 { return float64(o.parked.Load()) })
-	o.box = mailbox.New(runtime, name+" coordinator", l.MailboxMax, o)
+	o.inbox = mailbox.New(runtime, name+" coordinator", l.MailboxMax, o)
 	return o
 }
 
@@ -155,16 +155,16 @@ func (o *owner[Q, A]) request(m *message[Q, A]) {
 		p.last++
 		p.waiting[p.last] = waiter[Q, A]{m.request, m.done}
 		o.tickets++
-		p.shard.ask(o.now, p.last, m.request)
-		o.answer(p)
+		p.shard.submit(o.now, p.last, m.request)
+		o.collectResponses(p)
 	}
 }
 
-// answer collects the new responses from a partition's state machine. A response that depends on
+// collectResponses collects the new responses from a partition's state machine. A response that depends on
 // records not yet committed to the log is put into p.held until they are. The other responses are
 // sent immediately.
-func (o *owner[Q, A]) answer(p *part[Q, A]) {
-	for _, r := range p.shard.answers() {
+func (o *owner[Q, A]) collectResponses(p *part[Q, A]) {
+	for _, r := range p.shard.responses() {
 		if r.after != 0 {
 			p.held = append(p.held, r)
 			continue
@@ -184,7 +184,7 @@ func (o *owner[Q, A]) send(p *part[Q, A], r outgoing[A]) {
 	}
 	delete(p.waiting, r.to)
 	o.tickets--
-	w.done(r.answer)
+	w.done(r.response)
 }
 
 // fail fails all waiting requests of a partition with err.

@@ -64,7 +64,7 @@ func (o *owner[Q, A]) settle(p *part[Q, A]) (wake time.Duration) {
 		return 0
 	}
 	wake = p.shard.tick(o.now)
-	o.answer(p)
+	o.collectResponses(p)
 	p.shard.settled()
 	o.append(p)
 	return wake
@@ -83,7 +83,7 @@ func (o *owner[Q, A]) append(p *part[Q, A]) {
 	b, err := o.build(records)
 	partition, incarnation := p.id, p.incarnation
 	done := func(err error) {
-		o.box.Post(message[Q, A]{what: msgAppended, partition: partition, incarnation: incarnation, number: number, err: err})
+		o.inbox.Post(message[Q, A]{what: msgAppended, partition: partition, incarnation: incarnation, number: number, err: err})
 	}
 	if err != nil {
 		done(err)
@@ -153,7 +153,7 @@ func (o *owner[Q, A]) appended(m *message[Q, A]) {
 		}
 		o.send(p, r)
 	}
-	o.answer(p)
+	o.collectResponses(p)
 }
 
 // suspend discards a partition's in-memory state after a failure, and schedules a reload. The delay

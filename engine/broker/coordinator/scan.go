@@ -19,15 +19,15 @@ type scanner struct {
 }
 
 type (
-	txnOwner = owner[txn.Request, txn.Answer]
-	txnPart  = part[txn.Request, txn.Answer]
+	txnOwner = owner[txn.Request, txn.Response]
+	txnPart  = part[txn.Request, txn.Response]
 )
 
 // scanShard lets a txn.Scan, which searches the log for evicted transactional ids, reuse the code
 // that loads a partition. That code takes a shard interface but calls only its replay and
 // endTransaction methods, so the embedded interface is left nil.
 type scanShard struct {
-	shard[txn.Request, txn.Answer]
+	shard[txn.Request, txn.Response]
 	scan *txn.Scan
 }
 
@@ -62,7 +62,7 @@ func (k *txnKind) startScan(o *txnOwner) {
 
 func (k *txnKind) runScan(o *txnOwner, p *txnPart, scan *txn.Scan) {
 	t := p.shard.(*transactions)
-	l := &load[txn.Request, txn.Answer]{
+	l := &load[txn.Request, txn.Response]{
 		partition: p.id, incarnation: p.incarnation, log: p.log, epoch: p.epoch, bytes: o.limits.LoadBytes,
 		openMax: o.limits.OpenBatchBytesMax, began: k.now.Mono, shard: scanShard{scan: scan},
 	}
@@ -78,5 +78,5 @@ func (k *txnKind) runScan(o *txnOwner, p *txnPart, scan *txn.Scan) {
 			k.restored.Add(t.EndScan(txnTime(k.now), scan))
 		}
 	}
-	o.runtime.Spawn("scan transactions", l.run, func() { o.box.Post(txnMessage{what: msgDo, do: end}) })
+	o.runtime.Spawn("scan transactions", l.run, func() { o.inbox.Post(txnMessage{what: msgDo, do: end}) })
 }

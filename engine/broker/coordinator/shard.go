@@ -21,11 +21,11 @@ type shard[Q, A any] interface {
 	// key-value attributes for the log message that reports the load.
 	loaded(now clock.Now) []any
 
-	ask(now clock.Now, to ticket, q Q)
+	submit(now clock.Now, to ticket, q Q)
 	// tick handles expired deadlines, and returns the next deadline or 0.
 	tick(now clock.Now) time.Duration
-	// answers returns the responses produced since the last call.
-	answers() []outgoing[A]
+	// responses returns the responses produced since the last call.
+	responses() []outgoing[A]
 	// seal returns the records produced since the last call, to be appended to the log as one unit,
 	// and the sequence number of that unit. ok is false if there are no new records.
 	seal() (records []batch.Pair, number uint64, ok bool)
@@ -48,9 +48,9 @@ type ticket uint64
 // record batch that must be committed to the log first (see shard.seal), or 0 if the response may
 // be sent immediately.
 type outgoing[A any] struct {
-	to     ticket
-	after  uint64
-	answer A
+	to       ticket
+	after    uint64
+	response A
 }
 
 // kind is the part of the event loop that differs between the group coordinator and the transaction

@@ -18,7 +18,7 @@ import (
 // OnShareGroups sets a function that is called repeatedly while the coordinator has share groups. It
 // runs on the coordinator's goroutine, and must not block.
 func (c *Coordinator) OnShareGroups(notify func()) {
-	c.owner.box.Post(groupMessage{what: msgDo, do: func() { c.kind.onShareGroups = notify }})
+	c.owner.inbox.Post(groupMessage{what: msgDo, do: func() { c.kind.onShareGroups = notify }})
 }
 
 // appends numbers a partition's appends, of which at most one is in flight.
@@ -63,14 +63,14 @@ func (g *groups) logHiddenShares() {
 	}
 }
 
-// askShares handles a request if it concerns share groups, and reports whether it does. As in
+// submitShares handles a request if it concerns share groups, and reports whether it does. As in
 // Kafka, OffsetFetch treats a share group like a group that does not exist.
-func (g *groups) askShares(to ticket, q group.Request) bool {
-	out := outgoing[group.Answer]{to: to}
+func (g *groups) submitShares(to ticket, q group.Request) bool {
+	out := outgoing[group.Response]{to: to}
 	if own, ok := q.(sharegroup.Request); ok {
-		out.answer = g.stepShares(own)
+		out.response = g.stepShares(own)
 	} else if _, fetches := q.(*group.FetchOffsets); !fetches && g.shares.Has(q.GroupID()) && !g.Has(q.GroupID()) {
-		out.answer = group.Refuse(q, g.onShareGroup(q))
+		out.response = group.Refuse(q, g.onShareGroup(q))
 	} else {
 		return false
 	}
@@ -79,12 +79,12 @@ func (g *groups) askShares(to ticket, q group.Request) bool {
 	} else if g.appends.shares > g.appends.committed {
 		out.after = g.appends.shares
 	}
-	g.shareAnswers = append(g.shareAnswers, out)
+	g.shareResponses = append(g.shareResponses, out)
 	g.holder.Set(g.Bytes())
 	return true
 }
 
-func (g *groups) stepShares(q sharegroup.Request) *sharegroup.Answer {
+func (g *groups) stepShares(q sharegroup.Request) *sharegroup.Response {
 	if _, reads := q.(*sharegroup.ReadOffsets); !reads && g.Has(q.GroupID()) {
 		return sharegroup.Refuse(kerr.GroupIDNotFound, "The group is a consumer group, not a share group. Use another group id.")
 	}

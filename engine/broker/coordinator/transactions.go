@@ -52,12 +52,12 @@ type TransactionsDeps struct {
 // Transactions is the transaction coordinator of a node. It serves the partitions of
 // __transaction_state that the node leads. Its methods may be called from any goroutine.
 type Transactions struct {
-	handle[txn.Request, txn.Answer]
+	handle[txn.Request, txn.Response]
 	deps TransactionsDeps
 	kind *txnKind
 }
 
-type txnMessage = message[txn.Request, txn.Answer]
+type txnMessage = message[txn.Request, txn.Response]
 
 var transactionMetrics = metricNames{
 	"cairn_transaction_appends_total", "cairn_transaction_appends_failed_total", "cairn_transaction_records_total",
@@ -77,9 +77,9 @@ func NewTransactions(l limits.Group, deps TransactionsDeps) *Transactions {
 	return t
 }
 
-// Ask submits a request for a transactional id. It behaves like Coordinator.Ask.
-func (t *Transactions) Ask(ctx context.Context, q txn.Request, done func(txn.Answer)) {
-	t.ask(ctx, t.deps.PartitionFor(q.TransactionalID()), q, done)
+// Submit submits a request for a transactional id. It behaves like Coordinator.Submit.
+func (t *Transactions) Submit(ctx context.Context, q txn.Request, done func(txn.Response)) {
+	t.submit(ctx, t.deps.PartitionFor(q.TransactionalID()), q, done)
 }
 
 // List calls done once with all transactional ids that this node has in memory. While a partition
@@ -123,7 +123,7 @@ func (t *Transactions) leads(epochs map[int32]int32) bool {
 }
 
 func (t *Transactions) list(ctx context.Context, each func(*txn.Transactions, func(*txn.Described)), done func([]*txn.Described, *kerr.Error)) {
-	err := t.owner.box.Put(ctx, txnMessage{what: msgDo, do: func() {
+	err := t.owner.inbox.Put(ctx, txnMessage{what: msgDo, do: func() {
 		var all []*txn.Described
 		for _, p := range t.owner.parts {
 			if p.phase != active {
@@ -172,7 +172,7 @@ type txnKind struct {
 	restored        *observe.Counter
 }
 
-func (k *txnKind) open(_, epoch int32, now clock.Now) shard[txn.Request, txn.Answer] {
+func (k *txnKind) open(_, epoch int32, now clock.Now) shard[txn.Request, txn.Response] {
 	t := &transactions{
 		Transactions: txn.New(k.settings, k.allocate), kind: k, epoch: epoch, opened: txnTime(now), holder: k.budget.TransactionalIDs.NewHolder(),
 	}
@@ -183,7 +183,7 @@ func (k *txnKind) open(_, epoch int32, now clock.Now) shard[txn.Request, txn.Ans
 
 func (k *txnKind) forget(int32) {}
 
-func (k *txnKind) begin(now clock.Now, o *owner[txn.Request, txn.Answer]) {
+func (k *txnKind) begin(now clock.Now, o *owner[txn.Request, txn.Response]) {
 	k.owner, k.now, k.settings = o, now, k.t.deps.Settings()
 	for l := range o.active {
 		l.(*transactions).Configure(k.settings)
@@ -193,7 +193,7 @@ func (k *txnKind) begin(now clock.Now, o *owner[txn.Request, txn.Answer]) {
 	}
 }
 
-func (k *txnKind) end(all iter.Seq[shard[txn.Request, txn.Answer]]) {
+func (k *txnKind) end(all iter.Seq[shard[txn.Request, txn.Response]]) {
 	k.evict(all)
 	k.startScan(k.owner)
 	ids, open := 0, 0
@@ -205,7 +205,7 @@ func (k *txnKind) end(all iter.Seq[shard[txn.Request, txn.Answer]]) {
 	k.inProgress.Store(int64(open))
 }
 
-func (k *txnKind) refuse(_ txn.Request, err *kerr.Error) txn.Answer {
+func (k *txnKind) refuse(_ txn.Request, err *kerr.Error) txn.Response {
 	return txn.Refuse(redirectIfCutOff(err, k.t.deps.Serving))
 }
 
@@ -234,7 +234,7 @@ func (k *txnKind) allocate() (int64, bool) {
 func (k *txnKind) refill() {
 	for ; len(k.fresh)+k.allocating < freshMin && k.now.Mono >= k.allocateAfter; k.allocating++ {
 		k.t.deps.ProducerID(func(id int64, err error) {
-			k.t.owner.box.Post(txnMessage{what: msgDo, do: func() {
+			k.t.owner.inbox.Post(txnMessage{what: msgDo, do: func() {
 				if k.allocating--; err == nil {
 					k.fresh = append(k.fresh, id)
 				} else {
@@ -288,15 +288,15 @@ func (t *transactions) loaded(now clock.Now) []any {
 	return []any{"ids", t.Len()}
 }
 
-func (t *transactions) ask(now clock.Now, to ticket, q txn.Request) {
+func (t *transactions) submit(now clock.Now, to ticket, q txn.Request) {
 	t.kind.evict(t.kind.owner.active)
 	txn.SetTicket(q, txn.Ticket(to))
 	t.Step(txnTime(now), q)
 }
 
-func (t *transactions) answers() (all []outgoing[txn.Answer]) {
+func (t *transactions) responses() (all []outgoing[txn.Response]) {
 	for _, r := range t.TakeReplies() {
-		all = append(all, outgoing[txn.Answer]{to: ticket(r.To), answer: r.Answer})
+		all = append(all, outgoing[txn.Response]{to: ticket(r.To), response: r.Response})
 	}
 	return all
 }
@@ -346,8 +346,8 @@ func (t *transactions) settled() {
 func (t *transactions) mark(m txn.Markers) {
 	k := t.kind
 	k.t.deps.Mark(m, t.epoch, func(marked []txn.Partition) {
-		k.t.owner.box.Post(txnMessage{what: msgDo, do: func() {
-			if !slices.ContainsFunc(k.t.owner.parts, func(p *part[txn.Request, txn.Answer]) bool { return p.shard == shard[txn.Request, txn.Answer](t) }) {
+		k.t.owner.inbox.Post(txnMessage{what: msgDo, do: func() {
+			if !slices.ContainsFunc(k.t.owner.parts, func(p *part[txn.Request, txn.Response]) bool { return p.shard == shard[txn.Request, txn.Response](t) }) {
 				return
 			}
 			t.Marked(txnTime(k.now), &m, marked)

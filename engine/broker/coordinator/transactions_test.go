@@ -54,10 +54,10 @@ func newTxnBench(t *testing.T) *txnBench {
 	return b
 }
 
-func (b *txnBench) ask(q txn.Request) txn.Answer {
+func (b *txnBench) request(q txn.Request) txn.Response {
 	b.t.Helper()
-	var got *txn.Answer
-	b.Ask(context.Background(), q, func(a txn.Answer) { got = &a })
+	var got *txn.Response
+	b.Submit(context.Background(), q, func(a txn.Response) { got = &a })
 	if !b.s.RunUntil(10*time.Second, func() bool { return got != nil }) {
 		b.t.Fatal("no answer")
 	}
@@ -67,7 +67,9 @@ func (b *txnBench) ask(q txn.Request) txn.Answer {
 func TestTransactionsOfAPartition(t *testing.T) {
 	b := newTxnBench(t)
 	id := txn.Target{ID: "a"}
-	begin := func() txn.Answer { return b.ask(&txn.Init{Target: id, Timeout: time.Minute, Producer: -1, Epoch: -1}) }
+	begin := func() txn.Response {
+		return b.request(&txn.Init{Target: id, Timeout: time.Minute, Producer: -1, Epoch: -1})
+	}
 	if a := begin(); a.Err != kerr.NotCoordinator {
 		t.Fatalf("not led: %v", a.Err)
 	}
@@ -79,10 +81,10 @@ func TestTransactionsOfAPartition(t *testing.T) {
 	}
 	here, there := txn.Partition{Topic: "t", Partition: 1}, txn.Partition{Topic: "t", Partition: 2}
 	b.deaf = []txn.Partition{there}
-	if a := b.ask(&txn.Add{Target: id, Producer: p.Producer, Epoch: p.Epoch, Version: txn.BumpsEpoch, Partitions: []txn.Partition{here, there}}); a.Err != nil {
+	if a := b.request(&txn.Add{Target: id, Producer: p.Producer, Epoch: p.Epoch, Version: txn.BumpsEpoch, Partitions: []txn.Partition{here, there}}); a.Err != nil {
 		t.Fatal(a.Err)
 	}
-	end := b.ask(&txn.End{Target: id, Producer: p.Producer, Epoch: p.Epoch, Version: txn.BumpsEpoch, Commit: true})
+	end := b.request(&txn.End{Target: id, Producer: p.Producer, Epoch: p.Epoch, Version: txn.BumpsEpoch, Commit: true})
 	if end.Err != nil || end.Producer != p.Producer || end.Epoch != p.Epoch+1 {
 		t.Fatalf("%+v", end)
 	}

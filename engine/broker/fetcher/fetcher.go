@@ -28,9 +28,9 @@ type Config struct {
 	WaitMax, WaitPending time.Duration
 	// Backoff is the delay after an error (replica.fetch.backoff.ms); default 200 ms.
 	//
-	// TellInterval is the delay before a follower reports its flushed offset to the leader again,
+	// ReportInterval is the delay before a follower reports its flushed offset to the leader again,
 	// if the last report may have had no effect; default 1 s.
-	Backoff, TellInterval time.Duration
+	Backoff, ReportInterval time.Duration
 }
 
 // Deps holds the dependencies of a Fetcher.
@@ -60,20 +60,20 @@ type Leaders interface {
 	//
 	// At most two requests are in flight, and they complete in order. Sending the second makes the
 	// broker respond to the first immediately. Requests for replicas outside the ISR
-	// (Question.Behind) form a separate stream: these rules apply to each stream on its own, and
+	// (Request.Behind) form a separate stream: these rules apply to each stream on its own, and
 	// neither stream waits for the other.
-	Fetch(broker int32, q Question, done func([]Answer, error))
-	// Vouch tells a leader up to which offsets this follower has flushed its logs. It does not
+	Fetch(broker int32, q Request, done func([]Response, error))
+	// ReportDurable tells a leader up to which offsets this follower has flushed its logs. It does not
 	// block, and the report may be lost.
-	Vouch(broker int32, vouchers []Voucher)
+	ReportDurable(broker int32, offsets []DurableOffset)
 }
 
-// Question is an incremental fetch request to one leader, for the partitions that are ready for
+// Request is an incremental fetch request to one leader, for the partitions that are ready for
 // more records. Each leader gets two independent streams of requests: one for the partitions that
 // have this node in their ISR (Behind is false), and one for the others (Behind is true). A request
 // lists only the changes since the previous request of its stream, so that idle partitions add no
 // cost.
-type Question struct {
+type Request struct {
 	// Whole marks a full request, which lists every partition and replaces all earlier session
 	// state. The first request is full, and so is the first after an error.
 	Whole bool
@@ -107,21 +107,21 @@ type Part struct {
 	LeadStart int64
 }
 
-// Answer is the leader's response for one partition of a fetch request.
-type Answer struct {
+// Response is the leader's response for one partition of a fetch request.
+type Response struct {
 	Part
 	// Err is the broker's error for this partition, or nil.
 	Err error
-	replica.Answer
+	replica.FetchResponse
 	Batches []byte
 	// Release, if not nil, lets the transport reuse the memory of Batches. Call it at most once,
 	// after the last use of Batches. If it is never called, the memory is garbage collected.
 	Release func()
 }
 
-// Voucher is a follower's report of its durable offset: in the given leader epoch, the follower has
+// DurableOffset is a follower's report of its durable offset: in the given leader epoch, the follower has
 // flushed all of the leader's records below Offset.
-type Voucher struct {
+type DurableOffset struct {
 	Topic     seglog.ID
 	Partition int32
 	Member    partition.Member
@@ -144,7 +144,7 @@ func New(cfg Config, deps Deps) *Fetcher {
 	set(&cfg.WaitMax, 5*time.Second)
 	set(&cfg.WaitPending, 500*time.Millisecond)
 	set(&cfg.Backoff, 200*time.Millisecond)
-	set(&cfg.TellInterval, time.Second)
+	set(&cfg.ReportInterval, time.Second)
 	if cfg.BytesMax <= 0 {
 		cfg.BytesMax = 1 << 20
 	}
@@ -171,9 +171,9 @@ func (f *Fetcher) Follow(r *replica.Replica, leader int32, inSync bool) {
 	f.inbox.Post(message{kind: msgFollow, replica: r, leader: leader, inSync: inSync})
 }
 
-// Vouched is called when the offset up to which a follower has flushed its log has changed. The
-// fetcher then reports the offset to the leader. Vouched implements replica.Deps.Vouched.
-func (f *Fetcher) Vouched(r *replica.Replica) {
+// DurableChanged is called when the offset up to which a follower has flushed its log has changed. The
+// fetcher then reports the offset to the leader. It implements replica.Deps.DurableChanged.
+func (f *Fetcher) DurableChanged(r *replica.Replica) {
 	f.inbox.Post(message{kind: msgDurableOffset, replica: r})
 }
 

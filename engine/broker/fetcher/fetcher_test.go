@@ -21,47 +21,47 @@ import (
 	"cairn/platform/vfs"
 )
 
-// cluster is some boxes with replicas and fetchers on one seeded scheduler. It is their Leaders: it
-// answers from the replicas of the box that is asked, as its server would.
+// cluster is some nodes with replicas and fetchers on one seeded scheduler. It is their Leaders: it
+// answers from the replicas of the node that is asked, as its server would.
 type cluster struct {
-	t         *testing.T
-	sched     *mailbox.Scheduler
-	boxes     map[int32]*box
-	questions int // put so far
-	named     int // partitions in them
-	vouchers  int // said so far
-	deaf      bool
-	down      bool                         // nobody is reached
-	slow      func(Question) time.Duration // what an answer with something in it takes on its way; nil: nothing
-	err       error
-	diverged  []replica.Divergence
+	t        *testing.T
+	sched    *mailbox.Scheduler
+	nodes    map[int32]*node
+	requests int // put so far
+	named    int // partitions in them
+	offsets  int // said so far
+	deaf     bool
+	down     bool                        // nobody is reached
+	slow     func(Request) time.Duration // what a response with something in it takes on its way; nil: nothing
+	err      error
+	diverged []replica.Divergence
 }
 
-type box struct {
-	c        *cluster
-	id       int32
-	epoch    int64
-	shards   *replica.Shards
-	disk     *vfs.Mem
-	dir      *seglog.Dir
-	fetcher  *Fetcher
-	replicas map[Key]*replica.Replica
-	known    map[lane]map[Key]Part // by whom it asks, and about what: what its questions have come to
-	asked    map[lane][]*question
+type node struct {
+	c         *cluster
+	id        int32
+	epoch     int64
+	shards    *replica.Shards
+	disk      *vfs.Mem
+	dir       *seglog.Dir
+	fetcher   *Fetcher
+	replicas  map[Key]*replica.Replica
+	known     map[lane]map[Key]Part // by whom it asks, and about what: what its questions have come to
+	requested map[lane][]*request
 }
 
-type question struct {
-	q     Question
-	anew  bool // it names what it did not name before: the answer does not wait
-	done  func([]Answer, error)
+type request struct {
+	q     Request
+	anew  bool // it names what it did not name before: the response does not wait
+	done  func([]Response, error)
 	until time.Duration
 	over  bool
 }
 
-func newCluster(t *testing.T, seed uint64, boxes int32) *cluster {
-	c := &cluster{t: t, sched: mailbox.NewScheduler(seed, clock.NewVirtual(time.Unix(1_700_000_000, 0))), boxes: map[int32]*box{}}
-	for id := int32(1); id <= boxes; id++ {
-		b := &box{c: c, disk: vfs.NewMem(), id: id, epoch: int64(100 + id), replicas: map[Key]*replica.Replica{}, known: map[lane]map[Key]Part{}, asked: map[lane][]*question{}}
+func newCluster(t *testing.T, seed uint64, nodes int32) *cluster {
+	c := &cluster{t: t, sched: mailbox.NewScheduler(seed, clock.NewVirtual(time.Unix(1_700_000_000, 0))), nodes: map[int32]*node{}}
+	for id := int32(1); id <= nodes; id++ {
+		b := &node{c: c, disk: vfs.NewMem(), id: id, epoch: int64(100 + id), replicas: map[Key]*replica.Replica{}, known: map[lane]map[Key]Part{}, requested: map[lane][]*request{}}
 		dir, err := seglog.OpenDir(
 			seglog.DirConfig{Path: "/data", ClusterID: "c", NodeID: id, Limits: limits.Derive(0).Storage},
 			seglog.Deps{FS: b.disk, Syncer: syncer.New(c.sched, syncer.Config{Name: "d"}), Random: rand.NewChaCha8([32]byte{byte(id)})})
@@ -70,10 +70,10 @@ func newCluster(t *testing.T, seed uint64, boxes int32) *cluster {
 		}
 		b.dir = dir
 		b.shards = replica.NewShards(replica.ShardsConfig{Count: 2, QueueMax: 1000, StageBytesMax: 4096, WaitersMax: 100},
-			replica.Deps{Runtime: c.sched, Vouched: func(r *replica.Replica) { b.fetcher.Vouched(r) }, Diverged: c.onDiverged})
+			replica.Deps{Runtime: c.sched, DurableChanged: func(r *replica.Replica) { b.fetcher.DurableChanged(r) }, Diverged: c.onDiverged})
 		b.fetcher = New(Config{BrokerID: id}, Deps{Runtime: c.sched, Leaders: b})
 		b.fetcher.Registered(b.epoch)
-		c.boxes[id] = b
+		c.nodes[id] = b
 	}
 	return c
 }
@@ -82,13 +82,13 @@ func (c *cluster) onDiverged(_ *replica.Replica, d replica.Divergence) {
 	c.diverged = append(c.diverged, d)
 }
 
-// open makes a partition on all boxes, led by one of them, with all in sync.
+// open makes a partition on all nodes, led by one of them, with all in sync.
 func (c *cluster) open(n, leader int32) {
 	c.t.Helper()
 	tp := seglog.TopicPartition{Topic: "t", Partition: n}
 	cfg := &replica.Config{Log: seglog.DefaultConfig(), InSyncMin: 2, BatchBytesMax: 1 << 20, ProducersMax: 100, TimestampBefore: -1, TimestampAfter: -1}
-	for id := int32(1); id <= int32(len(c.boxes)); id++ {
-		b := c.boxes[id]
+	for id := int32(1); id <= int32(len(c.nodes)); id++ {
+		b := c.nodes[id]
 		log, err := b.dir.Create(tp, seglog.ID{7}, cfg.Log)
 		if err != nil {
 			c.t.Fatal(err)
@@ -104,8 +104,8 @@ func (c *cluster) open(n, leader int32) {
 
 // lead gives a partition a leader.
 func (c *cluster) lead(n, leader, epoch int32, inSync bool) {
-	for id := int32(1); id <= int32(len(c.boxes)); id++ {
-		b := c.boxes[id]
+	for id := int32(1); id <= int32(len(c.nodes)); id++ {
+		b := c.nodes[id]
 		r := b.replicas[Key{seglog.ID{7}, n}]
 		if id != leader {
 			r.Resign(epoch)
@@ -115,16 +115,16 @@ func (c *cluster) lead(n, leader, epoch int32, inSync bool) {
 	c.leads(n, leader, epoch)
 }
 
-// leads has a box lead a partition, with all in sync.
+// leads has a node lead a partition, with all in sync.
 func (c *cluster) leads(n, leader, epoch int32) {
-	b := c.boxes[leader]
+	b := c.nodes[leader]
 	r := b.replicas[Key{seglog.ID{7}, n}]
 	b.fetcher.Follow(r, NoLeader, true)
 	m := partition.Membership{Epoch: epoch, InSyncMin: 2}
-	for other := int32(1); other <= int32(len(c.boxes)); other++ {
+	for other := int32(1); other <= int32(len(c.nodes)); other++ {
 		m.InSync = append(m.InSync, other)
 		if other != leader {
-			m.Replicas = append(m.Replicas, partition.Member{Broker: other, Epoch: c.boxes[other].epoch})
+			m.Replicas = append(m.Replicas, partition.Member{Broker: other, Epoch: c.nodes[other].epoch})
 		}
 	}
 	r.Lead(epoch, m, func(_ int32, err error) {
@@ -150,26 +150,26 @@ func record(t *testing.T, c *cluster) []byte {
 func (c *cluster) produce(n, leader int32) time.Duration {
 	c.t.Helper()
 	raw := record(c.t, c)
-	began, answered := c.sched.Clock().Now().Mono, false
+	began, responded := c.sched.Clock().Now().Mono, false
 	a := &replica.AppendRequest{Batch: raw, Acks: -1, ExpectedEpoch: replica.Any, Done: func(a *replica.AppendRequest) {
-		answered = true
+		responded = true
 		if a.Err != nil {
 			c.t.Errorf("partition %d: %v", n, a.Err)
 		}
 	}}
-	c.boxes[leader].replicas[Key{seglog.ID{7}, n}].Append(context.Background(), a)
-	if !c.sched.RunUntil(time.Minute, func() bool { return answered }) {
+	c.nodes[leader].replicas[Key{seglog.ID{7}, n}].Append(context.Background(), a)
+	if !c.sched.RunUntil(time.Minute, func() bool { return responded }) {
 		c.t.Fatalf("partition %d is never acknowledged", n)
 	}
 	return c.sched.Clock().Now().Mono - began
 }
 
 // Fetch implements Leaders: it looks every millisecond whether there is something.
-func (b *box) Fetch(broker int32, q Question, done func([]Answer, error)) {
+func (b *node) Fetch(broker int32, q Request, done func([]Response, error)) {
 	c := b.c
-	c.questions++
+	c.requests++
 	from := lane{broker, q.Behind}
-	list := slices.DeleteFunc(b.asked[from], func(q *question) bool { return q.over })
+	list := slices.DeleteFunc(b.requested[from], func(q *request) bool { return q.over })
 	if len(list) > 1 {
 		c.t.Errorf("node %d has %d questions for %v", b.id, len(list), from)
 	}
@@ -186,7 +186,7 @@ func (b *box) Fetch(broker int32, q Question, done func([]Answer, error)) {
 		known = map[Key]Part{}
 	}
 	for _, k := range q.Gone {
-		if _, asked := known[k]; !asked {
+		if _, requested := known[k]; !requested {
 			c.t.Errorf("node %d: %v was not asked of %d", b.id, k, broker)
 		}
 		delete(known, k)
@@ -204,23 +204,23 @@ func (b *box) Fetch(broker int32, q Question, done func([]Answer, error)) {
 	q.Parts = slices.SortedFunc(maps.Values(known), func(a, b Part) int {
 		return Key{a.Topic, a.Partition}.Compare(Key{b.Topic, b.Partition})
 	})
-	mine := &question{q: q, anew: anew, done: done, until: c.sched.Clock().Now().Mono + q.Wait}
-	b.asked[from] = append(list, mine)
+	mine := &request{q: q, anew: anew, done: done, until: c.sched.Clock().Now().Mono + q.Wait}
+	b.requested[from] = append(list, mine)
 	c.sched.After(0, "question", func() { b.look(broker, mine) })
 }
 
-func (b *box) look(broker int32, mine *question) {
+func (b *node) look(broker int32, mine *request) {
 	c := b.c
 	if c.down {
 		mine.over = true
 		mine.done(nil, errors.New("no connection"))
 		return
 	}
-	var answers []Answer
+	var responses []Response
 	some := mine.anew
 	for _, p := range mine.q.Parts {
-		a := Answer{Part: p}
-		a.Answer, a.Err = c.boxes[broker].replicas[Key{p.Topic, p.Partition}].View().Answer(p.Position, mine.q.BytesMax, true)
+		a := Response{Part: p}
+		a.FetchResponse, a.Err = c.nodes[broker].replicas[Key{p.Topic, p.Partition}].View().ServeFollower(p.Position, mine.q.BytesMax, true)
 		if c.err != nil {
 			a.Err = c.err
 		}
@@ -233,37 +233,37 @@ func (b *box) look(broker int32, mine *question) {
 		a.Span.Release()
 		a.Span = seglog.Span{}
 		some = some || a.Err != nil || len(a.Batches) > 0 || a.Diverging != nil || a.Beyond
-		answers = append(answers, a)
+		responses = append(responses, a)
 	}
 	if some && c.slow != nil && c.slow(mine.q) > 0 {
-		c.sched.After(c.slow(mine.q), "answer", func() { mine.over = true; mine.done(answers, nil) })
+		c.sched.After(c.slow(mine.q), "answer", func() { mine.over = true; mine.done(responses, nil) })
 		return
 	}
 	if some || c.sched.Clock().Now().Mono >= mine.until {
 		mine.over = true
-		mine.done(answers, nil)
+		mine.done(responses, nil)
 		return
 	}
 	c.sched.After(time.Millisecond, "question", func() { b.look(broker, mine) })
 }
 
-// Vouch implements Leaders.
-func (b *box) Vouch(broker int32, vouchers []Voucher) {
+// ReportDurable implements Leaders.
+func (b *node) ReportDurable(broker int32, offsets []DurableOffset) {
 	c := b.c
-	c.vouchers += len(vouchers)
+	c.offsets += len(offsets)
 	if c.deaf {
 		return
 	}
-	for _, v := range vouchers {
-		c.boxes[broker].replicas[Key{v.Topic, v.Partition}].Vouch(v.Member, v.Epoch, v.Offset)
+	for _, v := range offsets {
+		c.nodes[broker].replicas[Key{v.Topic, v.Partition}].SetDurableOffset(v.Member, v.Epoch, v.Offset)
 	}
 }
 
 // agree reports whether all replicas of a partition end alike, and all of it is acknowledged
 // everywhere.
 func (c *cluster) agree(n int32) bool {
-	end := c.boxes[1].replicas[Key{seglog.ID{7}, n}].View().End
-	for _, b := range c.boxes {
+	end := c.nodes[1].replicas[Key{seglog.ID{7}, n}].View().End
+	for _, b := range c.nodes {
 		if v := b.replicas[Key{seglog.ID{7}, n}].View(); v.End != end || v.HighWatermark != end {
 			return false
 		}
@@ -317,26 +317,26 @@ func TestWhoIsBehindHoldsNobodyUp(t *testing.T) {
 	c := newCluster(t, 4, 2)
 	c.open(0, 1)
 	c.open(1, 1)
-	c.slow = func(q Question) time.Duration {
+	c.slow = func(q Request) time.Duration {
 		if slices.ContainsFunc(q.Parts, func(p Part) bool { return p.Partition == 0 }) {
 			return time.Second
 		}
 		return 0
 	}
-	c.boxes[2].fetcher.Follow(c.boxes[2].replicas[Key{seglog.ID{7}, 0}], 1, false)
+	c.nodes[2].fetcher.Follow(c.nodes[2].replicas[Key{seglog.ID{7}, 0}], 1, false)
 	for range 20 {
 		a := &replica.AppendRequest{Batch: record(t, c), Acks: 1, ExpectedEpoch: replica.Any, Done: func(a *replica.AppendRequest) {
 			if a.Err != nil {
 				t.Error(a.Err)
 			}
 		}}
-		c.boxes[1].replicas[Key{seglog.ID{7}, 0}].Append(context.Background(), a)
+		c.nodes[1].replicas[Key{seglog.ID{7}, 0}].Append(context.Background(), a)
 		if took := c.produce(1, 1); took > 100*time.Millisecond {
 			t.Fatalf("acknowledged after %v", took)
 		}
 	}
 	c.slow = nil
-	c.boxes[2].fetcher.Follow(c.boxes[2].replicas[Key{seglog.ID{7}, 0}], 1, true)
+	c.nodes[2].fetcher.Follow(c.nodes[2].replicas[Key{seglog.ID{7}, 0}], 1, true)
 	if took := c.produce(0, 1); took > 5*time.Second {
 		t.Fatalf("in sync again, it is acknowledged after %v", took)
 	}
@@ -357,12 +357,12 @@ func TestAFormerLeaderFollows(t *testing.T) {
 		}
 		c.produce(0, 1)
 		c.sched.RunFor(10 * time.Second)
-		former := c.boxes[1].replicas[Key{seglog.ID{7}, 0}]
-		c.boxes[1].fetcher.Follow(former, 2, true)
+		former := c.nodes[1].replicas[Key{seglog.ID{7}, 0}]
+		c.nodes[1].fetcher.Follow(former, 2, true)
 		c.sched.RunFor(50 * time.Millisecond)
 		former.Resign(2)
-		c.boxes[3].replicas[Key{seglog.ID{7}, 0}].Resign(2)
-		c.boxes[3].fetcher.Follow(c.boxes[3].replicas[Key{seglog.ID{7}, 0}], 2, true)
+		c.nodes[3].replicas[Key{seglog.ID{7}, 0}].Resign(2)
+		c.nodes[3].fetcher.Follow(c.nodes[3].replicas[Key{seglog.ID{7}, 0}], 2, true)
 		c.leads(0, 2, 2)
 		if took := c.produce(0, 2); took > time.Second {
 			t.Errorf("with others %v: acknowledged after %v", others, took)
@@ -381,15 +381,15 @@ func TestIdleFollowersAreQuiet(t *testing.T) {
 		c.produce(n, 1+n%3)
 	}
 	c.sched.RunFor(20 * time.Second)
-	questions, vouchers, named := c.questions, c.vouchers, c.named
+	requests, offsets, named := c.requests, c.offsets, c.named
 	c.sched.RunFor(time.Minute)
 	if c.named != named {
 		t.Errorf("%d partitions named in a minute", c.named-named)
 	}
-	if n := c.questions - questions; n > 6*(60/5+1) {
+	if n := c.requests - requests; n > 6*(60/5+1) {
 		t.Errorf("%d questions of six followers in a minute", n)
 	}
-	if n := c.vouchers - vouchers; n > 0 {
+	if n := c.offsets - offsets; n > 0 {
 		t.Errorf("%d vouchers in a minute", n)
 	}
 }
@@ -431,16 +431,16 @@ func TestALostVoucherIsSaidAgain(t *testing.T) {
 		t.Fatalf("acknowledged after %v", took)
 	}
 	c.sched.RunFor(20 * time.Second)
-	vouchers := c.vouchers
-	c.boxes[2].fetcher.Registered(999) // its leader has not seen that registration: it hears nothing
+	offsets := c.offsets
+	c.nodes[2].fetcher.Registered(999) // its leader has not seen that registration: it hears nothing
 	c.sched.RunFor(time.Second)
-	if c.vouchers == vouchers {
+	if c.offsets == offsets {
 		t.Fatal("nothing is said under a new registration")
 	}
-	c.boxes[2].fetcher.Follow(c.boxes[2].replicas[Key{seglog.ID{7}, 0}], 1, false)
-	vouchers = c.vouchers
+	c.nodes[2].fetcher.Follow(c.nodes[2].replicas[Key{seglog.ID{7}, 0}], 1, false)
+	offsets = c.offsets
 	c.sched.RunFor(10 * time.Second)
-	if n := c.vouchers - vouchers; n < 8 || n > 12 {
+	if n := c.offsets - offsets; n < 8 || n > 12 {
 		t.Fatalf("a follower out of sync says %d vouchers in 10 s", n)
 	}
 }
@@ -449,8 +449,8 @@ func TestADivergedFollowerIsElectableOnlyAfterAFetchInItsRegistration(t *testing
 	c := newCluster(t, 5, 2)
 	c.open(0, 1)
 	c.produce(0, 1)
-	b, key := c.boxes[1], Key{seglog.ID{7}, 0}
-	c.boxes[2].fetcher.Follow(c.boxes[2].replicas[key], NoLeader, true)
+	b, key := c.nodes[1], Key{seglog.ID{7}, 0}
+	c.nodes[2].fetcher.Follow(c.nodes[2].replicas[key], NoLeader, true)
 	c.sched.RunFor(time.Second)
 	b.replicas[key].Append(t.Context(), &replica.AppendRequest{Batch: record(t, c), Acks: 1, ExpectedEpoch: replica.Any, Done: func(*replica.AppendRequest) {}})
 	c.sched.RunFor(time.Second)
@@ -477,25 +477,25 @@ func TestALeaderWithNothingNewIsTold(t *testing.T) {
 	if !c.agree(0) {
 		t.Fatal("the replicas do not agree")
 	}
-	vouchers := c.vouchers
+	offsets := c.offsets
 	c.deaf = true
 	c.lead(0, 2, 2, true)
 	c.sched.RunFor(10 * time.Second)
 	c.deaf = false
-	if lag := c.boxes[2].replicas[Key{seglog.ID{7}, 0}].Counts().Lag; lag != 1 {
+	if lag := c.nodes[2].replicas[Key{seglog.ID{7}, 0}].Counts().Lag; lag != 1 {
 		t.Fatalf("a leader that has heard nothing knows of %d records that its followers may lack", lag)
 	}
 	c.sched.RunFor(20 * time.Second)
-	if lag := c.boxes[2].replicas[Key{seglog.ID{7}, 0}].Counts().Lag; lag != 0 {
+	if lag := c.nodes[2].replicas[Key{seglog.ID{7}, 0}].Counts().Lag; lag != 0 {
 		t.Fatalf("%d records, as far as the leader knows, are not on all replicas", lag)
 	}
-	if n := c.vouchers - vouchers; n > 2*(reportsMin+1) {
+	if n := c.offsets - offsets; n > 2*(reportsMin+1) {
 		t.Errorf("%d vouchers of two followers", n)
 	}
-	vouchers = c.vouchers
+	offsets = c.offsets
 	c.sched.RunFor(time.Minute)
-	if c.vouchers > vouchers {
-		t.Errorf("%d vouchers in a minute in which nothing happens", c.vouchers-vouchers)
+	if c.offsets > offsets {
+		t.Errorf("%d vouchers in a minute in which nothing happens", c.offsets-offsets)
 	}
 }
 
@@ -515,9 +515,9 @@ func TestErrorsArePausedAfter(t *testing.T) {
 	} {
 		set(true)
 		c.sched.RunFor(10 * time.Second)
-		questions := c.questions
+		requests := c.requests
 		c.sched.RunFor(10 * time.Second)
-		if n := c.questions - questions; n < 20 || n > 2*10*5+4 {
+		if n := c.requests - requests; n < 20 || n > 2*10*5+4 {
 			t.Errorf("%s: %d questions of two followers in 10 s", what, n)
 		}
 		set(false)
@@ -528,13 +528,13 @@ func TestErrorsArePausedAfter(t *testing.T) {
 	}
 	for id := int32(2); id <= 3; id++ {
 		for n := range int32(2) {
-			c.boxes[id].fetcher.Follow(c.boxes[id].replicas[Key{seglog.ID{7}, n}], NoLeader, false)
+			c.nodes[id].fetcher.Follow(c.nodes[id].replicas[Key{seglog.ID{7}, n}], NoLeader, false)
 		}
 	}
 	c.sched.RunFor(10 * time.Second)
-	questions := c.questions
+	requests := c.requests
 	c.sched.RunFor(time.Minute)
-	if c.questions > questions {
-		t.Errorf("%d questions of nobody", c.questions-questions)
+	if c.requests > requests {
+		t.Errorf("%d questions of nobody", c.requests-requests)
 	}
 }

@@ -25,14 +25,14 @@ func TestAFullFollowerDoesNotFillTheLog(t *testing.T) {
 	}
 	c.sched.RunFor(time.Second)
 	var log bytes.Buffer
-	b := c.boxes[2]
+	b := c.nodes[2]
 	b.fetcher.Close()
 	b.fetcher = New(Config{BrokerID: 2}, Deps{Runtime: c.sched, Leaders: b, Observer: observe.New(slog.New(slog.NewTextHandler(&log, nil)))})
 	b.fetcher.Registered(b.epoch)
 	b.disk.SetCapacity(1, 1)
 	for n := range int32(partitions) {
 		b.fetcher.Follow(b.replicas[Key{seglog.ID{7}, n}], 1, false)
-		c.boxes[1].replicas[Key{seglog.ID{7}, n}].Append(context.Background(),
+		c.nodes[1].replicas[Key{seglog.ID{7}, n}].Append(context.Background(),
 			&replica.AppendRequest{Batch: record(t, c), Acks: 1, ExpectedEpoch: replica.Any, Done: func(*replica.AppendRequest) {}})
 	}
 	c.sched.RunFor(5 * time.Minute)

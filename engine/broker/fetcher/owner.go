@@ -31,7 +31,7 @@ type message struct {
 	replica     *replica.Replica
 	lane        lane
 	round       int
-	answers     []Answer
+	responses   []Response
 	err         error
 	copied      *replica.CopyRequest
 	part        *part
@@ -53,7 +53,7 @@ type owner struct {
 	reportAt    time.Duration // when to recheck the unconfirmed reports; 0 for never
 	throttle    replica.Throttle
 	bytes       *observe.Counter
-	failures    observe.Seldom // rate-limits error logs: a full disk fails every partition repeatedly
+	failures    observe.LogLimiter // rate-limits error logs: a full disk fails every partition repeatedly
 }
 
 func newOwner(cfg Config, deps Deps) *owner {
@@ -79,7 +79,7 @@ func (o *owner) Step(now clock.Now, batch []message) time.Duration {
 				o.queueReport(p)
 			}
 		case msgResponse:
-			o.onResponse(m.lane, m.round, m.answers, m.err)
+			o.onResponse(m.lane, m.round, m.responses, m.err)
 		case msgCopied:
 			o.copied(m.part, m.copied)
 		}
@@ -203,7 +203,7 @@ func (o *owner) fetch(s *source) (wake time.Duration) {
 		return s.retryAt
 	}
 	s.retryDue(o.now, o.cfg.Backoff/retriesTogether)
-	q := Question{BytesMax: o.cfg.BytesMax, Behind: s.behind}
+	q := Request{BytesMax: o.cfg.BytesMax, Behind: s.behind}
 	o.include(s, &q)
 	if s.included == 0 || on == 1 && len(q.Parts) == 0 {
 		return s.retryPartAt
@@ -218,15 +218,15 @@ func (o *owner) fetch(s *source) (wake time.Duration) {
 	s.gone = nil
 	s.sent++
 	from, round, post := s.lane, s.sent, o.post
-	o.deps.Leaders.Fetch(from.broker, q, func(answers []Answer, err error) {
-		post(message{kind: msgResponse, lane: from, round: round, answers: answers, err: err})
+	o.deps.Leaders.Fetch(from.broker, q, func(responses []Response, err error) {
+		post(message{kind: msgResponse, lane: from, round: round, responses: responses, err: err})
 	})
 	return s.retryPartAt
 }
 
 // include examines the partitions that have changed, and adds to the request q those that are new
 // to the fetch session or whose position has moved.
-func (o *owner) include(s *source, q *Question) {
+func (o *owner) include(s *source, q *Request) {
 	if s.whole {
 		for _, p := range s.order {
 			s.exclude(p)
@@ -281,7 +281,7 @@ func (o *owner) include(s *source, q *Question) {
 }
 
 // onResponse passes a fetch response on to the replicas.
-func (o *owner) onResponse(from lane, round int, answers []Answer, err error) {
+func (o *owner) onResponse(from lane, round int, responses []Response, err error) {
 	s := o.sources[from]
 	if s == nil || round <= s.received {
 		return
@@ -293,8 +293,8 @@ func (o *owner) onResponse(from lane, round int, answers []Answer, err error) {
 		o.drop(s)
 		return
 	}
-	for i := range answers {
-		a := &answers[i]
+	for i := range responses {
+		a := &responses[i]
 		at, there := s.find(Key{a.Topic, a.Partition})
 		if !there {
 			continue
@@ -317,7 +317,7 @@ func (o *owner) onResponse(from lane, round int, answers []Answer, err error) {
 	o.drop(s)
 }
 
-func (o *owner) copy(p *part, a *Answer) {
+func (o *owner) copy(p *part, a *Response) {
 	p.copying, p.moves = true, len(a.Batches) > 0 || a.Diverging != nil || a.Beyond
 	p.source.copying++
 	p.source.change(p)
@@ -326,7 +326,7 @@ func (o *owner) copy(p *part, a *Answer) {
 		o.throttle.Took(o.now, rate, len(a.Batches))
 	}
 	post, release := o.post, a.Release
-	q := &replica.CopyRequest{Asked: a.Position, Answer: a.Answer, Batches: a.Batches, Behind: p.source.behind}
+	q := &replica.CopyRequest{From: a.Position, FetchResponse: a.FetchResponse, Batches: a.Batches, Behind: p.source.behind}
 	if p.round >= p.since {
 		q.BrokerEpoch = o.brokerEpoch
 	}
@@ -388,7 +388,7 @@ func (o *owner) copied(p *part, c *replica.CopyRequest) {
 
 // reportsMin is the minimum number of times that a follower reports its flushed offset to the
 // leader after the leader epoch or the broker epoch has changed. The reports are sent at doubling
-// intervals, over 15 s with the default TellInterval.
+// intervals, over 15 s with the default ReportInterval.
 //
 // Reports are not acknowledged; a follower sees their effect only when the high watermark advances.
 // On an idle partition, a lost report would thus go unnoticed, and the leader would consider the
@@ -410,27 +410,27 @@ func (o *owner) report() time.Duration {
 		}
 		o.unconfirmed, o.reportAt = nil, 0
 	}
-	byBroker := map[int32][]Voucher{}
+	byBroker := map[int32][]DurableOffset{}
 	for _, p := range candidates {
 		p.queued = false
 		if o.parts[p.replica] != p {
 			continue
 		}
 		v := p.replica.View()
-		if v.Vouches < 0 || v.Err != nil || o.brokerEpoch == 0 || !p.fetched {
+		if v.DurableOffset < 0 || v.Err != nil || o.brokerEpoch == 0 || !p.fetched {
 			continue
 		}
-		voucher := Voucher{p.key.Topic, p.key.Partition, partition.Member{Broker: o.cfg.BrokerID, Epoch: o.brokerEpoch}, v.LeaderEpoch, v.Vouches}
-		if voucher.Epoch != p.reported.Epoch || voucher.Member != p.reported.Member {
+		durable := DurableOffset{p.key.Topic, p.key.Partition, partition.Member{Broker: o.cfg.BrokerID, Epoch: o.brokerEpoch}, v.LeaderEpoch, v.DurableOffset}
+		if durable.Epoch != p.reported.Epoch || durable.Member != p.reported.Member {
 			p.reports = 0
 		}
-		unconfirmed, pause := !p.inSync || v.HighWatermark < v.Vouches, o.cfg.TellInterval
+		unconfirmed, pause := !p.inSync || v.HighWatermark < v.DurableOffset, o.cfg.ReportInterval
 		if !unconfirmed && p.reports > 0 {
 			pause <<= min(p.reports, reportsMin) - 1
 		}
-		if voucher != p.reported || (unconfirmed || p.reports < reportsMin) && o.now-p.reportedAt >= pause {
-			byBroker[p.source.broker] = append(byBroker[p.source.broker], voucher)
-			p.reported, p.reportedAt, p.reports = voucher, o.now, p.reports+1
+		if durable != p.reported || (unconfirmed || p.reports < reportsMin) && o.now-p.reportedAt >= pause {
+			byBroker[p.source.broker] = append(byBroker[p.source.broker], durable)
+			p.reported, p.reportedAt, p.reports = durable, o.now, p.reports+1
 		}
 		if (unconfirmed || p.reports < reportsMin) && !p.unconfirmed {
 			p.unconfirmed = true
@@ -438,14 +438,14 @@ func (o *owner) report() time.Duration {
 		}
 	}
 	if len(o.unconfirmed) > 0 && o.reportAt == 0 {
-		o.reportAt = o.now + o.cfg.TellInterval
+		o.reportAt = o.now + o.cfg.ReportInterval
 	}
 	for _, broker := range slices.Sorted(maps.Keys(byBroker)) {
 		list := byBroker[broker]
-		slices.SortFunc(list, func(a, b Voucher) int {
+		slices.SortFunc(list, func(a, b DurableOffset) int {
 			return Key{a.Topic, a.Partition}.Compare(Key{b.Topic, b.Partition})
 		})
-		o.deps.Leaders.Vouch(broker, list)
+		o.deps.Leaders.ReportDurable(broker, list)
 	}
 	return o.reportAt
 }

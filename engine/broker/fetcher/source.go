@@ -17,9 +17,9 @@ type part struct {
 	source      *source
 	inSync      bool
 	copying     bool
-	missed      bool    // another response arrived while the previous response was being applied, and was dropped
-	moves       bool    // the response being applied changes the log end offset, so the old position is invalid
-	reported    Voucher // the last durable offset report, sent at reportedAt
+	missed      bool          // another response arrived while the previous response was being applied, and was dropped
+	moves       bool          // the response being applied changes the log end offset, so the old position is invalid
+	reported    DurableOffset // the last durable offset report, sent at reportedAt
 	reportedAt  time.Duration
 	reports     int  // number of reports in the current leader epoch and broker epoch
 	queued      bool // in owner.reportQueue

@@ -16,7 +16,7 @@ func TestThrottledFollower(t *testing.T) {
 	const size, count, rate = 100_000, 20, 200_000
 	copied := func(inSync bool) (throttled, other time.Duration) {
 		c := newCluster(t, 5, 2)
-		for _, b := range c.boxes {
+		for _, b := range c.nodes {
 			b.fetcher.Close()
 			b.fetcher = New(Config{BrokerID: b.id}, Deps{Runtime: c.sched, Leaders: b, Throttled: func(topic string, p int32) (int64, bool) {
 				return rate, topic == "t" && p == 0
@@ -39,7 +39,7 @@ func TestThrottledFollower(t *testing.T) {
 					t.Fatal(err)
 				}
 				done := false
-				c.boxes[1].replicas[Key{seglog.ID{7}, n}].Append(context.Background(), &replica.AppendRequest{
+				c.nodes[1].replicas[Key{seglog.ID{7}, n}].Append(context.Background(), &replica.AppendRequest{
 					Batch: raw, Acks: 1, ExpectedEpoch: replica.Any, Done: func(a *replica.AppendRequest) {
 						if done = true; a.Err != nil {
 							t.Error(a.Err)
@@ -53,7 +53,7 @@ func TestThrottledFollower(t *testing.T) {
 		c.down = false
 		began := c.sched.Clock().Now().Mono
 		whole := func(n int32) func() bool {
-			return func() bool { return c.boxes[2].replicas[Key{seglog.ID{7}, n}].View().End == count }
+			return func() bool { return c.nodes[2].replicas[Key{seglog.ID{7}, n}].View().End == count }
 		}
 		if !c.sched.RunUntil(time.Minute, whole(1)) {
 			t.Fatal("the other is never copied")
@@ -64,7 +64,7 @@ func TestThrottledFollower(t *testing.T) {
 		}
 		return c.sched.Clock().Now().Mono - began, other
 	}
-	// 2 MB at 200 kB/s, of which one second's are free, and the last answer is not waited for.
+	// 2 MB at 200 kB/s, of which one second's are free, and the last response is not waited for.
 	if throttled, other := copied(false); throttled < 7*time.Second || throttled > 15*time.Second || other > 2*time.Second {
 		t.Errorf("not in sync: %v, and the other one %v", throttled, other)
 	}

@@ -55,20 +55,20 @@ type (
 // it sends q to the active controller. refusal() extracts the request-level error from a response.
 func forward[Q, R any](f *Router, api string, q Q, own func(Q, func(R)), refusal func(R) *controller.Error, done func(R)) {
 	var here R
-	ask := request[forwarded[Q], forwardResponse]{rpcForward,
-		func(_ *controller.Controller, _ int32, _ forwarded[Q], answer func(forwardResponse, error)) {
+	req := request[forwarded[Q], forwardResponse]{rpcForward,
+		func(_ *controller.Controller, _ int32, _ forwarded[Q], respond func(forwardResponse, error)) {
 			own(q, func(r R) {
 				here = r
 				if err := refusal(r); err != nil {
-					answer(forwardResponse{}, err)
+					respond(forwardResponse{}, err)
 					return
 				}
-				answer(forwardResponse{}, nil)
+				respond(forwardResponse{}, nil)
 			})
 		}}
 	var envelope forwarded[Q]
 	envelope.Forward.API, envelope.Forward.Body = api, q
-	callController(f, ask, envelope, func(a forwardResponse, _ error) {
+	callController(f, req, envelope, func(a forwardResponse, _ error) {
 		var there R
 		if a.Forward == nil || json.Unmarshal(a.Forward, &there) != nil {
 			done(here)
@@ -105,13 +105,13 @@ func (f *Router) handleForward(_ int32, q forwarded[json.RawMessage], done func(
 	}
 }
 
-func runForwarded[Q, R any](body json.RawMessage, ask func(Q, func(R)), done func(forwardResponse, error)) {
+func runForwarded[Q, R any](body json.RawMessage, request func(Q, func(R)), done func(forwardResponse, error)) {
 	var q Q
 	if err := json.Unmarshal(body, &q); err != nil {
 		done(forwardResponse{}, &controller.Error{Kind: kerr.InvalidRequest, Message: err.Error()})
 		return
 	}
-	ask(q, func(r R) {
+	request(q, func(r R) {
 		out, err := json.Marshal(r)
 		done(forwardResponse{out}, err)
 	})

@@ -26,9 +26,9 @@ type Router struct {
 }
 
 // Handlers returns the handlers for requests from other brokers.
-func (f *Router) Handlers() map[string]peer.Question {
-	return map[string]peer.Question{
-		rpcForward:              peer.Answer(f.handleForward),
+func (f *Router) Handlers() map[string]peer.Handler {
+	return map[string]peer.Handler{
+		rpcForward:              peer.NewHandler(f.handleForward),
 		requestEnsure.name:      requestEnsure.handler(f),
 		requestProducerIDs.name: requestProducerIDs.handler(f),
 		requestInSync.name:      requestInSync.handler(f),
@@ -57,11 +57,11 @@ func callController[Q, R any](f *Router, what request[Q, R], q Q, done func(R, e
 			done(r, err)
 			return
 		}
-		peer.Ask(f.Peers, to, what.name, q, done)
+		peer.Request(f.Peers, to, what.name, q, done)
 	})
 }
 
 // handler returns the function that serves this request for other brokers.
-func (what request[Q, R]) handler(f *Router) peer.Question {
-	return peer.Answer(func(from int32, q Q, done func(R, error)) { what.do(f.Local, from, q, done) })
+func (what request[Q, R]) handler(f *Router) peer.Handler {
+	return peer.NewHandler(func(from int32, q Q, done func(R, error)) { what.do(f.Local, from, q, done) })
 }

@@ -153,8 +153,8 @@ func (f *Router) RebalanceStatus(done func(controller.RebalanceStatus, error)) {
 
 // AlterInSync changes the ISR of one partition that this broker leads.
 func (f *Router) AlterInSync(brokerEpoch int64, change controller.InSyncChange, done func(error)) {
-	ask := controller.AlterInSync{Broker: f.Self, BrokerEpoch: brokerEpoch, Partitions: []controller.InSyncChange{change}}
-	callController(f, requestInSync, inSyncRequest{ask}, func(a inSyncs, err error) {
+	request := controller.AlterInSync{Broker: f.Self, BrokerEpoch: brokerEpoch, Partitions: []controller.InSyncChange{change}}
+	callController(f, requestInSync, inSyncRequest{request}, func(a inSyncs, err error) {
 		if err == nil && len(a.InSync) == 1 {
 			err = peer.ErrorOf(a.InSync[0].Code, a.InSync[0].Message)
 		}
@@ -182,5 +182,5 @@ func (f *Router) Leave(brokerEpoch int64, done func(led int, err error)) {
 // LeaveThrough is like Leave, but asks the given node without consulting the local controller.
 func (f *Router) LeaveThrough(controllerID int32, brokerEpoch int64, done func(led int, err error)) {
 	q := leaveRequest{controller.Leave{Broker: f.Self, BrokerEpoch: brokerEpoch}}
-	peer.Ask(f.Peers, controllerID, requestLeave.name, q, func(a stillLed, err error) { done(int(a.Count), err) })
+	peer.Request(f.Peers, controllerID, requestLeave.name, q, func(a stillLed, err error) { done(int(a.Count), err) })
 }

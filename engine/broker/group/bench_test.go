@@ -70,7 +70,7 @@ func BenchmarkServedJoins(b *testing.B) {
 		if err := c.beat(bench, false); err != nil {
 			b.Fatal(err)
 		}
-		bench.ask(&Beat{Target: To("g"), MemberID: "new", Epoch: -1, Rebalance: -1})
+		bench.request(&Beat{Target: To("g"), MemberID: "new", Epoch: -1, Rebalance: -1})
 		bench.log = nil
 	}
 }

@@ -15,7 +15,7 @@ func (s *Groups) describe(q *Describe) {
 		s.reply(q.Ticket, s.after(nil), Refuse(q, kerr.GroupIDNotFound))
 		return
 	}
-	a := &DescribeAnswer{State: g.state, ProtocolType: g.protocolType}
+	a := &DescribeResponse{State: g.state, ProtocolType: g.protocolType}
 	if g.state == Stable && g.protocol != nil {
 		a.Protocol = *g.protocol
 	}

@@ -173,9 +173,9 @@ func (s *Groups) Count(counts *[int(Dead) + 1]int) {
 	}
 }
 
-func (s *Groups) reply(to Ticket, after uint64, a Answer) {
+func (s *Groups) reply(to Ticket, after uint64, a Response) {
 	if to != 0 {
-		s.replies = append(s.replies, Reply{To: to, After: after, Answer: a})
+		s.replies = append(s.replies, Reply{To: to, After: after, Response: a})
 	}
 }
 

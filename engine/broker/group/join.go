@@ -9,7 +9,7 @@ import (
 // join handles JoinGroup (GroupMetadataManager.classicGroupJoinToClassicGroup).
 func (s *Groups) join(q *Join) {
 	refuse := func(memberID string, err *kerr.Error) {
-		s.reply(q.Ticket, 0, &JoinAnswer{Outcome: Outcome{err}, MemberID: memberID, Generation: -1})
+		s.reply(q.Ticket, 0, &JoinResponse{Outcome: Outcome{err}, MemberID: memberID, Generation: -1})
 	}
 	if q.Session < s.settings.SessionMin || q.Session > s.settings.SessionMax {
 		refuse(q.MemberID, kerr.InvalidSessionTimeout)
@@ -112,7 +112,7 @@ func (s *Groups) rejectJoin(g *group, q *Join) {
 	if m := g.member[q.MemberID]; m != nil {
 		s.removeMember(g, m)
 	}
-	s.reply(q.Ticket, 0, &JoinAnswer{Outcome: Outcome{kerr.GroupMaxSizeReached}, Generation: -1})
+	s.reply(q.Ticket, 0, &JoinResponse{Outcome: Outcome{kerr.GroupMaxSizeReached}, Generation: -1})
 	s.maybeCompleteJoin(g)
 }
 
@@ -141,7 +141,7 @@ func (s *Groups) joinNew(g *group, q *Join) {
 	g.pendingJoin[id] = deadline
 	s.grow(g, pendingBytes+len(id))
 	s.wakeAt(g, deadline)
-	s.reply(q.Ticket, 0, &JoinAnswer{Outcome: Outcome{kerr.MemberIDRequired}, MemberID: id, Generation: -1})
+	s.reply(q.Ticket, 0, &JoinResponse{Outcome: Outcome{kerr.MemberIDRequired}, MemberID: id, Generation: -1})
 }
 
 // joinKnown handles a join with a member id.
@@ -151,7 +151,7 @@ func (s *Groups) joinKnown(g *group, q *Join) {
 		return
 	}
 	if err := g.validate(q.MemberID, q.InstanceID); err != nil {
-		s.reply(q.Ticket, 0, &JoinAnswer{Outcome: Outcome{err}, MemberID: q.MemberID, Generation: -1})
+		s.reply(q.Ticket, 0, &JoinResponse{Outcome: Outcome{err}, MemberID: q.MemberID, Generation: -1})
 		return
 	}
 	m := g.member[q.MemberID]
@@ -160,7 +160,7 @@ func (s *Groups) joinKnown(g *group, q *Join) {
 		s.rejoin(g, m, q, "member rejoined")
 	case g.state == CompletingRebalance && m.matches(q.Protocols):
 		// The member is retrying because the response to its previous join was lost.
-		s.answerJoin(g, m, q.Ticket, 0)
+		s.respondToJoin(g, m, q.Ticket, 0)
 	case g.state == CompletingRebalance:
 		s.rejoin(g, m, q, "member metadata changed")
 	case g.state == Stable && g.leader == m.id:
@@ -170,15 +170,15 @@ func (s *Groups) joinKnown(g *group, q *Join) {
 	case g.state == Stable && !m.matches(q.Protocols):
 		s.rejoin(g, m, q, "member metadata changed")
 	case g.state == Stable:
-		s.answerJoin(g, m, q.Ticket, s.after(g))
+		s.respondToJoin(g, m, q.Ticket, s.after(g))
 	default:
-		s.reply(q.Ticket, 0, &JoinAnswer{Outcome: Outcome{kerr.UnknownMemberID}, MemberID: q.MemberID, Generation: -1})
+		s.reply(q.Ticket, 0, &JoinResponse{Outcome: Outcome{kerr.UnknownMemberID}, MemberID: q.MemberID, Generation: -1})
 	}
 }
 
-// answerJoin responds to a member's join with the current generation.
-func (s *Groups) answerJoin(g *group, m *member, to Ticket, after uint64) {
-	a := &JoinAnswer{
+// respondToJoin responds to a member's join with the current generation.
+func (s *Groups) respondToJoin(g *group, m *member, to Ticket, after uint64) {
+	a := &JoinResponse{
 		Generation: g.generation, ProtocolType: g.protocolTypeOrNil(), Protocol: g.protocol, Leader: g.leader, MemberID: m.id,
 	}
 	if g.leader == m.id {
@@ -211,7 +211,7 @@ func (s *Groups) rejoin(g *group, m *member, q *Join, why string) {
 // earlier request gets an error response, because it may be blocking the client's connection.
 func (s *Groups) update(g *group, m *member, q *Join) {
 	if m.join != 0 {
-		s.reply(m.join, 0, &JoinAnswer{Outcome: Outcome{kerr.RebalanceInProgress}, MemberID: m.id, Generation: -1})
+		s.reply(m.join, 0, &JoinResponse{Outcome: Outcome{kerr.RebalanceInProgress}, MemberID: m.id, Generation: -1})
 	} else if q.Ticket != 0 {
 		g.awaitingJoin++
 	}
@@ -227,12 +227,12 @@ func (s *Groups) update(g *group, m *member, q *Join) {
 func (s *Groups) replaceStatic(g *group, m *member, id string, q *Join) {
 	oldID, oldLeader := m.id, g.leader
 	if m.join != 0 {
-		s.reply(m.join, 0, &JoinAnswer{Outcome: Outcome{kerr.FencedInstanceID}, MemberID: oldID, Generation: -1})
+		s.reply(m.join, 0, &JoinResponse{Outcome: Outcome{kerr.FencedInstanceID}, MemberID: oldID, Generation: -1})
 		m.join = 0
 		g.awaitingJoin--
 	}
 	if m.sync != 0 {
-		s.reply(m.sync, 0, &SyncAnswer{Outcome: Outcome{kerr.FencedInstanceID}})
+		s.reply(m.sync, 0, &SyncResponse{Outcome: Outcome{kerr.FencedInstanceID}})
 		m.sync = 0
 	}
 	delete(g.member, oldID)
@@ -272,7 +272,7 @@ func (s *Groups) keepGeneration(g *group, m *member, oldLeader string, version i
 	m.join = 0
 	g.awaitingJoin--
 	s.writeGroup(g)
-	a := &JoinAnswer{
+	a := &JoinResponse{
 		Generation: g.generation, ProtocolType: g.protocolTypeOrNil(), Protocol: g.protocol, Leader: oldLeader, MemberID: m.id,
 	}
 	if version >= 9 {

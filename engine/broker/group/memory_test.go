@@ -13,10 +13,10 @@ import (
 )
 
 func (b *servedBench) commitOffset(group string, partition int32, offset int64, metadata string, of batch.Txn) *kerr.Error {
-	a := b.ask(&Commit{
+	a := b.request(&Commit{
 		Target: To(group), Generation: -1, Retention: -1, Txn: of,
 		Topics: []CommitTopic{{Topic: "a", Partitions: []CommitPartition{{Partition: partition, Offset: offset, Metadata: metadata}}}},
-	}).(*CommitAnswer)
+	}).(*CommitResponse)
 	if a.Err != nil {
 		return a.Err
 	}
@@ -32,7 +32,7 @@ func TestExistingGroupsContinueWhenMemoryIsFull(t *testing.T) {
 	}
 	q := firstBeat("m")
 	q.Group, q.Topics = "new", []string{"a"}
-	if a := b.ask(q).(*BeatAnswer); a.Err != kerr.GroupMaxSizeReached || !strings.Contains(a.Message, "cairn group delete --idle") {
+	if a := b.request(q).(*BeatResponse); a.Err != kerr.GroupMaxSizeReached || !strings.Contains(a.Message, "cairn group delete --idle") {
 		t.Errorf("a member of a new group: %+v", a)
 	}
 	for what, err := range map[string]*kerr.Error{
@@ -84,7 +84,7 @@ func TestOnlyGroupsWithoutOffsetsAreRemoved(t *testing.T) {
 	if n := MemoryOf(b.Groups).RemoveUnused(b.now); n != 0 {
 		t.Errorf("%d groups with members or offsets removed", n)
 	}
-	b.ask(&Beat{Target: To("g"), MemberID: "m", Epoch: -1, Rebalance: -1})
+	b.request(&Beat{Target: To("g"), MemberID: "m", Epoch: -1, Rebalance: -1})
 	if n := MemoryOf(b.Groups).RemoveUnused(b.now); n != 1 || b.groups["kept"] == nil {
 		t.Errorf("%d groups removed, %d left", n, b.Len())
 	}
@@ -102,11 +102,11 @@ func TestPatternsTakeWhatIsCounted(t *testing.T) {
 	before := heap()
 	for n := range 50 {
 		q, text := firstBeat(fmt.Sprint("m", n)), fmt.Sprintf("(?:abcdefghij){1000}|x%d", n)
-		if q.Pattern = &text; b.ask(q).(*BeatAnswer).Err != nil {
+		if q.Pattern = &text; b.request(q).(*BeatResponse).Err != nil {
 			t.Fatal("refused")
 		}
 	}
-	b.log, b.said = nil, nil
+	b.log, b.reported = nil, nil
 	if taken := heap() - before; taken > b.Bytes()+1<<20 {
 		t.Errorf("counted %d bytes, the heap grew by %d", b.Bytes(), taken)
 	}

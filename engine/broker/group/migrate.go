@@ -57,10 +57,10 @@ func (s serving) upgrade(g *group) *kerr.Error {
 	}
 	for _, m := range g.members {
 		if m.join != 0 {
-			s.reply(m.join, 0, &JoinAnswer{Outcome: Outcome{kerr.RebalanceInProgress}, MemberID: m.id, Generation: -1})
+			s.reply(m.join, 0, &JoinResponse{Outcome: Outcome{kerr.RebalanceInProgress}, MemberID: m.id, Generation: -1})
 		}
 		if m.sync != 0 {
-			s.reply(m.sync, 0, &SyncAnswer{Outcome: Outcome{kerr.RebalanceInProgress}})
+			s.reply(m.sync, 0, &SyncResponse{Outcome: Outcome{kerr.RebalanceInProgress}})
 		}
 		m.join, m.sync = 0, 0
 	}
@@ -148,7 +148,7 @@ func (s serving) unserve(g *group) {
 func (s serving) joinServed(g *group, q *Join) {
 	v := g.served
 	refuse := func(err *kerr.Error) {
-		s.reply(q.Ticket, 0, &JoinAnswer{Outcome: Outcome{err}, MemberID: q.MemberID, Generation: -1})
+		s.reply(q.Ticket, 0, &JoinResponse{Outcome: Outcome{err}, MemberID: q.MemberID, Generation: -1})
 	}
 	read, owned, ok := map[string]struct{}{}, []NamedPartition(nil), false
 	if len(q.Protocols) > 0 {
@@ -166,7 +166,7 @@ func (s serving) joinServed(g *group, q *Join) {
 	id := q.MemberID
 	if id == "" {
 		if id = q.Unique; q.InstanceID == nil && q.Version >= 4 {
-			s.reply(q.Ticket, 0, &JoinAnswer{Outcome: Outcome{kerr.MemberIDRequired}, MemberID: id, Generation: -1})
+			s.reply(q.Ticket, 0, &JoinResponse{Outcome: Outcome{kerr.MemberIDRequired}, MemberID: id, Generation: -1})
 			return
 		}
 	}
@@ -207,7 +207,7 @@ func (s serving) joinServed(g *group, q *Join) {
 	m.deadline, m.joinBy = s.now.Mono+q.Session, s.now.Mono+max(q.Rebalance, q.Session)
 	s.wakeAt(g, min(m.deadline, m.joinBy))
 	kind := "consumer"
-	s.reply(q.Ticket, s.after(g), &JoinAnswer{Generation: m.epoch, ProtocolType: &kind, Protocol: &m.classic.protocols[0].Name, MemberID: id})
+	s.reply(q.Ticket, s.after(g), &JoinResponse{Generation: m.epoch, ProtocolType: &kind, Protocol: &m.classic.protocols[0].Name, MemberID: id})
 }
 
 // shares reports whether the joining member has a protocol that all other classic members support.
@@ -252,14 +252,14 @@ func (s serving) syncServed(g *group, q *Sync) {
 		err = kerr.RebalanceInProgress
 	}
 	if err != nil {
-		s.reply(q.Ticket, 0, &SyncAnswer{Outcome: Outcome{err}})
+		s.reply(q.Ticket, 0, &SyncResponse{Outcome: Outcome{err}})
 		return
 	}
 	m.joinBy = 0
 	m.deadline = s.now.Mono + m.classic.session
 	s.wakeAt(g, m.deadline)
 	kind := "consumer"
-	s.reply(q.Ticket, s.after(g), &SyncAnswer{ProtocolType: &kind, Protocol: &m.classic.protocols[0].Name, Assignment: s.assignmentOf(m.has)})
+	s.reply(q.Ticket, s.after(g), &SyncResponse{ProtocolType: &kind, Protocol: &m.classic.protocols[0].Name, Assignment: s.assignmentOf(m.has)})
 }
 
 // heartbeatServed handles a classic Heartbeat request for a consumer-protocol group. If the member
@@ -280,13 +280,13 @@ func (s serving) heartbeatServed(g *group, q *Heartbeat) {
 		}
 		s.wakeAt(g, m.deadline)
 	}
-	s.reply(q.Ticket, 0, &HeartbeatAnswer{Outcome{err}})
+	s.reply(q.Ticket, 0, &HeartbeatResponse{Outcome{err}})
 }
 
 // leaveServed handles LeaveGroup for a consumer-protocol group. It accepts members of either
 // protocol, because admin tools also send LeaveGroup to remove members.
 func (s serving) leaveServed(g *group, q *Leave) {
-	a := &LeaveAnswer{Members: make([]LeftMember, len(q.Members))}
+	a := &LeaveResponse{Members: make([]LeftMember, len(q.Members))}
 	var gone []*consumer
 	for i, l := range q.Members {
 		a.Members[i] = LeftMember{MemberID: l.MemberID, InstanceID: l.InstanceID}

@@ -24,16 +24,16 @@ func firstBeat(id string) *Beat {
 
 // classicGroup has a stable member of the classic protocol, and returns its id.
 func classicGroup(t *testing.T, b *servedBench) string {
-	id := b.ask(classicJoin("")).(*JoinAnswer).MemberID
+	id := b.request(classicJoin("")).(*JoinResponse).MemberID
 	ticket := b.ticket + 1
-	b.ask(classicJoin(id))
+	b.request(classicJoin(id))
 	b.pass(0)
-	joined, ok := b.said[ticket].(*JoinAnswer)
+	joined, ok := b.reported[ticket].(*JoinResponse)
 	if !ok || joined.Err != nil {
 		t.Fatalf("%+v", joined)
 	}
 	sync := &Sync{Target: To("g"), Generation: joined.Generation, MemberID: id, Assignments: []Assignment{{id, hasA}}}
-	if a := b.ask(sync).(*SyncAnswer); a.Err != nil {
+	if a := b.request(sync).(*SyncResponse); a.Err != nil {
 		t.Fatal(a.Err)
 	}
 	return id
@@ -50,15 +50,15 @@ func TestServeWithPendingJoin(t *testing.T) {
 		if members {
 			classicGroup(t, b)
 		}
-		pending := b.ask(classicJoin("")).(*JoinAnswer)
+		pending := b.request(classicJoin("")).(*JoinResponse)
 		if pending.Err != kerr.MemberIDRequired {
 			t.Fatal(pending.Err)
 		}
-		if a := b.ask(firstBeat("new")).(*BeatAnswer); a.Err != nil {
+		if a := b.request(firstBeat("new")).(*BeatResponse); a.Err != nil {
 			t.Fatalf("with members %v: %v", members, a.Err)
 		}
 		b.pass(time.Minute)
-		if a := b.ask(firstBeat("new")).(*BeatAnswer); a.Err != nil {
+		if a := b.request(firstBeat("new")).(*BeatResponse); a.Err != nil {
 			t.Fatal(a.Err)
 		}
 	}
@@ -70,10 +70,10 @@ func TestUpgradeOfFullGroup(t *testing.T) {
 	b.set.ConsumersMax = 1
 	b.Configure(b.set, 1<<30)
 	id := classicGroup(t, b)
-	if a := b.ask(firstBeat("new")).(*BeatAnswer); a.Err != kerr.GroupMaxSizeReached {
+	if a := b.request(firstBeat("new")).(*BeatResponse); a.Err != kerr.GroupMaxSizeReached {
 		t.Fatal(a.Err)
 	}
-	if a := b.ask(&Describe{To("g")}).(*DescribeAnswer); a.Err != nil || a.State != Stable || a.Members[0].ID != id {
+	if a := b.request(&Describe{To("g")}).(*DescribeResponse); a.Err != nil || a.State != Stable || a.Members[0].ID != id {
 		t.Fatalf("%+v", a)
 	}
 }

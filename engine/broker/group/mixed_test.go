@@ -67,13 +67,13 @@ func (c *oldClient) lost(id string) {
 func (c *oldClient) step(b *servedBench) {
 	topics := b.set.Topics.(someTopics)
 	if c.ticket != 0 {
-		answer := b.said[c.ticket]
-		if answer == nil {
+		response := b.reported[c.ticket]
+		if response == nil {
 			return
 		}
 		c.ticket = 0
-		switch a := answer.(type) {
-		case *JoinAnswer:
+		switch a := response.(type) {
+		case *JoinResponse:
 			switch a.Err {
 			case nil:
 				c.id, c.epoch = a.MemberID, a.Generation
@@ -90,7 +90,7 @@ func (c *oldClient) step(b *servedBench) {
 			default:
 				b.t.Fatalf("join of %s: %v", c.id, a.Err)
 			}
-		case *SyncAnswer:
+		case *SyncResponse:
 			switch a.Err {
 			case nil:
 				all, ok := parseAssignment(a.Assignment)
@@ -122,7 +122,7 @@ func (c *oldClient) step(b *servedBench) {
 		})
 		return
 	}
-	switch a := b.ask(&Heartbeat{Target: To("g"), Generation: c.epoch, MemberID: c.id}).(*HeartbeatAnswer); a.Err {
+	switch a := b.request(&Heartbeat{Target: To("g"), Generation: c.epoch, MemberID: c.id}).(*HeartbeatResponse); a.Err {
 	case nil:
 	case kerr.RebalanceInProgress:
 		c.rejoin = true
@@ -136,7 +136,7 @@ func (c *oldClient) step(b *servedBench) {
 }
 
 func (c *oldClient) send(b *servedBench, q Request) {
-	b.ask(q)
+	b.request(q)
 	c.ticket = b.ticket
 }
 
@@ -226,15 +226,15 @@ func TestMixedGroup(t *testing.T) {
 				}
 			case "leave":
 				if len(young) > 0 {
-					b.ask(&Beat{Target: To("g"), MemberID: young[0].id, Epoch: -1, Rebalance: -1})
+					b.request(&Beat{Target: To("g"), MemberID: young[0].id, Epoch: -1, Rebalance: -1})
 					young = young[1:]
 				}
 			case "retire":
 				if len(old) > 0 {
-					b.ask(&Leave{Target: To("g"), Members: []Leaver{{MemberID: old[0].id}}})
+					b.request(&Leave{Target: To("g"), Members: []Leaver{{MemberID: old[0].id}}})
 					old = old[1:]
 				}
-			case "cut": // the answer is lost, and of the records only the first ones are there after a power cut
+			case "cut": // the response is lost, and of the records only the first ones are there after a power cut
 				before := len(b.log)
 				if len(young) > 0 && rapid.Bool().Draw(rt, "which") {
 					young[rapid.IntRange(0, len(young)-1).Draw(rt, "who")].beat(b, true)
@@ -280,7 +280,7 @@ func TestMixedGroup(t *testing.T) {
 			maps.Copy(all, c.has)
 		}
 		if len(all) != 7 {
-			rt.Fatalf("%d partitions are read by %d and %d\n%v\n%+v", len(all), len(young), len(old), trace, b.ask(&DescribeServed{To("g")}))
+			rt.Fatalf("%d partitions are read by %d and %d\n%v\n%+v", len(all), len(young), len(old), trace, b.request(&DescribeServed{To("g")}))
 		}
 	})
 }
@@ -299,7 +299,7 @@ func TestRestartAfterDowngrade(t *testing.T) {
 		if len(old.has) != 3 && len(old.has) != 4 {
 			t.Fatalf("the member of the classic protocol has %v", old.has)
 		}
-		b.ask(&Beat{Target: To("g"), MemberID: "young", Epoch: -1, Rebalance: -1})
+		b.request(&Beat{Target: To("g"), MemberID: "young", Epoch: -1, Rebalance: -1})
 		for range steps {
 			before := len(b.log)
 			old.step(b)
@@ -349,7 +349,7 @@ func TestChangeCutShort(t *testing.T) {
 			b.pass(time.Second)
 		}
 		for range 9 { // the generation is far from an epoch that begins anew
-			b.ask(&Leave{Target: To("g"), Members: []Leaver{{MemberID: old[1].id}}})
+			b.request(&Leave{Target: To("g"), Members: []Leaver{{MemberID: old[1].id}}})
 			for range 20 {
 				old[0].step(b)
 				old[1].step(b)
@@ -390,7 +390,7 @@ func TestLeaveCutShort(t *testing.T) {
 			leaves.beat(b, false)
 		}
 		before := len(b.log)
-		b.ask(&Beat{Target: To("g"), MemberID: "leaves", Epoch: -1, Rebalance: -1})
+		b.request(&Beat{Target: To("g"), MemberID: "leaves", Epoch: -1, Rebalance: -1})
 		if before+cut > len(b.log) {
 			return
 		}
@@ -419,7 +419,7 @@ func TestRejoinWithoutRoom(t *testing.T) {
 	for old.rejoin = true; old.ticket == 0; {
 		old.step(b)
 	}
-	if a := b.said[old.ticket].(*JoinAnswer); a.Err != nil {
+	if a := b.reported[old.ticket].(*JoinResponse); a.Err != nil {
 		t.Fatal(a.Err)
 	}
 }

@@ -55,7 +55,7 @@ func (s *Groups) commit(q *Commit) {
 	if q.Retention >= 0 {
 		expire = s.now.Wall + q.Retention.Milliseconds()
 	}
-	a := &CommitAnswer{}
+	a := &CommitResponse{}
 	for _, t := range q.Topics {
 		for _, p := range t.Partitions {
 			if len(a.Partitions) >= s.limits.OffsetsMax {
@@ -242,7 +242,7 @@ func (s *Groups) fetchOffsets(q *FetchOffsets) {
 		s.reply(q.Ticket, 0, Refuse(q, err))
 		return
 	}
-	a := &FetchAnswer{}
+	a := &FetchResponse{}
 	if q.All {
 		if g != nil {
 			a.Topics = s.allOffsets(g, q.RequireStable)
@@ -304,7 +304,7 @@ func (s *Groups) deleteOffsets(q *DeleteOffsets) {
 		s.reply(q.Ticket, 0, Refuse(q, kerr.NonEmptyGroup))
 		return
 	}
-	a := &DeleteOffsetsAnswer{}
+	a := &DeleteOffsetsResponse{}
 	for _, t := range q.Topics {
 		subscribed := g.subscribed(t.Topic)
 		for _, p := range t.Partitions {

@@ -61,7 +61,7 @@ func TestWhoMayCommitOffsets(t *testing.T) {
 			q := newWorld().commit(parseArgs(t, strings.Fields("g "+c.request)))
 			q.Txn = txn
 			b.Step(b.now, q)
-			a := b.TakeReplies()[0].Answer.(*CommitAnswer)
+			a := b.TakeReplies()[0].Response.(*CommitResponse)
 			if got := cmp.Or(append(a.Partitions, a.Err)...); got != want {
 				t.Errorf("%s group, %q in transaction %v: got %s, want %s", c.group, c.request, txn, name(got), name(want))
 			}
@@ -117,7 +117,7 @@ func TestOffsetsOfAnActiveGroupGoOnlyWithTheirTopic(t *testing.T) {
 	b.commitOffset("g", 0, 1, "", batch.Txn{})
 	b.groups["g"].state, b.groups["g"].protocolType = Stable, "connect"
 	b.Step(b.now, &DeleteOffsets{Target{Group: "g", Ticket: 1}, []TopicPartitions{{"a", []int32{0}}}})
-	if a := b.TakeReplies()[0].Answer.(*DeleteOffsetsAnswer); a.Err != kerr.NonEmptyGroup {
+	if a := b.TakeReplies()[0].Response.(*DeleteOffsetsResponse); a.Err != kerr.NonEmptyGroup {
 		t.Errorf("OffsetDelete gives %+v", a)
 	}
 	if b.TopicsDeleted(b.now, []string{"other"}) || !b.TopicsDeleted(b.now, []string{"a"}) {

@@ -21,11 +21,11 @@ type client struct {
 // property drives random clients against one group with crashes, and remembers what they were
 // promised.
 type property struct {
-	t       *rapid.T
-	w       *world
-	clients []*client
-	asked   map[Ticket]func(Answer)
-	held    []Reply
+	t         *rapid.T
+	w         *world
+	clients   []*client
+	requested map[Ticket]func(Response)
+	held      []Reply
 	// leaders is, by generation and crash, who was told to lead: the instance of a static member,
 	// else the member id.
 	leaders map[string]string
@@ -46,7 +46,7 @@ func (p *property) who(id string) string {
 	return id
 }
 
-// take delivers the answers that may leave; the others wait for commits.
+// take delivers the responses that may leave; the others wait for commits.
 func (p *property) take() {
 	replies := append(p.held, p.w.s.TakeReplies()...)
 	p.held = nil
@@ -56,22 +56,22 @@ func (p *property) take() {
 			p.held = append(p.held, r)
 			continue
 		}
-		f, ok := p.asked[r.To]
+		f, ok := p.requested[r.To]
 		if !ok {
 			p.t.Fatalf("ticket %d answered twice or never asked", r.To)
 		}
-		delete(p.asked, r.To)
-		f(r.Answer)
+		delete(p.requested, r.To)
+		f(r.Response)
 	}
 	if err := checkInvariants(p.w.s); err != nil {
 		p.t.Fatal(err)
 	}
 }
 
-func (p *property) ask(q Request, f func(Answer)) {
+func (p *property) request(q Request, f func(Response)) {
 	p.w.last++
 	SetTicket(q, p.w.last)
-	p.asked[p.w.last] = f
+	p.requested[p.w.last] = f
 	p.w.s.Step(p.w.now, q)
 	p.take()
 }
@@ -88,8 +88,8 @@ func (p *property) join(c *client) {
 		Rebalance: 20 * time.Second, ProtocolType: "consumer", Protocols: protocols, Unique: fmt.Sprint("u", p.w.unique),
 	}
 	crashes := p.crashes
-	p.ask(q, func(a Answer) {
-		j := a.(*JoinAnswer)
+	p.request(q, func(a Response) {
+		j := a.(*JoinResponse)
 		if j.Err != nil {
 			switch j.Err.Message {
 			case "MEMBER_ID_REQUIRED":
@@ -121,8 +121,8 @@ func (p *property) sync(c *client) {
 		q.Assignments = append(q.Assignments, Assignment{m.ID, fmt.Appendf(nil, "%d %s", c.generation, p.who(m.ID))})
 	}
 	generation, id := c.generation, c.id
-	p.ask(q, func(a Answer) {
-		s := a.(*SyncAnswer)
+	p.request(q, func(a Response) {
+		s := a.(*SyncResponse)
 		if s.Err == nil && len(s.Assignment) > 0 && string(s.Assignment) != fmt.Sprintf("%d %s", generation, p.who(id)) {
 			p.t.Fatalf("%s in generation %d was assigned %q", id, generation, s.Assignment)
 		}
@@ -144,8 +144,8 @@ func (p *property) commit(c *client) {
 		Target: To("g"), Version: 9, Generation: c.generation, MemberID: c.id, InstanceID: c.instance, Retention: -1,
 		Topics: []CommitTopic{{Topic: "t", Partitions: []CommitPartition{{Partition: partition, Offset: offset, LeaderEpoch: -1}}}},
 	}
-	p.ask(q, func(a Answer) {
-		if ca := a.(*CommitAnswer); ca.Err == nil && ca.Partitions[0] == nil {
+	p.request(q, func(a Response) {
+		if ca := a.(*CommitResponse); ca.Err == nil && ca.Partitions[0] == nil {
 			p.acked[partition] = offset
 			p.tried[partition] = map[int64]bool{}
 		}
@@ -155,9 +155,9 @@ func (p *property) commit(c *client) {
 // checkOffsets reads what is there: the newest answered commit, or one after it that was not
 // answered.
 func (p *property) checkOffsets() {
-	p.ask(&FetchOffsets{Target: To("g"), All: true}, func(a Answer) {
+	p.request(&FetchOffsets{Target: To("g"), All: true}, func(a Response) {
 		found := map[int32]int64{}
-		for _, topic := range a.(*FetchAnswer).Topics {
+		for _, topic := range a.(*FetchResponse).Topics {
 			for _, o := range topic.Partitions {
 				found[o.Partition] = o.Offset
 			}
@@ -180,7 +180,7 @@ func (p *property) crash() {
 	p.w.seal()
 	keep := rapid.IntRange(0, len(p.w.sealed)).Draw(p.t, "appended") // the log may hold more than was answered
 	p.w.log = append(p.w.log, p.w.sealed[:keep]...)
-	p.asked, p.held = map[Ticket]func(Answer){}, nil
+	p.requested, p.held = map[Ticket]func(Response){}, nil
 	p.crashes++
 	p.w.command(nil, "crash", nil)
 	p.take()
@@ -190,7 +190,7 @@ func (p *property) crash() {
 func TestRandomClients(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		p := &property{
-			t: t, w: newWorld(), asked: map[Ticket]func(Answer){}, leaders: map[string]string{},
+			t: t, w: newWorld(), requested: map[Ticket]func(Response){}, leaders: map[string]string{},
 			acked: map[int32]int64{}, tried: map[int32]map[int64]bool{},
 		}
 		for i := range 4 {
@@ -209,11 +209,11 @@ func TestRandomClients(t *testing.T) {
 			case 4, 5, 6:
 				p.sync(c)
 			case 7:
-				p.ask(&Heartbeat{Target: To("g"), Generation: c.generation, MemberID: c.id, InstanceID: c.instance}, func(Answer) {})
+				p.request(&Heartbeat{Target: To("g"), Generation: c.generation, MemberID: c.id, InstanceID: c.instance}, func(Response) {})
 			case 8, 9:
 				p.commit(c)
 			case 10:
-				p.ask(&Leave{Target: To("g"), Members: []Leaver{{MemberID: c.id, InstanceID: c.instance}}}, func(Answer) {})
+				p.request(&Leave{Target: To("g"), Members: []Leaver{{MemberID: c.id, InstanceID: c.instance}}}, func(Response) {})
 			case 11:
 				c.id, c.leads = "", nil // restarts
 			case 12, 13:
@@ -233,8 +233,8 @@ func TestRandomClients(t *testing.T) {
 		// Everybody who waits is answered in the end, whatever the others do.
 		p.w.advance(time.Hour)
 		p.committed()
-		if len(p.asked) != 0 {
-			t.Fatalf("%d requests were never answered", len(p.asked))
+		if len(p.requested) != 0 {
+			t.Fatalf("%d requests were never answered", len(p.requested))
 		}
 	})
 }

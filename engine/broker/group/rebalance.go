@@ -95,7 +95,7 @@ func (s *Groups) completeJoin(g *group) {
 	g.pendingSync = make(map[string]struct{}, len(g.members))
 	for _, m := range g.members {
 		if m.join != 0 {
-			s.answerJoin(g, m, m.join, 0)
+			s.respondToJoin(g, m, m.join, 0)
 			m.join = 0
 			g.awaitingJoin--
 		}
@@ -114,7 +114,7 @@ func (s *Groups) dropAssignment(g *group, err *kerr.Error) {
 		m.assignment = nil
 		s.resize(g, m)
 		if m.sync != 0 {
-			s.reply(m.sync, 0, &SyncAnswer{Outcome: Outcome{err}})
+			s.reply(m.sync, 0, &SyncResponse{Outcome: Outcome{err}})
 			m.sync = 0
 			s.keepAlive(g, m, m.session)
 		}
@@ -180,10 +180,10 @@ func (s *Groups) expireSessions(g *group) {
 // UNKNOWN_MEMBER_ID, so that a client that is still alive joins again.
 func (s *Groups) evict(g *group, m *member) {
 	if m.join != 0 {
-		s.reply(m.join, 0, &JoinAnswer{Outcome: Outcome{kerr.UnknownMemberID}, Generation: -1})
+		s.reply(m.join, 0, &JoinResponse{Outcome: Outcome{kerr.UnknownMemberID}, Generation: -1})
 	}
 	if m.sync != 0 {
-		s.reply(m.sync, 0, &SyncAnswer{Outcome: Outcome{kerr.UnknownMemberID}})
+		s.reply(m.sync, 0, &SyncResponse{Outcome: Outcome{kerr.UnknownMemberID}})
 		m.sync = 0
 	}
 	s.removeMember(g, m)

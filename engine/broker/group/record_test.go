@@ -160,7 +160,7 @@ func TestLongNamesAreRefused(t *testing.T) {
 	} {
 		w.s.Step(w.now, q)
 		r := w.s.TakeReplies()
-		if len(r) != 1 || r[0].Answer.Failure() == nil || w.s.Len() != 0 {
+		if len(r) != 1 || r[0].Response.Failure() == nil || w.s.Len() != 0 {
 			t.Errorf("%s: answered %v, %d groups", name, r, w.s.Len())
 		}
 	}

@@ -19,15 +19,15 @@ func TestAnOffsetBelongsToOneIncarnationOfItsTopic(t *testing.T) {
 	}
 	commit := func(offset int64, of batch.Txn) {
 		id, _ := topics.ID("a")
-		b.ask(&Commit{
+		b.request(&Commit{
 			Target: To("g"), Generation: -1, Retention: -1, Txn: of,
 			Topics: []CommitTopic{{Topic: "a", TopicID: id, Partitions: []CommitPartition{{Offset: offset}}}},
 		})
 	}
 	expect := func(when string, want int64) {
 		t.Helper()
-		one := b.ask(&FetchOffsets{Target: To("g"), Topics: []TopicPartitions{{"a", []int32{0}}}}).(*FetchAnswer).Topics
-		all := b.ask(&FetchOffsets{Target: To("g"), All: true}).(*FetchAnswer).Topics
+		one := b.request(&FetchOffsets{Target: To("g"), Topics: []TopicPartitions{{"a", []int32{0}}}}).(*FetchResponse).Topics
+		all := b.request(&FetchOffsets{Target: To("g"), All: true}).(*FetchResponse).Topics
 		if one[0].Partitions[0].Offset != want || (len(all) == 0) != (want == -1) {
 			t.Errorf("%s: got %+v and the list %+v, expected offset %d", when, one, all, want)
 		}

@@ -259,7 +259,7 @@ func (s *Groups) delete(q *Delete) {
 		delete(t.groups, g.id)
 	}
 	s.remove(g, "deleted")
-	s.reply(q.Ticket, s.after(nil), &DeleteAnswer{})
+	s.reply(q.Ticket, s.after(nil), &DeleteResponse{})
 }
 
 func (s *Groups) tombstones(g *group, offsets map[string]map[int32]*offset) {

@@ -10,19 +10,19 @@ import (
 // batch that must be committed to the log first (see Groups.Seal), or 0 if the response may be sent
 // immediately.
 type Reply struct {
-	To     Ticket
-	After  uint64
-	Answer Answer
+	To       Ticket
+	After    uint64
+	Response Response
 }
 
-// Answer is the response to a Request: *JoinAnswer for *Join, and so on. Its slices may be shared
+// Response is the response to a Request: *JoinResponse for *Join, and so on. Its slices may be shared
 // with the group's state and must not be modified.
-type Answer interface {
+type Response interface {
 	// Failure returns the top-level error, or nil.
 	Failure() *kerr.Error
 }
 
-// Outcome is embedded in every Answer.
+// Outcome is embedded in every Response.
 type Outcome struct {
 	// Err is the top-level error, or nil.
 	Err *kerr.Error `json:"Err"`
@@ -31,8 +31,8 @@ type Outcome struct {
 // Failure returns the top-level error, or nil.
 func (o Outcome) Failure() *kerr.Error { return o.Err }
 
-// JoinAnswer is the response to a Join.
-type JoinAnswer struct {
+// JoinResponse is the response to a Join.
+type JoinResponse struct {
 	Outcome
 	Generation   int32
 	ProtocolType *string
@@ -54,16 +54,16 @@ type JoinMember struct {
 	Metadata   []byte
 }
 
-// SyncAnswer is the response to a Sync.
-type SyncAnswer struct {
+// SyncResponse is the response to a Sync.
+type SyncResponse struct {
 	Outcome
 	ProtocolType *string
 	Protocol     *string
 	Assignment   []byte
 }
 
-// BeatAnswer is the response to a ConsumerGroupHeartbeat request (Beat).
-type BeatAnswer struct {
+// BeatResponse is the response to a ConsumerGroupHeartbeat request (Beat).
+type BeatResponse struct {
 	Outcome
 	Message  string // optional details for Err
 	MemberID string
@@ -74,8 +74,8 @@ type BeatAnswer struct {
 	Partitions []Partition
 }
 
-// ServedAnswer is the response to a ConsumerGroupDescribe request for one group (DescribeServed).
-type ServedAnswer struct {
+// ServedResponse is the response to a ConsumerGroupDescribe request for one group (DescribeServed).
+type ServedResponse struct {
 	Outcome
 	Classic              bool // the group exists, but uses the classic protocol
 	State                string
@@ -102,11 +102,11 @@ type NamedPartition struct {
 	Name string
 }
 
-// HeartbeatAnswer is the response to a Heartbeat.
-type HeartbeatAnswer struct{ Outcome }
+// HeartbeatResponse is the response to a Heartbeat.
+type HeartbeatResponse struct{ Outcome }
 
-// LeaveAnswer is the response to a Leave. Its members are in request order.
-type LeaveAnswer struct {
+// LeaveResponse is the response to a Leave. Its members are in request order.
+type LeaveResponse struct {
 	Outcome
 	Members []LeftMember
 }
@@ -118,15 +118,15 @@ type LeftMember struct {
 	Err        *kerr.Error
 }
 
-// CommitAnswer is the response to a Commit. It has either a top-level error, or one result per
+// CommitResponse is the response to a Commit. It has either a top-level error, or one result per
 // partition in request order.
-type CommitAnswer struct {
+type CommitResponse struct {
 	Outcome
 	Partitions []*kerr.Error
 }
 
-// FetchAnswer is the response to a FetchOffsets.
-type FetchAnswer struct {
+// FetchResponse is the response to a FetchOffsets.
+type FetchResponse struct {
 	Outcome
 	Topics []FetchedTopic
 }
@@ -146,19 +146,19 @@ type FetchedOffset struct {
 	Err         *kerr.Error
 }
 
-// DeleteOffsetsAnswer is the response to a DeleteOffsets. It has either a top-level error, or one
+// DeleteOffsetsResponse is the response to a DeleteOffsets. It has either a top-level error, or one
 // result per partition in request order.
-type DeleteOffsetsAnswer struct {
+type DeleteOffsetsResponse struct {
 	Outcome
 	Partitions []*kerr.Error
 }
 
-// DeleteAnswer is the response to a Delete.
-type DeleteAnswer struct{ Outcome }
+// DeleteResponse is the response to a Delete.
+type DeleteResponse struct{ Outcome }
 
-// DescribeAnswer is the response to a Describe. A group that does not exist has the error
+// DescribeResponse is the response to a Describe. A group that does not exist has the error
 // GROUP_ID_NOT_FOUND and the state Dead.
-type DescribeAnswer struct {
+type DescribeResponse struct {
 	Outcome
 	State        State
 	ProtocolType string
@@ -184,30 +184,30 @@ type Listed struct {
 }
 
 // Refuse returns the response to q with the top-level error err.
-func Refuse(q Request, err *kerr.Error) Answer {
+func Refuse(q Request, err *kerr.Error) Response {
 	f := Outcome{err}
 	switch q := q.(type) {
 	case *Join:
-		return &JoinAnswer{Outcome: f, MemberID: q.MemberID, Generation: -1}
+		return &JoinResponse{Outcome: f, MemberID: q.MemberID, Generation: -1}
 	case *Sync:
-		return &SyncAnswer{Outcome: f}
+		return &SyncResponse{Outcome: f}
 	case *Heartbeat:
-		return &HeartbeatAnswer{f}
+		return &HeartbeatResponse{f}
 	case *Leave:
-		return &LeaveAnswer{Outcome: f}
+		return &LeaveResponse{Outcome: f}
 	case *Commit:
-		return &CommitAnswer{Outcome: f}
+		return &CommitResponse{Outcome: f}
 	case *FetchOffsets:
-		return &FetchAnswer{Outcome: f}
+		return &FetchResponse{Outcome: f}
 	case *DeleteOffsets:
-		return &DeleteOffsetsAnswer{Outcome: f}
+		return &DeleteOffsetsResponse{Outcome: f}
 	case *Delete:
-		return &DeleteAnswer{f}
+		return &DeleteResponse{f}
 	case *Beat:
-		return &BeatAnswer{Outcome: f, MemberID: q.MemberID, Epoch: q.Epoch}
+		return &BeatResponse{Outcome: f, MemberID: q.MemberID, Epoch: q.Epoch}
 	case *DescribeServed:
-		return &ServedAnswer{Outcome: f}
+		return &ServedResponse{Outcome: f}
 	default:
-		return &DescribeAnswer{Outcome: f, State: Dead}
+		return &DescribeResponse{Outcome: f, State: Dead}
 	}
 }

@@ -321,7 +321,7 @@ func (w *world) print() {
 		if r.After != 0 {
 			wait = fmt.Sprintf(" after batch %d", r.After)
 		}
-		fmt.Fprintf(&w.out, "#%d%s %s\n", r.To, wait, show(r.Answer))
+		fmt.Fprintf(&w.out, "#%d%s %s\n", r.To, wait, show(r.Response))
 	}
 	for _, e := range w.s.TakeEvents() {
 		names := []string{"rebalancing", "stabilized", "assigned", "empty", "member expired", "removed", "offsets gone"}
@@ -348,10 +348,10 @@ func orNull(v *string) string {
 	return *v
 }
 
-func show(a Answer) string {
+func show(a Response) string {
 	var b strings.Builder
 	switch a := a.(type) {
-	case *JoinAnswer:
+	case *JoinResponse:
 		fmt.Fprintf(&b, "join %s member=%s", name(a.Err), a.MemberID)
 		if a.Err != nil {
 			break
@@ -363,35 +363,35 @@ func show(a Answer) string {
 		if a.SkipAssignment {
 			b.WriteString(" skip")
 		}
-	case *SyncAnswer:
+	case *SyncResponse:
 		fmt.Fprintf(&b, "sync %s %q", name(a.Err), a.Assignment)
-	case *HeartbeatAnswer:
+	case *HeartbeatResponse:
 		fmt.Fprintf(&b, "heartbeat %s", name(a.Err))
-	case *LeaveAnswer:
+	case *LeaveResponse:
 		fmt.Fprintf(&b, "leave %s", name(a.Err))
 		for _, m := range a.Members {
 			fmt.Fprintf(&b, " [%s %s %s]", m.MemberID, orNull(m.InstanceID), name(m.Err))
 		}
-	case *CommitAnswer:
+	case *CommitResponse:
 		fmt.Fprintf(&b, "commit %s", name(a.Err))
 		for _, err := range a.Partitions {
 			fmt.Fprintf(&b, " %s", name(err))
 		}
-	case *FetchAnswer:
+	case *FetchResponse:
 		fmt.Fprintf(&b, "fetch %s", name(a.Err))
 		for _, t := range a.Topics {
 			for _, p := range t.Partitions {
 				fmt.Fprintf(&b, " [%s-%d %d %q %s]", t.Topic, p.Partition, p.Offset, p.Metadata, name(p.Err))
 			}
 		}
-	case *DeleteOffsetsAnswer:
+	case *DeleteOffsetsResponse:
 		fmt.Fprintf(&b, "offset-delete %s", name(a.Err))
 		for _, err := range a.Partitions {
 			fmt.Fprintf(&b, " %s", name(err))
 		}
-	case *DeleteAnswer:
+	case *DeleteResponse:
 		fmt.Fprintf(&b, "delete %s", name(a.Err))
-	case *DescribeAnswer:
+	case *DescribeResponse:
 		fmt.Fprintf(&b, "describe %s %v %q/%q", name(a.Err), a.State, a.ProtocolType, a.Protocol)
 		for _, m := range a.Members {
 			fmt.Fprintf(&b, " [%s %s %s %s %d bytes %q]", m.ID, orNull(m.InstanceID), m.ClientID, m.ClientHost, len(m.Metadata), m.Assignment)

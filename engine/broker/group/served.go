@@ -60,7 +60,7 @@ func (s serving) serve(g *group) {
 
 // beat handles ConsumerGroupHeartbeat (GroupMetadataManager.consumerGroupHeartbeat).
 func (s serving) beat(q *Beat) {
-	a := &BeatAnswer{MemberID: q.MemberID, Epoch: q.Epoch}
+	a := &BeatResponse{MemberID: q.MemberID, Epoch: q.Epoch}
 	g, err := s.servedGroup(q)
 	if err == nil && q.Epoch < 0 {
 		err = s.leaveConsumer(g, q)
@@ -68,7 +68,7 @@ func (s serving) beat(q *Beat) {
 		err = s.serveMember(g, q, a)
 	}
 	if err != nil {
-		refusal := Refuse(q, err).(*BeatAnswer)
+		refusal := Refuse(q, err).(*BeatResponse)
 		if s.refused {
 			refusal.Message = memoryFull
 		}
@@ -121,7 +121,7 @@ func (s serving) admitsMember(g *group, members int, q *Beat) *kerr.Error {
 	return nil
 }
 
-func (s serving) serveMember(g *group, q *Beat, a *BeatAnswer) *kerr.Error {
+func (s serving) serveMember(g *group, q *Beat, a *BeatResponse) *kerr.Error {
 	v := g.served
 	if old := v.members[q.MemberID]; old == nil {
 		if err := s.admitsMember(g, len(v.members), q); err != nil {

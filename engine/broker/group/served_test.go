@@ -46,18 +46,18 @@ func (t someTopics) Version() int64                   { return t.version }
 // servedBench are groups whose log is durable at once.
 type servedBench struct {
 	*Groups
-	t      interface{ Fatalf(string, ...any) }
-	now    Time
-	set    Settings
-	log    []Record
-	ticket Ticket
-	said   map[Ticket]Answer
+	t        interface{ Fatalf(string, ...any) }
+	now      Time
+	set      Settings
+	log      []Record
+	ticket   Ticket
+	reported map[Ticket]Response
 
 	restarts int
 }
 
 func newServedBench(t interface{ Fatalf(string, ...any) }, counts map[string]int32) *servedBench {
-	b := &servedBench{t: t, now: Time{Mono: 1, Wall: 1_700_000_000_000}, set: DefaultSettings(), said: map[Ticket]Answer{}}
+	b := &servedBench{t: t, now: Time{Mono: 1, Wall: 1_700_000_000_000}, set: DefaultSettings(), reported: map[Ticket]Response{}}
 	b.set.InitialDelay = 0
 	b.set.Topics = someTopics{counts, 1, 0}
 	b.Groups = New(b.set, limits.Derive(1<<30).Group)
@@ -82,17 +82,17 @@ func (b *servedBench) settle() {
 		b.Committed(number)
 	}
 	for _, r := range b.TakeReplies() {
-		b.said[r.To] = r.Answer
+		b.reported[r.To] = r.Response
 	}
 }
 
-func (b *servedBench) ask(q Request) Answer {
+func (b *servedBench) request(q Request) Response {
 	b.ticket++
 	ticket := b.ticket
 	SetTicket(q, ticket)
 	b.Step(b.now, q)
 	b.settle()
-	return b.said[ticket]
+	return b.reported[ticket]
 }
 
 // pass lets time go by.
@@ -137,22 +137,22 @@ type servedClient struct {
 	pattern string
 	epoch   int32
 	has     map[assign.Partition]bool
-	tell    bool // what it has is news
+	report  bool // what it has is news
 	whole   bool // it tells everything
 	host    string
 }
 
-// beat sends a heartbeat. lost says that the answer does not arrive.
+// beat sends a heartbeat. lost says that the response does not arrive.
 func (c *servedClient) beat(b *servedBench, lost bool) *kerr.Error {
 	q := &Beat{Target: To("g"), MemberID: c.id, Epoch: c.epoch, Rebalance: -1, ClientID: "c", ClientHost: "/h" + c.host}
 	if c.epoch == 0 || c.whole {
 		q.Rebalance, q.Topics, q.Pattern = time.Minute, append([]string{}, c.topics...), &c.pattern
 	}
-	if c.epoch == 0 || c.whole || c.tell {
+	if c.epoch == 0 || c.whole || c.report {
 		q.OwnedKnown = true
 		q.Owned = slices.SortedFunc(maps.Keys(c.has), assign.Partition.Compare)
 	}
-	a := b.ask(q).(*BeatAnswer)
+	a := b.request(q).(*BeatResponse)
 	if lost {
 		c.whole = true // it tells everything after an error
 		return nil
@@ -163,13 +163,13 @@ func (c *servedClient) beat(b *servedBench, lost bool) *kerr.Error {
 		}
 		return a.Err
 	}
-	c.epoch, c.tell, c.whole = a.Epoch, false, false
+	c.epoch, c.report, c.whole = a.Epoch, false, false
 	if a.Assigned {
 		has := map[assign.Partition]bool{}
 		for _, p := range a.Partitions {
 			has[p] = true
 		}
-		c.tell = !maps.Equal(has, c.has)
+		c.report = !maps.Equal(has, c.has)
 		c.has = has
 	}
 	return nil
@@ -216,7 +216,7 @@ func TestServedGroup(t *testing.T) {
 				}
 			case "leave":
 				if c != nil {
-					b.ask(&Beat{Target: To("g"), MemberID: c.id, Epoch: -1, Rebalance: -1})
+					b.request(&Beat{Target: To("g"), MemberID: c.id, Epoch: -1, Rebalance: -1})
 					clients = slices.DeleteFunc(clients, func(o *servedClient) bool { return o == c })
 				}
 			case "topic":
@@ -233,7 +233,7 @@ func TestServedGroup(t *testing.T) {
 				}
 			case "narrow": // without joining anew
 				if c != nil && c.epoch > 0 && c.pattern == "" {
-					b.ask(&Beat{Target: To("g"), MemberID: c.id, Epoch: c.epoch, Rebalance: -1, Topics: []string{"a"}, ClientID: "c", ClientHost: "/h" + c.host})
+					b.request(&Beat{Target: To("g"), MemberID: c.id, Epoch: c.epoch, Rebalance: -1, Topics: []string{"a"}, ClientID: "c", ClientHost: "/h" + c.host})
 					c.whole = true
 				}
 			case "resubscribe":
@@ -265,15 +265,15 @@ func TestServedGroup(t *testing.T) {
 		if count != int(topics["a"]+topics["ab"]) || most > least+1 {
 			rt.Fatalf("%d partitions are read, from %d to %d by each", count, least, most)
 		}
-		before := b.ask(&DescribeServed{To("g")})
+		before := b.request(&DescribeServed{To("g")})
 		b.restart()
-		if after := b.ask(&DescribeServed{To("g")}); !reflect.DeepEqual(before, after) || before.(*ServedAnswer).State != "Stable" {
+		if after := b.request(&DescribeServed{To("g")}); !reflect.DeepEqual(before, after) || before.(*ServedResponse).State != "Stable" {
 			rt.Fatalf("the log has\n%+v\nand the memory had\n%+v", after, before)
 		}
 		for _, c := range clients {
-			b.ask(&Beat{Target: To("g"), MemberID: c.id, Epoch: -1, Rebalance: -1})
+			b.request(&Beat{Target: To("g"), MemberID: c.id, Epoch: -1, Rebalance: -1})
 		}
-		if a := b.ask(&Delete{To("g")}).(*DeleteAnswer); a.Err != nil || b.Bytes() != 0 || b.Len() != 0 {
+		if a := b.request(&Delete{To("g")}).(*DeleteResponse); a.Err != nil || b.Bytes() != 0 || b.Len() != 0 {
 			rt.Fatalf("%v, and %d bytes are left of %d groups", a.Err, b.Bytes(), b.Len())
 		}
 	})
@@ -286,12 +286,12 @@ func TestServedOffsetsExpire(t *testing.T) {
 	c := &servedClient{id: "m", topics: []string{"a"}}
 	c.beat(b, false)
 	commit := &Commit{Target: To("g"), Version: 9, Generation: c.epoch, MemberID: "m", Retention: -1, Topics: []CommitTopic{{Topic: "a", Partitions: []CommitPartition{{Offset: 5, LeaderEpoch: -1}}}}}
-	if a := b.ask(commit).(*CommitAnswer); a.Err != nil || a.Partitions[0] != nil {
+	if a := b.request(commit).(*CommitResponse); a.Err != nil || a.Partitions[0] != nil {
 		t.Fatalf("%+v", a)
 	}
 	b.pass(24 * time.Hour)
 	c.beat(b, false)
-	b.ask(&Beat{Target: To("g"), MemberID: c.id, Epoch: -1, Rebalance: -1})
+	b.request(&Beat{Target: To("g"), MemberID: c.id, Epoch: -1, Rebalance: -1})
 	for day := range 7 {
 		b.restarts = 0 // its log is not compacted
 		b.restart()
@@ -319,7 +319,7 @@ func TestPatterns(t *testing.T) {
 	} {
 		q := firstBeat("m")
 		q.Pattern = &text
-		if a := b.ask(q).(*BeatAnswer); a.Err != want {
+		if a := b.request(q).(*BeatResponse); a.Err != want {
 			t.Errorf("%.20s: %v, want %v", text, a.Err, want)
 		}
 	}
@@ -340,12 +340,12 @@ func TestStaticMemberReturns(t *testing.T) {
 	for _, classic := range []bool{false, true} {
 		b := newServedBench(t, map[string]int32{"a": 3, "ab": 4})
 		instance := "i"
-		beat := func(id string, epoch int32) *BeatAnswer {
+		beat := func(id string, epoch int32) *BeatResponse {
 			q := &Beat{Target: To("g"), MemberID: id, Epoch: epoch, InstanceID: &instance, Rebalance: -1}
 			if epoch == 0 {
 				q.Rebalance, q.Topics, q.OwnedKnown = time.Minute, []string{"a", "ab"}, true
 			}
-			return b.ask(q).(*BeatAnswer)
+			return b.request(q).(*BeatResponse)
 		}
 		other := &servedClient{id: "other", topics: []string{"a", "ab"}}
 		other.beat(b, false)
@@ -357,7 +357,7 @@ func TestStaticMemberReturns(t *testing.T) {
 		if a := beat("x2", 0); a.Err != kerr.UnreleasedInstanceID {
 			t.Fatal(a.Err)
 		}
-		had := b.ask(&DescribeServed{To("g")}).(*ServedAnswer)
+		had := b.request(&DescribeServed{To("g")}).(*ServedResponse)
 		if a := beat("x1", staticLeaveEpoch); a.Err != nil || a.Epoch != staticLeaveEpoch {
 			t.Fatalf("%+v", a)
 		}
@@ -373,11 +373,11 @@ func TestStaticMemberReturns(t *testing.T) {
 				Target: To("g"), Version: 9, InstanceID: &instance, ClientID: "c", Session: time.Minute, Rebalance: time.Minute,
 				ProtocolType: "consumer", Protocols: []Protocol{{"cooperative-sticky", old.metadata()}}, Unique: "x2",
 			}
-			a := b.ask(q).(*JoinAnswer)
+			a := b.request(q).(*JoinResponse)
 			if a.Err != nil {
 				t.Fatal(a.Err)
 			}
-			synced := b.ask(&Sync{Target: To("g"), Generation: a.Generation, MemberID: a.MemberID, InstanceID: &instance}).(*SyncAnswer)
+			synced := b.request(&Sync{Target: To("g"), Generation: a.Generation, MemberID: a.MemberID, InstanceID: &instance}).(*SyncResponse)
 			if parts, _ := parseAssignment(synced.Assignment); synced.Err != nil || len(parts) != 3 {
 				t.Fatalf("%v %v", synced.Err, parts)
 			}
@@ -400,7 +400,7 @@ func TestPatternsTakeRoom(t *testing.T) {
 	for ; members < 200; members++ {
 		q := firstBeat(fmt.Sprint("m", members))
 		text := fmt.Sprintf("t.*|x%d", members)
-		if q.Pattern = &text; b.ask(q).(*BeatAnswer).Err != nil {
+		if q.Pattern = &text; b.request(q).(*BeatResponse).Err != nil {
 			break
 		}
 	}
@@ -408,9 +408,9 @@ func TestPatternsTakeRoom(t *testing.T) {
 		t.Fatalf("%d members with a thousand topics each have room in a mebibyte", members)
 	}
 	for n := range members {
-		b.ask(&Beat{Target: To("g"), MemberID: fmt.Sprint("m", n), Epoch: -1, Rebalance: -1})
+		b.request(&Beat{Target: To("g"), MemberID: fmt.Sprint("m", n), Epoch: -1, Rebalance: -1})
 	}
-	if b.ask(&Delete{To("g")}); b.Bytes() != 0 {
+	if b.request(&Delete{To("g")}); b.Bytes() != 0 {
 		t.Fatalf("%d bytes are left", b.Bytes())
 	}
 }
@@ -429,7 +429,7 @@ func TestRebalanceTimeout(t *testing.T) {
 		}
 		for range 19 { // the timeout is a minute
 			b.pass(3 * time.Second)
-			if a := b.ask(&Beat{Target: To("g"), MemberID: "holds", Epoch: holds.epoch, Rebalance: -1, ClientID: "c", ClientHost: "/h"}).(*BeatAnswer); a.Err != nil {
+			if a := b.request(&Beat{Target: To("g"), MemberID: "holds", Epoch: holds.epoch, Rebalance: -1, ClientID: "c", ClientHost: "/h"}).(*BeatResponse); a.Err != nil {
 				t.Fatal(a.Err)
 			}
 			waits.beat(b, false)

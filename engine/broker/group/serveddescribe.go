@@ -31,11 +31,11 @@ func (g *group) shownState() string {
 func (s serving) describeServed(q *DescribeServed) {
 	g := s.groups[q.Group]
 	if g == nil || g.served == nil {
-		s.reply(q.Ticket, s.after(g), &ServedAnswer{Outcome: Outcome{kerr.GroupIDNotFound}, Classic: g != nil})
+		s.reply(q.Ticket, s.after(g), &ServedResponse{Outcome: Outcome{kerr.GroupIDNotFound}, Classic: g != nil})
 		return
 	}
 	v := g.served
-	a := &ServedAnswer{State: g.shownState(), Epoch: v.epoch, AssignedEpoch: v.assigned, Assignor: g.assignor()}
+	a := &ServedResponse{State: g.shownState(), Epoch: v.epoch, AssignedEpoch: v.assigned, Assignor: g.assignor()}
 	for _, id := range inOrder(v.members) {
 		m := v.members[id]
 		a.Members = append(a.Members, ServedMember{

@@ -6,7 +6,7 @@ import "github.com/twmb/franz-go/pkg/kerr"
 // until the group leader sends the assignment. The assignment is written in the group record, and
 // all responses wait until that record is committed.
 func (s *Groups) sync(q *Sync) {
-	refuse := func(err *kerr.Error) { s.reply(q.Ticket, 0, &SyncAnswer{Outcome: Outcome{err}}) }
+	refuse := func(err *kerr.Error) { s.reply(q.Ticket, 0, &SyncResponse{Outcome: Outcome{err}}) }
 	g := s.groups[q.Group]
 	if g == nil || g.state == Empty {
 		refuse(kerr.UnknownMemberID)
@@ -34,11 +34,11 @@ func (s *Groups) sync(q *Sync) {
 	m := g.member[q.MemberID]
 	delete(g.pendingSync, m.id)
 	if g.state == Stable {
-		s.answerSync(g, m, q.Ticket)
+		s.respondToSync(g, m, q.Ticket)
 		return
 	}
 	if m.sync != 0 { // the client has given up on its earlier SyncGroup
-		s.reply(m.sync, 0, &SyncAnswer{Outcome: Outcome{kerr.RebalanceInProgress}})
+		s.reply(m.sync, 0, &SyncResponse{Outcome: Outcome{kerr.RebalanceInProgress}})
 	}
 	m.sync = q.Ticket
 	assignments := q.Assignments
@@ -78,15 +78,15 @@ func (s *Groups) assign(g *group, assignments []Assignment) {
 	s.event(Assigned, g, len(g.members), "")
 	for _, m := range g.members {
 		if m.sync != 0 {
-			s.answerSync(g, m, m.sync)
+			s.respondToSync(g, m, m.sync)
 			m.sync = 0
 			s.keepAlive(g, m, m.session)
 		}
 	}
 }
 
-func (s *Groups) answerSync(g *group, m *member, to Ticket) {
-	s.reply(to, s.after(g), &SyncAnswer{ProtocolType: g.protocolTypeOrNil(), Protocol: g.protocol, Assignment: m.assignment})
+func (s *Groups) respondToSync(g *group, m *member, to Ticket) {
+	s.reply(to, s.after(g), &SyncResponse{ProtocolType: g.protocolTypeOrNil(), Protocol: g.protocol, Assignment: m.assignment})
 }
 
 // differs reports whether a and b are both set and unequal.
@@ -115,13 +115,13 @@ func (s *Groups) heartbeat(q *Heartbeat) {
 		m := g.member[q.MemberID]
 		s.keepAlive(g, m, m.session)
 	}
-	s.reply(q.Ticket, 0, &HeartbeatAnswer{Outcome{err}})
+	s.reply(q.Ticket, 0, &HeartbeatResponse{Outcome{err}})
 }
 
 // leave handles LeaveGroup (classicGroupLeaveToClassicGroup). It immediately removes the listed
 // members or pending member ids.
 func (s *Groups) leave(q *Leave) {
-	a := &LeaveAnswer{Members: make([]LeftMember, len(q.Members))}
+	a := &LeaveResponse{Members: make([]LeftMember, len(q.Members))}
 	g := s.groups[q.Group]
 	if g != nil && g.served != nil {
 		serving{s}.leaveServed(g, q)

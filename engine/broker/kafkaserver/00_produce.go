@@ -208,7 +208,7 @@ func (p *produce) prepare() {
 			a.Exact = p.r.fromRegistry()
 			a.ExpectedEpoch, a.Internal, a.Verified, a.Restored = replica.Any, false, 0, a.Exact || p.r.fromBackup()
 			a.Flush = p.r.clientID == logsClientID
-			a.Taken, a.Kept, a.Answered, a.Times = 0, 0, 0, batch.Times{}
+			a.Taken, a.Kept, a.Responded, a.Times = 0, 0, 0, batch.Times{}
 			if code != codeNone {
 				a.fail(code, nil)
 				continue

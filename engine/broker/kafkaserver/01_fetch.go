@@ -39,7 +39,7 @@ import (
 // The first poll of the partitions runs on the connection's reader goroutine, and later polls on
 // its responder goroutine.
 //
-// A fetch on a connection from another node (ServeBox) is a follower fetch. It reads up to the log
+// A fetch on a connection from another node (ServeNode) is a follower fetch. It reads up to the log
 // end offset, and waits until that advances or until the follower sends another request. Unlike in
 // Kafka, its fetch offset acknowledges nothing, and the replica id in the request is ignored.
 // Follower sessions have their own cache. An out-of-sync follower reads a throttled replica at no
@@ -79,7 +79,7 @@ type fetchPart struct {
 	// led is true if this node was the partition's leader when this request last read it. If the
 	// node becomes a follower while the request waits, the partition gets NOT_LEADER_OR_FOLLOWER.
 	led        bool
-	tell       bool  // the partition is included in the response
+	included   bool  // the partition is included in the response
 	follows    bool  // the fetch comes from a follower and uses a fetch session
 	knownStart int64 // the log start offset that the follower knows, or -1
 }
@@ -88,13 +88,13 @@ func (p *fetchPart) length() int { return p.span.Length }
 
 // fetch is the state of an in-flight Fetch request. It is pooled together with its slices.
 type fetch struct {
-	s       *Server
-	r       *request
-	version int16
-	session *fetchSession
-	turn    uint64 // from changeList.claim
-	id      int32  // the session id for the response
-	full    bool   // the response lists all partitions
+	s         *Server
+	r         *request
+	version   int16
+	session   *fetchSession
+	requestID uint64 // from changeList.claim
+	id        int32  // the session id for the response
+	full      bool   // the response lists all partitions
 
 	maxBytes, minBytes int
 	committed          bool
@@ -188,7 +188,7 @@ func (f *fetch) open(req *kmsg.FetchRequest) int16 {
 		}
 	}
 	if f.session != nil {
-		f.id, f.turn = f.session.id, f.session.changes.claim()
+		f.id, f.requestID = f.session.id, f.session.changes.claim()
 		return codeNone
 	}
 	for i := range req.Topics {
@@ -197,7 +197,7 @@ func (f *fetch) open(req *kmsg.FetchRequest) int16 {
 			p := &t.Partitions[j]
 			f.parts = append(f.parts, fetchPart{
 				name: t.Topic, id: t.TopicID, partition: p.Partition, offset: p.FetchOffset, maxBytes: p.PartitionMaxBytes,
-				leaderEpoch: p.CurrentLeaderEpoch, lastFetchedEpoch: p.LastFetchedEpoch, tell: true,
+				leaderEpoch: p.CurrentLeaderEpoch, lastFetchedEpoch: p.LastFetchedEpoch, included: true,
 			})
 		}
 	}
@@ -247,7 +247,7 @@ func (f *fetch) poll(last bool) {
 	}
 	bytes, ready := f.readAll()
 	if ready || bytes >= f.minBytes || last || (len(f.parts) == 0 && f.session == nil) || f.deadline <= f.r.now() {
-		f.answer()
+		f.respond()
 		return
 	}
 	f.releaseSpans()
@@ -396,7 +396,7 @@ func (f *fetch) readFollower(p *fetchPart, left int, atLeastOne bool) error {
 		}
 		left = min(left, bytes)
 	}
-	a, err := p.view.Answer(at, left, atLeastOne)
+	a, err := p.view.ServeFollower(at, left, atLeastOne)
 	p.logStart, p.gap = a.LogStart, a.Gap
 	switch {
 	case err != nil:
@@ -463,7 +463,7 @@ func (f *fetch) park() {
 	}
 	if f.session != nil {
 		f.watch()
-		f.session.changes.park(f.turn, wake)
+		f.session.changes.park(f.requestID, wake)
 		return
 	}
 	f.waiter = replica.NewWaiter(wake)
@@ -518,19 +518,19 @@ func (f *fetch) unpark() {
 		f.timer = nil
 	}
 	if f.session != nil {
-		f.session.changes.unpark(f.turn)
+		f.session.changes.unpark(f.requestID)
 	}
 }
 
-// answer encodes and sends the Fetch response, from the results of the last read. f.mu is held.
-func (f *fetch) answer() {
+// respond encodes and sends the Fetch response, from the results of the last read. f.mu is held.
+func (f *fetch) respond() {
 	parked := f.timer != nil
 	f.over = true
 	f.unpark()
 	if f.session != nil {
 		f.r.conn.sessions().settle(f.session, f.parts, !f.full)
 		f.watch()
-		f.session.changes.giveBack(f.turn, f.parts, f.upToDate)
+		f.session.changes.giveBack(f.requestID, f.parts, f.upToDate)
 	}
 	taken := 0
 	for i := range f.parts {

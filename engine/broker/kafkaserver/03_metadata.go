@@ -43,13 +43,13 @@ func (s *Server) handle03Metadata(r *request) {
 		b.NodeID, b.Host, b.Port, b.Rack = n.id, n.host, n.port, n.rack
 		resp.Brokers = append(resp.Brokers, b)
 	}
-	asked := req.IncludeTopicAuthorizedOperations
+	requested := req.IncludeTopicAuthorizedOperations
 	if req.Topics == nil || r.version == 0 && len(req.Topics) == 0 {
 		resp.Topics = make([]kmsg.MetadataResponseTopic, 0, snap.TopicCount())
 		sees := r.permits(acl.Describe, acl.Topic)
 		for t := range snap.Topics() {
 			if !t.Deleting && sees(t.Name) {
-				resp.Topics = append(resp.Topics, r.describeTopic(snap, t, asked))
+				resp.Topics = append(resp.Topics, r.describeTopic(snap, t, requested))
 			}
 		}
 		r.respondMetadata(resp)
@@ -62,15 +62,15 @@ func (s *Server) handle03Metadata(r *request) {
 		if !names.first(partitionKey{topic: orEmpty(req.Topics[i].Topic), id: req.Topics[i].TopicID}) {
 			continue
 		}
-		resp.Topics = append(resp.Topics, s.metadataTopic(r, snap, &req.Topics[i], create, asked))
+		resp.Topics = append(resp.Topics, s.metadataTopic(r, snap, &req.Topics[i], create, requested))
 	}
 	r.respondMetadata(resp)
 }
 
 // metadataTopic builds the response for one requested topic.
-func (s *Server) metadataTopic(r *request, snap *catalog.Snapshot, in *kmsg.MetadataRequestTopic, create, asked bool) kmsg.MetadataResponseTopic {
+func (s *Server) metadataTopic(r *request, snap *catalog.Snapshot, in *kmsg.MetadataRequestTopic, create, requested bool) kmsg.MetadataResponseTopic {
 	out := kmsg.NewMetadataResponseTopic()
-	out.AuthorizedOperations = notAsked
+	out.AuthorizedOperations = notRequested
 	out.Topic, out.TopicID = in.Topic, in.TopicID
 	byID, version := in.TopicID != [16]byte{}, r.version
 	if in.Topic == nil && (version < 12 || !byID) || version < 12 && byID {
@@ -88,7 +88,7 @@ func (s *Server) metadataTopic(r *request, snap *catalog.Snapshot, in *kmsg.Meta
 	t, out.ErrorCode = r.findTopic(snap, name, in.TopicID, byID, acl.Describe)
 	switch {
 	case t != nil:
-		return r.describeTopic(snap, t, asked)
+		return r.describeTopic(snap, t, requested)
 	case byID:
 		out.Topic = nil
 	case out.ErrorCode == kerr.TopicAuthorizationFailed.Code:
@@ -109,10 +109,10 @@ func (r *request) mayCreate(topic string) bool {
 	return r.permitsCluster(acl.Create) || r.may(acl.Create, acl.Topic, topic)
 }
 
-func (r *request) describeTopic(snap *catalog.Snapshot, t *catalog.Topic, asked bool) kmsg.MetadataResponseTopic {
+func (r *request) describeTopic(snap *catalog.Snapshot, t *catalog.Topic, requested bool) kmsg.MetadataResponseTopic {
 	out := kmsg.NewMetadataResponseTopic()
 	out.Topic, out.TopicID, out.IsInternal = &t.Name, t.ID, catalog.IsHidden(t.Name)
-	out.AuthorizedOperations = r.operations(asked, topicOperations, acl.Topic, t.Name)
+	out.AuthorizedOperations = r.operations(requested, topicOperations, acl.Topic, t.Name)
 	out.Partitions = make([]kmsg.MetadataResponseTopicPartition, 0, len(t.Partitions))
 	for i, p := range t.Partitions {
 		m := kmsg.NewMetadataResponseTopicPartition()

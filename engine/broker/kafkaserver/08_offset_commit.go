@@ -41,8 +41,8 @@ func (s *Server) handle08OffsetCommit(r *request) {
 		r.respond(resp)
 		return
 	}
-	s.deps.Groups.Ask(r.context(), q, func(answer group.Answer) {
-		a := answer.(*group.CommitAnswer)
+	s.deps.Groups.Submit(r.context(), q, func(response group.Response) {
+		a := response.(*group.CommitResponse)
 		for i, out := range where {
 			if a.Err != nil {
 				resp.Topics[out[0]].Partitions[out[1]].ErrorCode = a.Err.Code

@@ -49,8 +49,8 @@ func (s *Server) handle09OffsetFetch(r *request) {
 		}
 	}
 	sees := r.permits(acl.Describe, acl.Topic)
-	answer := func(answer group.Answer) {
-		a := answer.(*group.FetchAnswer)
+	respond := func(response group.Response) {
+		a := response.(*group.FetchResponse)
 		resp := kmsg.NewPtrOffsetFetchResponse()
 		resp.ErrorCode = groupCode(a.Err)
 		switch {
@@ -74,10 +74,10 @@ func (s *Server) handle09OffsetFetch(r *request) {
 		r.respondOwned(resp)
 	}
 	if !r.may(acl.Describe, acl.Group, req.Group) {
-		answer(&group.FetchAnswer{Outcome: group.Outcome{Err: kerr.GroupAuthorizationFailed}})
+		respond(&group.FetchResponse{Outcome: group.Outcome{Err: kerr.GroupAuthorizationFailed}})
 		return
 	}
-	(&offsetReader{s: s, r: r}).fetch(q, answer)
+	(&offsetReader{s: s, r: r}).fetch(q, respond)
 }
 
 // failedTopics returns the given partitions, each with the error err.
@@ -125,8 +125,8 @@ func (s *Server) fetchOffsetsOfGroups(r *request, req *kmsg.OffsetFetchRequest) 
 		var missing []kmsg.OffsetFetchResponseGroupTopic
 		q.Topics, missing = r.fetchedTopics(snap, in)
 		byID := r.version >= 10
-		reader.fetch(q, func(answer group.Answer) {
-			a := answer.(*group.FetchAnswer)
+		reader.fetch(q, func(response group.Response) {
+			a := response.(*group.FetchResponse)
 			out.ErrorCode = groupCode(a.Err)
 			if a.Err == nil {
 				if q.All {
@@ -143,7 +143,7 @@ func (s *Server) fetchOffsetsOfGroups(r *request, req *kmsg.OffsetFetchRequest) 
 // fetchedTopics splits the topics that an OffsetFetch request lists for one group. The result ask
 // holds the topics whose offsets are to be looked up, by name. The result missing holds ready-made
 // error responses for unknown topic ids and unauthorized topics.
-func (r *request) fetchedTopics(snap *catalog.Snapshot, in *kmsg.OffsetFetchRequestGroup) (ask []group.TopicPartitions, missing []kmsg.OffsetFetchResponseGroupTopic) {
+func (r *request) fetchedTopics(snap *catalog.Snapshot, in *kmsg.OffsetFetchRequestGroup) (req []group.TopicPartitions, missing []kmsg.OffsetFetchResponseGroupTopic) {
 	names := named[partitionKey]{}
 	for _, t := range in.Topics {
 		name, code := t.Topic, codeNone
@@ -156,7 +156,7 @@ func (r *request) fetchedTopics(snap *catalog.Snapshot, in *kmsg.OffsetFetchRequ
 			code = kerr.TopicAuthorizationFailed.Code
 		}
 		if code == codeNone {
-			ask = appendNamed(ask, names, name, t.Partitions)
+			req = appendNamed(req, names, name, t.Partitions)
 			continue
 		}
 		u := kmsg.NewOffsetFetchResponseGroupTopic()
@@ -171,7 +171,7 @@ func (r *request) fetchedTopics(snap *catalog.Snapshot, in *kmsg.OffsetFetchRequ
 		}
 		missing = append(missing, u)
 	}
-	return ask, missing
+	return req, missing
 }
 
 // appendNamed appends a topic and its partitions to the list. It skips duplicate partitions, which

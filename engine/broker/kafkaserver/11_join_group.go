@@ -45,8 +45,8 @@ func (s *Server) handle11JoinGroup(r *request) {
 		return
 	}
 	version := r.version
-	s.deps.Groups.Ask(r.context(), q, func(answer group.Answer) {
-		a := answer.(*group.JoinAnswer)
+	s.deps.Groups.Submit(r.context(), q, func(response group.Response) {
+		a := response.(*group.JoinResponse)
 		resp := kmsg.NewPtrJoinGroupResponse()
 		resp.ErrorCode, resp.Generation, resp.ProtocolType, resp.Protocol = groupCode(a.Err), a.Generation, a.ProtocolType, a.Protocol
 		resp.LeaderID, resp.MemberID, resp.SkipAssignment = a.Leader, a.MemberID, a.SkipAssignment

@@ -20,7 +20,7 @@ func (s *Server) handle12Heartbeat(r *request) {
 		return
 	}
 	q := &group.Heartbeat{Target: group.To(req.Group), Generation: req.Generation, MemberID: req.MemberID, InstanceID: req.InstanceID}
-	s.deps.Groups.Ask(r.context(), q, func(a group.Answer) {
+	s.deps.Groups.Submit(r.context(), q, func(a group.Response) {
 		resp := kmsg.NewPtrHeartbeatResponse()
 		resp.ErrorCode = groupCode(a.Failure())
 		r.respondOwned(resp)

@@ -29,8 +29,8 @@ func (s *Server) handle13LeaveGroup(r *request) {
 		}
 	}
 	version := r.version
-	s.deps.Groups.Ask(r.context(), q, func(answer group.Answer) {
-		a := answer.(*group.LeaveAnswer)
+	s.deps.Groups.Submit(r.context(), q, func(response group.Response) {
+		a := response.(*group.LeaveResponse)
 		resp := kmsg.NewPtrLeaveGroupResponse()
 		resp.ErrorCode = groupCode(a.Err)
 		for _, m := range a.Members {

@@ -38,8 +38,8 @@ func (s *Server) handle14SyncGroup(r *request) {
 	if !r.park() {
 		return
 	}
-	s.deps.Groups.Ask(r.context(), q, func(answer group.Answer) {
-		a := answer.(*group.SyncAnswer)
+	s.deps.Groups.Submit(r.context(), q, func(response group.Response) {
+		a := response.(*group.SyncResponse)
 		resp := kmsg.NewPtrSyncGroupResponse()
 		resp.ErrorCode, resp.ProtocolType, resp.Protocol, resp.MemberAssignment = groupCode(a.Err), a.ProtocolType, a.Protocol, a.Assignment
 		r.respondOwned(resp)

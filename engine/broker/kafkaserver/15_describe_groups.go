@@ -24,19 +24,19 @@ func (s *Server) handle15DescribeGroups(r *request) {
 	resp := kmsg.NewPtrDescribeGroupsResponse()
 	resp.Groups = make([]kmsg.DescribeGroupsResponseGroup, len(req.Groups))
 	g := gather{left: len(req.Groups) + 1, done: func() { r.respondOwned(resp) }}
-	version, asked := r.version, req.IncludeAuthorizedOperations
+	version, requested := r.version, req.IncludeAuthorizedOperations
 	for i, id := range req.Groups {
 		out := &resp.Groups[i]
 		*out = kmsg.NewDescribeGroupsResponseGroup()
-		out.Group, out.AuthorizedOperations = id, notAsked
+		out.Group, out.AuthorizedOperations = id, notRequested
 		if !r.may(acl.Describe, acl.Group, id) {
 			out.ErrorCode = kerr.GroupAuthorizationFailed.Code
 			g.one()
 			continue
 		}
-		authorized := r.operations(asked, groupOperations, acl.Group, id)
-		s.deps.Groups.Ask(r.context(), &group.Describe{Target: group.To(id)}, func(answer group.Answer) {
-			a := answer.(*group.DescribeAnswer)
+		authorized := r.operations(requested, groupOperations, acl.Group, id)
+		s.deps.Groups.Submit(r.context(), &group.Describe{Target: group.To(id)}, func(response group.Response) {
+			a := response.(*group.DescribeResponse)
 			describeGroup(out, a, version)
 			if a.Err == nil || a.Err == kerr.GroupIDNotFound {
 				out.AuthorizedOperations = authorized
@@ -47,7 +47,7 @@ func (s *Server) handle15DescribeGroups(r *request) {
 	g.one()
 }
 
-func describeGroup(out *kmsg.DescribeGroupsResponseGroup, a *group.DescribeAnswer, version int16) {
+func describeGroup(out *kmsg.DescribeGroupsResponseGroup, a *group.DescribeResponse, version int16) {
 	switch {
 	case a.Err == nil:
 	case a.Err == kerr.GroupIDNotFound:

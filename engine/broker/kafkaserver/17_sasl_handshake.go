@@ -35,7 +35,7 @@ func (s *Server) handle17SASLHandshake(r *request) {
 		s.logRejected(r.conn, "Kafka client requested an unsupported SASL mechanism", fmt.Errorf("%w: mechanism %q is not one of the enabled mechanisms %v", errLogin, *shown(req.Mechanism), offered))
 	default:
 		resp.SupportedMechanisms = offered
-		if req.Mechanism == access.OAuthBearer {
+		if req.Mechanism == auth.OAuthBearer {
 			l.attempt = s.deps.Users.BeginToken(r.conn.listener.config.Token)
 		} else {
 			l.attempt, l.failed = s.deps.Users.Begin(req.Mechanism, r.conn.clientAddr, now)

@@ -19,7 +19,7 @@ import (
 
 func (s *Server) handle19CreateTopics(r *request) {
 	req := r.body.(*kmsg.CreateTopicsRequest)
-	ask := controller.CreateTopics{ValidateOnly: req.ValidateOnly, Timeout: millis(req.TimeoutMillis)}
+	request := controller.CreateTopics{ValidateOnly: req.ValidateOnly, Timeout: millis(req.TimeoutMillis)}
 	denied := named[string]{}
 	var reserved []controller.CreatedTopic
 	everywhere := r.permitsCluster(acl.Create)
@@ -40,10 +40,10 @@ func (s *Server) handle19CreateTopics(r *request) {
 		for _, c := range t.Configs {
 			topic.Configs = append(topic.Configs, controller.ConfigValue{Name: c.Name, Value: c.Value})
 		}
-		ask.Topics = append(ask.Topics, topic)
+		request.Topics = append(request.Topics, topic)
 	}
 	sees := r.permits(acl.DescribeConfigs, acl.Topic)
-	r.createTopics(ask, func(topics []controller.CreatedTopic) {
+	r.createTopics(request, func(topics []controller.CreatedTopic) {
 		resp := kmsg.NewPtrCreateTopicsResponse()
 		snap := s.deps.Catalog.Current()
 		topics = append(topics, reserved...)

@@ -17,19 +17,19 @@ import (
 
 func (s *Server) handle20DeleteTopics(r *request) {
 	req := r.body.(*kmsg.DeleteTopicsRequest)
-	ask := controller.DeleteTopics{Timeout: millis(req.TimeoutMillis)}
+	request := controller.DeleteTopics{Timeout: millis(req.TimeoutMillis)}
 	for i := range req.TopicNames {
-		ask.Topics = append(ask.Topics, controller.TopicRef{Name: &req.TopicNames[i]})
+		request.Topics = append(request.Topics, controller.TopicRef{Name: &req.TopicNames[i]})
 	}
 	for i := range req.Topics {
-		ask.Topics = append(ask.Topics, controller.TopicRef{Name: req.Topics[i].Topic, ID: catalog.UUID(req.Topics[i].TopicID)})
+		request.Topics = append(request.Topics, controller.TopicRef{Name: req.Topics[i].Topic, ID: catalog.UUID(req.Topics[i].TopicID)})
 	}
 	var denied []controller.DeletedTopic
 	if !r.permitsCluster(acl.Delete) {
-		ask.Topics, denied = r.deletable(ask.Topics)
+		request.Topics, denied = r.deletable(request.Topics)
 	}
-	ask.Topics, denied = r.keepProtected(ask.Topics, denied)
-	r.deleteTopics(ask, func(topics []controller.DeletedTopic) {
+	request.Topics, denied = r.keepProtected(request.Topics, denied)
+	r.deleteTopics(request, func(topics []controller.DeletedTopic) {
 		resp := kmsg.NewPtrDeleteTopicsResponse()
 		for _, t := range append(topics, denied...) {
 			out := kmsg.NewDeleteTopicsResponseTopic()
@@ -58,18 +58,18 @@ func (r *request) deletable(topics []controller.TopicRef) (may []controller.Topi
 			may = append(may, t)
 			continue
 		}
-		answer := controller.DeletedTopic{Name: t.Name, ID: t.ID, Err: &controller.Error{Kind: kerr.TopicAuthorizationFailed}}
+		response := controller.DeletedTopic{Name: t.Name, ID: t.ID, Err: &controller.Error{Kind: kerr.TopicAuthorizationFailed}}
 		found, code := r.findTopic(snap, orEmpty(t.Name), t.ID, byID, acl.Describe)
 		switch {
 		case found != nil && r.may(acl.Delete, acl.Topic, found.Name):
 			may = append(may, t)
 			continue
 		case found != nil:
-			answer.Name = &found.Name
+			response.Name = &found.Name
 		case code != kerr.TopicAuthorizationFailed.Code:
-			answer.Err.Kind = kerr.TypedErrorForCode(code)
+			response.Err.Kind = kerr.TypedErrorForCode(code)
 		}
-		denied = append(denied, answer)
+		denied = append(denied, response)
 	}
 	return may, denied
 }

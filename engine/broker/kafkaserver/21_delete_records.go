@@ -35,12 +35,12 @@ func (s *Server) handle21DeleteRecords(r *request) {
 			resp.Topics[i].Partitions[j].LowWatermark = -1
 		}
 	}
-	r.askLeaders(len(req.Topics), func(i int) namedTopic {
+	r.submitToLeaders(len(req.Topics), func(i int) namedTopic {
 		in, out := req.Topics[i].Partitions, resp.Topics[i].Partitions
 		return namedTopic{
 			name: req.Topics[i].Topic, count: len(in), needs: acl.Delete, refuse: deletable,
 			partition: func(j int) (int32, *int16) { return in[j].Partition, &out[j].ErrorCode },
-			ask: func(j int, leader Replica, done func()) {
+			submit: func(j int, leader Replica, done func()) {
 				s.deleteRecords(r.context(), leader, req.Topics[i].Topic, in[j].Offset, &out[j], done)
 			},
 		}

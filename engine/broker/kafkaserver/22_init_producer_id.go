@@ -62,7 +62,7 @@ func (s *Server) initTransactional(r *request, req *kmsg.InitProducerIDRequest, 
 	if r.version < 3 {
 		q.Producer, q.Epoch = -1, -1
 	}
-	s.deps.Transactions.Ask(r.context(), q, func(a txn.Answer) {
+	s.deps.Transactions.Submit(r.context(), q, func(a txn.Response) {
 		r.conn.producers.Use(a.Producer)
 		resp.ErrorCode, resp.ProducerID, resp.ProducerEpoch = fencedCode(a.Err, r.version < 4), a.Producer, a.Epoch
 		r.respondOwned(resp)

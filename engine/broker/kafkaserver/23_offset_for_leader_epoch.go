@@ -22,16 +22,16 @@ func (s *Server) handle23OffsetForLeaderEpoch(r *request) {
 		out.Topic = in.Topic
 		out.Partitions = make([]kmsg.OffsetForLeaderEpochResponseTopicPartition, 0, len(in.Partitions))
 		for j := range in.Partitions {
-			asked := &in.Partitions[j]
+			requested := &in.Partitions[j]
 			p := kmsg.NewOffsetForLeaderEpochResponseTopicPartition()
-			p.Partition, p.LeaderEpoch, p.EndOffset, p.ErrorCode = asked.Partition, -1, -1, missing
+			p.Partition, p.LeaderEpoch, p.EndOffset, p.ErrorCode = requested.Partition, -1, -1, missing
 			if topic != nil {
-				_, v, code := s.findLeader(topic, asked.Partition)
+				_, v, code := s.findLeader(topic, requested.Partition)
 				if code == codeNone {
-					code = s.codeOf(v.CheckEpoch(asked.CurrentLeaderEpoch))
+					code = s.codeOf(v.CheckEpoch(requested.CurrentLeaderEpoch))
 				}
 				if p.ErrorCode = code; code == codeNone {
-					p.LeaderEpoch, p.EndOffset = v.Log.EpochEnd(asked.LeaderEpoch)
+					p.LeaderEpoch, p.EndOffset = v.Log.EpochEnd(requested.LeaderEpoch)
 				}
 			}
 			out.Partitions = append(out.Partitions, p)

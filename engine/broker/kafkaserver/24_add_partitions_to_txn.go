@@ -64,7 +64,7 @@ func (s *Server) handle24AddPartitionsToTxn(r *request) {
 		set(kerr.OperationNotAttempted.Code)
 		r.respond(resp)
 	default:
-		s.deps.Transactions.Ask(r.context(), q, func(a txn.Answer) {
+		s.deps.Transactions.Submit(r.context(), q, func(a txn.Response) {
 			set(fencedCode(a.Err, r.version < 2))
 			r.respondOwned(resp)
 		})

@@ -25,9 +25,9 @@ func (s *Server) handle25AddOffsetsToTxn(r *request) {
 	case !ok:
 		resp.ErrorCode = kerr.CoordinatorNotAvailable.Code
 	default:
-		s.deps.Transactions.Ask(r.context(), &txn.Add{
+		s.deps.Transactions.Submit(r.context(), &txn.Add{
 			Target: txn.Target{ID: req.TransactionalID}, Producer: req.ProducerID, Epoch: req.ProducerEpoch, Partitions: []txn.Partition{offsets},
-		}, func(a txn.Answer) {
+		}, func(a txn.Response) {
 			resp.ErrorCode = fencedCode(a.Err, r.version < 2)
 			r.respondOwned(resp)
 		})

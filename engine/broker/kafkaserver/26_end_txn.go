@@ -29,7 +29,7 @@ func (s *Server) handle26EndTxn(r *request) {
 		r.abandon()
 		return
 	}
-	s.deps.Transactions.Ask(r.context(), q, func(a txn.Answer) {
+	s.deps.Transactions.Submit(r.context(), q, func(a txn.Response) {
 		if q.Commit {
 			s.backups.endCommit()
 		}

@@ -58,8 +58,8 @@ func (s *Server) handle28TxnOffsetCommit(r *request) {
 			return
 		}
 		q.Txn = batch.InTxn(req.ProducerID, req.ProducerEpoch, verified)
-		s.deps.Groups.Ask(r.context(), q, func(answer group.Answer) {
-			a := answer.(*group.CommitAnswer)
+		s.deps.Groups.Submit(r.context(), q, func(response group.Response) {
+			a := response.(*group.CommitResponse)
 			end(func(i int) int16 {
 				if a.Err != nil {
 					return a.Err.Code

@@ -21,7 +21,7 @@ const (
 
 func (s *Server) handle30CreateACLs(r *request) {
 	req := r.body.(*kmsg.CreateACLsRequest)
-	answer := func(results []controller.ACLResult) {
+	respond := func(results []controller.ACLResult) {
 		resp := kmsg.NewPtrCreateACLsResponse()
 		for _, result := range results {
 			out := kmsg.NewCreateACLsResponseResult()
@@ -31,7 +31,7 @@ func (s *Server) handle30CreateACLs(r *request) {
 		r.respondOwned(resp)
 	}
 	if err := r.mayChangeACLs(); err != nil {
-		answer(slices.Repeat([]controller.ACLResult{{Err: err}}, len(req.Creations)))
+		respond(slices.Repeat([]controller.ACLResult{{Err: err}}, len(req.Creations)))
 		return
 	}
 	if r.tooMany("ACLs", len(req.Creations), aclsPerRequestMax) {
@@ -45,10 +45,10 @@ func (s *Server) handle30CreateACLs(r *request) {
 		})
 	}
 	if err := r.mayCreateACLs(acls); err != nil {
-		answer(slices.Repeat([]controller.ACLResult{{Err: err}}, len(acls)))
+		respond(slices.Repeat([]controller.ACLResult{{Err: err}}, len(acls)))
 		return
 	}
-	s.deps.ACLs.CreateACLs(acls, func(results []controller.ACLResult) { s.whenRecent(func() { answer(results) }) })
+	s.deps.ACLs.CreateACLs(acls, func(results []controller.ACLResult) { s.whenRecent(func() { respond(results) }) })
 }
 
 // mayChangeACLs returns nil if the client may change ACLs, and otherwise the error to respond with.

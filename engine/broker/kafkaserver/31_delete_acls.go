@@ -15,7 +15,7 @@ import (
 
 func (s *Server) handle31DeleteACLs(r *request) {
 	req := r.body.(*kmsg.DeleteACLsRequest)
-	answer := func(results []controller.DeletedACLs) {
+	respond := func(results []controller.DeletedACLs) {
 		resp := kmsg.NewPtrDeleteACLsResponse()
 		for _, result := range results {
 			out := kmsg.NewDeleteACLsResponseResult()
@@ -31,7 +31,7 @@ func (s *Server) handle31DeleteACLs(r *request) {
 		r.respondOwned(resp)
 	}
 	if err := r.mayChangeACLs(); err != nil {
-		answer(slices.Repeat([]controller.DeletedACLs{{Err: err}}, len(req.Filters)))
+		respond(slices.Repeat([]controller.DeletedACLs{{Err: err}}, len(req.Filters)))
 		return
 	}
 	if r.tooMany("filters", len(req.Filters), filtersPerRequestMax) {
@@ -45,8 +45,8 @@ func (s *Server) handle31DeleteACLs(r *request) {
 		})
 	}
 	if err := r.mayDeleteACLs(filters); err != nil {
-		answer(slices.Repeat([]controller.DeletedACLs{{Err: err}}, len(filters)))
+		respond(slices.Repeat([]controller.DeletedACLs{{Err: err}}, len(filters)))
 		return
 	}
-	s.deps.ACLs.DeleteACLs(filters, func(results []controller.DeletedACLs) { s.whenRecent(func() { answer(results) }) })
+	s.deps.ACLs.DeleteACLs(filters, func(results []controller.DeletedACLs) { s.whenRecent(func() { respond(results) }) })
 }

@@ -12,7 +12,7 @@ import (
 
 func (s *Server) handle33AlterConfigs(r *request) {
 	req := r.body.(*kmsg.AlterConfigsRequest)
-	ask := controller.AlterConfigs{ValidateOnly: req.ValidateOnly}
+	request := controller.AlterConfigs{ValidateOnly: req.ValidateOnly}
 	var denied []controller.ResourceResult
 	for i := range req.Resources {
 		res := &req.Resources[i]
@@ -24,9 +24,9 @@ func (s *Server) handle33AlterConfigs(r *request) {
 			denied = append(denied, controller.ResourceResult{Type: change.Type, Name: change.Name, Err: controller.AsError(err)})
 			continue
 		}
-		ask.Resources = append(ask.Resources, change)
+		request.Resources = append(request.Resources, change)
 	}
-	s.deps.Controller.AlterConfigs(ask, func(results []controller.ResourceResult) {
+	s.deps.Controller.AlterConfigs(request, func(results []controller.ResourceResult) {
 		resp := kmsg.NewPtrAlterConfigsResponse()
 		for _, res := range append(results, denied...) {
 			out := kmsg.NewAlterConfigsResponseResource()

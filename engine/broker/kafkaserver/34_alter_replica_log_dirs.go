@@ -28,22 +28,22 @@ func (s *Server) handle34AlterReplicaLogDirs(r *request) {
 			where[partitionKey{topic: rep.Topic, partition: rep.Partition}] = d.Path
 		}
 	}
-	places := map[string]int{} // index of each topic in the response
+	slots := map[string]int{} // index of each topic in the response
 	for i := range req.Dirs {
 		dir, ok := known[req.Dirs[i].Dir]
 		for j := range req.Dirs[i].Topics {
-			asked := &req.Dirs[i].Topics[j]
-			at, there := places[asked.Topic]
+			requested := &req.Dirs[i].Topics[j]
+			at, there := slots[requested.Topic]
 			if !there {
 				t := kmsg.NewAlterReplicaLogDirsResponseTopic()
-				t.Topic = asked.Topic
+				t.Topic = requested.Topic
 				at = len(resp.Topics)
-				places[asked.Topic], resp.Topics = at, append(resp.Topics, t)
+				slots[requested.Topic], resp.Topics = at, append(resp.Topics, t)
 			}
-			for _, p := range asked.Partitions {
+			for _, p := range requested.Partitions {
 				out := kmsg.NewAlterReplicaLogDirsResponseTopicPartition()
 				out.Partition = p
-				switch is, here := where[partitionKey{topic: asked.Topic, partition: p}]; {
+				switch is, here := where[partitionKey{topic: requested.Topic, partition: p}]; {
 				case !may:
 					out.ErrorCode = kerr.ClusterAuthorizationFailed.Code
 				case !ok:

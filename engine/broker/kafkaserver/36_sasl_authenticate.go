@@ -30,15 +30,15 @@ func (s *Server) handle36SASLAuthenticate(r *request) {
 		return
 	}
 	mechanism := l.attempt.Mechanism
-	answer, err := r.conn.step(req.SASLAuthBytes)
+	response, err := r.conn.step(req.SASLAuthBytes)
 	if err != nil {
 		message := "Authentication failed due to invalid credentials with SASL mechanism " + mechanism
-		if errors.Is(err, access.ErrGuessed) {
+		if errors.Is(err, auth.ErrGuessed) {
 			message = "Authentication failed due to too many recent failed attempts; try again later"
 		}
 		resp.ErrorCode, resp.ErrorMessage = kerr.SaslAuthenticationFailed.Code, &message
 	} else {
-		resp.SASLAuthBytes = answer
+		resp.SASLAuthBytes = response
 	}
 	if l.attempt == nil && l.until != 0 {
 		resp.SessionLifetimeMillis = l.lasts.Milliseconds()

@@ -13,7 +13,7 @@ import (
 
 func (s *Server) handle37CreatePartitions(r *request) {
 	req := r.body.(*kmsg.CreatePartitionsRequest)
-	ask := controller.CreatePartitions{ValidateOnly: req.ValidateOnly, Timeout: millis(req.TimeoutMillis)}
+	request := controller.CreatePartitions{ValidateOnly: req.ValidateOnly, Timeout: millis(req.TimeoutMillis)}
 	denied := named[string]{}
 	var protected []controller.TopicResult
 	for i := range req.Topics {
@@ -33,9 +33,9 @@ func (s *Server) handle37CreatePartitions(r *request) {
 				more.Assignments = append(more.Assignments, a.Replicas)
 			}
 		}
-		ask.Topics = append(ask.Topics, more)
+		request.Topics = append(request.Topics, more)
 	}
-	r.createPartitions(ask, func(topics []controller.TopicResult) {
+	r.createPartitions(request, func(topics []controller.TopicResult) {
 		resp := kmsg.NewPtrCreatePartitionsResponse()
 		for _, t := range append(topics, protected...) {
 			out := kmsg.NewCreatePartitionsResponseTopic()

@@ -26,7 +26,7 @@ func handle38CreateDelegationToken(s *Server, r *request) {
 	resp := kmsg.NewPtrCreateDelegationTokenResponse()
 	resp.HMAC = []byte{}
 	tokens, requester, code := s.tokensOf(r)
-	t := access.Delegation{Requester: acl.UserPrefix + requester.Name}.Of(requester)
+	t := auth.Delegation{Requester: acl.UserPrefix + requester.Name}.Of(requester)
 	kind := userKind
 	if req.OwnerPrincipalName != nil && *req.OwnerPrincipalName != "" {
 		if req.OwnerPrincipalType != nil {
@@ -66,8 +66,8 @@ func handle38CreateDelegationToken(s *Server, r *request) {
 // mayCreateToken reports whether the client may create a token. Every user but a viewer may create
 // tokens for itself. Without an authorizer, only admins may create tokens for other users, even in
 // an open cluster that has no admin.
-func (r *request) mayCreateToken(t access.Delegation) bool {
-	if t.Owner == t.Requester && r.conn.principal().role != access.Viewer {
+func (r *request) mayCreateToken(t auth.Delegation) bool {
+	if t.Owner == t.Requester && r.conn.principal().role != auth.Viewer {
 		return true
 	}
 	if r.activeAuthorizer() == nil {

@@ -35,7 +35,7 @@ func (s *Server) handle42DeleteGroups(r *request) {
 			g.one()
 			continue
 		}
-		s.deps.Groups.Ask(r.context(), &group.Delete{Target: group.To(out.Group)}, func(a group.Answer) {
+		s.deps.Groups.Submit(r.context(), &group.Delete{Target: group.To(out.Group)}, func(a group.Response) {
 			out.ErrorCode = groupCode(a.Failure())
 			g.one()
 		})

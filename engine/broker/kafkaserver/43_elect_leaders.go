@@ -14,16 +14,16 @@ import (
 
 func (s *Server) handle43ElectLeaders(r *request) {
 	req := r.body.(*kmsg.ElectLeadersRequest)
-	ask := controller.ElectLeaders{All: req.Topics == nil, Timeout: millis(req.TimeoutMillis)}
+	request := controller.ElectLeaders{All: req.Topics == nil, Timeout: millis(req.TimeoutMillis)}
 	if r.version >= 1 {
-		ask.Type = controller.ElectionType(req.ElectionType)
+		request.Type = controller.ElectionType(req.ElectionType)
 	}
 	for i := range req.Topics {
 		for _, p := range req.Topics[i].Partitions {
-			ask.Partitions = append(ask.Partitions, controller.TopicPartition{Topic: req.Topics[i].Topic, Partition: p})
+			request.Partitions = append(request.Partitions, controller.TopicPartition{Topic: req.Topics[i].Topic, Partition: p})
 		}
 	}
-	answer := func(results []controller.PartitionResult, err *controller.Error) {
+	respond := func(results []controller.PartitionResult, err *controller.Error) {
 		resp := kmsg.NewPtrElectLeadersResponse()
 		resp.ErrorCode, _ = refusal(err)
 		byTopic := map[string]int{}
@@ -46,11 +46,11 @@ func (s *Server) handle43ElectLeaders(r *request) {
 	if !r.mayCluster(acl.Alter) {
 		err := &controller.Error{Kind: kerr.ClusterAuthorizationFailed}
 		var denied []controller.PartitionResult
-		for _, p := range ask.Partitions {
+		for _, p := range request.Partitions {
 			denied = append(denied, controller.PartitionResult{TopicPartition: p, Err: err})
 		}
-		answer(denied, err)
+		respond(denied, err)
 		return
 	}
-	s.deps.Controller.ElectLeaders(ask, answer)
+	s.deps.Controller.ElectLeaders(request, respond)
 }

@@ -18,17 +18,17 @@ import (
 
 func (s *Server) handle45AlterPartitionReassignments(r *request) {
 	req := r.body.(*kmsg.AlterPartitionAssignmentsRequest)
-	ask := controller.AlterReassignments{KeepFactor: r.version >= 1 && !req.AllowReplicationFactorChange, Timeout: millis(req.TimeoutMillis)}
+	request := controller.AlterReassignments{KeepFactor: r.version >= 1 && !req.AllowReplicationFactorChange, Timeout: millis(req.TimeoutMillis)}
 	for i := range req.Topics {
 		for _, p := range req.Topics[i].Partitions {
-			ask.Partitions = append(ask.Partitions, controller.Reassignment{
+			request.Partitions = append(request.Partitions, controller.Reassignment{
 				TopicPartition: controller.TopicPartition{Topic: req.Topics[i].Topic, Partition: p.Partition}, Replicas: p.Replicas,
 			})
 		}
 	}
 	allow := req.AllowReplicationFactorChange
 	resp := kmsg.NewPtrAlterPartitionAssignmentsResponse()
-	answer := func(results []controller.PartitionResult) {
+	respond := func(results []controller.PartitionResult) {
 		resp.AllowReplicationFactorChange = allow
 		for _, p := range results {
 			if n := len(resp.Topics); n == 0 || resp.Topics[n-1].Topic != p.Topic {
@@ -47,11 +47,11 @@ func (s *Server) handle45AlterPartitionReassignments(r *request) {
 	if !r.mayCluster(acl.Alter) {
 		resp.ErrorCode = kerr.ClusterAuthorizationFailed.Code
 		var denied []controller.PartitionResult
-		for _, p := range ask.Partitions {
+		for _, p := range request.Partitions {
 			denied = append(denied, controller.PartitionResult{TopicPartition: p.TopicPartition, Err: &controller.Error{Kind: kerr.ClusterAuthorizationFailed}})
 		}
-		answer(denied)
+		respond(denied)
 		return
 	}
-	s.deps.Controller.AlterReassignments(ask, answer)
+	s.deps.Controller.AlterReassignments(request, respond)
 }

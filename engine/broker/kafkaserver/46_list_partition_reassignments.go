@@ -31,7 +31,7 @@ func (s *Server) handle46ListPartitionReassignments(r *request) {
 		r.respond(resp)
 		return
 	}
-	s.whenRecent(func() { s.answerReassignments(r) })
+	s.whenRecent(func() { s.respondWithReassignments(r) })
 }
 
 // whenRecent calls f once this node's cluster metadata includes every change committed before the
@@ -49,7 +49,7 @@ func (s *Server) whenRecent(f func()) {
 	})
 }
 
-func (s *Server) answerReassignments(r *request) {
+func (s *Server) respondWithReassignments(r *request) {
 	req := r.body.(*kmsg.ListPartitionReassignmentsRequest)
 	snap := s.deps.Catalog.Current()
 	resp := kmsg.NewPtrListPartitionReassignmentsResponse()

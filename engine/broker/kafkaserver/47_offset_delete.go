@@ -49,8 +49,8 @@ func (s *Server) handle47OffsetDelete(r *request) {
 			q.Topics = append(q.Topics, t)
 		}
 	}
-	s.deps.Groups.Ask(r.context(), q, func(answer group.Answer) {
-		a := answer.(*group.DeleteOffsetsAnswer)
+	s.deps.Groups.Submit(r.context(), q, func(response group.Response) {
+		a := response.(*group.DeleteOffsetsResponse)
 		if a.Err != nil {
 			resp.ErrorCode = a.Err.Code
 			r.respondOwned(resp)

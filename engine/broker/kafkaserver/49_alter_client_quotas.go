@@ -22,8 +22,8 @@ func handle49AlterClientQuotas(s *Server, r *request) {
 	}
 	resp := kmsg.NewPtrAlterClientQuotasResponse()
 	may := r.mayCluster(acl.AlterConfigs)
-	ask := controller.AlterQuotas{ValidateOnly: req.ValidateOnly}
-	var asked []int // indexes of the response entries that are forwarded to the controller
+	request := controller.AlterQuotas{ValidateOnly: req.ValidateOnly}
+	var requested []int // indexes of the response entries that are forwarded to the controller
 	seen := map[quota.Entity]bool{}
 	for i, e := range req.Entries {
 		out := kmsg.NewAlterClientQuotasResponseEntry()
@@ -43,20 +43,20 @@ func handle49AlterClientQuotas(s *Server, r *request) {
 			out.ErrorCode = kerr.InvalidRequest.Code
 		default:
 			seen[q.Entity] = true
-			ask.Entities, asked = append(ask.Entities, q), append(asked, i)
+			request.Entities, requested = append(request.Entities, q), append(requested, i)
 		}
 		if fault != "" {
 			out.ErrorMessage = &fault
 		}
 		resp.Entries = append(resp.Entries, out)
 	}
-	if len(asked) == 0 {
+	if len(requested) == 0 {
 		r.respond(resp)
 		return
 	}
-	s.deps.Controller.AlterQuotas(ask, func(results []controller.QuotaResult) {
+	s.deps.Controller.AlterQuotas(request, func(results []controller.QuotaResult) {
 		for i, result := range results {
-			out := &resp.Entries[asked[i]]
+			out := &resp.Entries[requested[i]]
 			out.ErrorCode, out.ErrorMessage = refusal(result.Err)
 		}
 		s.whenRecent(func() { r.respondOwned(resp) })
@@ -79,20 +79,20 @@ func quotasOf(e *kmsg.AlterClientQuotasRequestEntry) (q controller.QuotasOf, fau
 		}
 	}
 	q.Put = quota.Rates{}
-	told := map[string]bool{}
+	included := map[string]bool{}
 	for _, op := range e.Ops {
 		kind, ok := quota.KindOf(op.Key)
 		switch {
 		case !ok:
 			return q, "Invalid configuration key " + *shown(op.Key)
-		case told[op.Key]:
+		case included[op.Key]:
 			return q, "Duplicate quota key " + op.Key
 		case op.Remove:
 			q.Remove = append(q.Remove, kind)
 		default:
 			q.Put[kind] = op.Value
 		}
-		told[op.Key] = true
+		included[op.Key] = true
 	}
 	return q, ""
 }

@@ -63,14 +63,14 @@ func (s *Server) handle50DescribeUserSCRAMCredentials(r *request) {
 	r.respond(resp)
 }
 
-func (s *Server) findUser(name string) (access.User, bool) {
+func (s *Server) findUser(name string) (auth.User, bool) {
 	if s.deps.Users == nil {
-		return access.User{}, false
+		return auth.User{}, false
 	}
 	return s.deps.Users.Find(name)
 }
 
-func describeUser(u access.User) kmsg.DescribeUserSCRAMCredentialsResponseResult {
+func describeUser(u auth.User) kmsg.DescribeUserSCRAMCredentialsResponseResult {
 	result := kmsg.NewDescribeUserSCRAMCredentialsResponseResult()
 	result.User = u.Name
 	for _, m := range u.Mechanisms() {
@@ -83,4 +83,4 @@ func describeUser(u access.User) kmsg.DescribeUserSCRAMCredentialsResponseResult
 }
 
 // scramMechanisms maps wire protocol numbers to mechanisms (ScramMechanism).
-var scramMechanisms = []string{1: access.ScramSHA256, 2: access.ScramSHA512}
+var scramMechanisms = []string{1: auth.ScramSHA256, 2: auth.ScramSHA512}

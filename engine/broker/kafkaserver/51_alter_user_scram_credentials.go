@@ -21,7 +21,7 @@ import (
 // change is a separate entry in the raft log.
 //
 // Unlike in Kafka, setting a credential removes the user's other credentials, which belong to the
-// old password (access.User.WithSalted). rights.go says who may change which user.
+// old password (auth.User.WithSalted). rights.go says who may change which user.
 
 const (
 	alteredUsersMax = 100
@@ -44,7 +44,7 @@ func (s *Server) handle51AlterUserSCRAMCredentials(r *request) {
 	ctx, cancel := context.WithTimeout(r.context(), alterUsersTime)
 	defer cancel()
 	may, admin := r.mayCluster(acl.Alter), r.isAdmin()
-	alter := func(name string, number int8, change func(u access.User, mechanism string) (access.User, error)) {
+	alter := func(name string, number int8, change func(u auth.User, mechanism string) (auth.User, error)) {
 		again, is := names[name]
 		if !is {
 			return // a repeated name, which is already in the response
@@ -56,8 +56,8 @@ func (s *Server) handle51AlterUserSCRAMCredentials(r *request) {
 		} else if !r.isUser(name) && !r.mayManage(acl.Alter, acl.Cluster, acl.ClusterName, name) {
 			err = userError{kerr.ClusterAuthorizationFailed, "Creating or changing another user requires the admin role, a super user, or an ACL that allows ALTER on the cluster"}
 		} else if !again {
-			err = s.alterUser(ctx, name, number, func(u access.User, mechanism string) (access.User, error) {
-				if !admin && (u.Role() != access.NoRole || r.isSuperUser(name)) {
+			err = s.alterUser(ctx, name, number, func(u auth.User, mechanism string) (auth.User, error) {
+				if !admin && (u.Role() != auth.NoRole || r.isSuperUser(name)) {
 					return u, userError{kerr.ClusterAuthorizationFailed, "Only admins may change super users and users that have a role"}
 				}
 				return change(u, mechanism)
@@ -74,7 +74,7 @@ func (s *Server) handle51AlterUserSCRAMCredentials(r *request) {
 		resp.Results = append(resp.Results, result)
 	}
 	for i := range req.Deletions {
-		alter(req.Deletions[i].Name, req.Deletions[i].Mechanism, func(u access.User, mechanism string) (access.User, error) {
+		alter(req.Deletions[i].Name, req.Deletions[i].Mechanism, func(u auth.User, mechanism string) (auth.User, error) {
 			if _, ok := u.Credential(mechanism); !ok {
 				return u, userError{kerr.ResourceNotFound, "Attempt to delete a user credential that does not exist"}
 			}
@@ -83,8 +83,8 @@ func (s *Server) handle51AlterUserSCRAMCredentials(r *request) {
 	}
 	for i := range req.Upsertions {
 		p := &req.Upsertions[i]
-		alter(p.Name, p.Mechanism, func(u access.User, mechanism string) (access.User, error) {
-			c, err := access.FromSalted(mechanism, p.SaltedPassword, p.Salt, int(p.Iterations))
+		alter(p.Name, p.Mechanism, func(u auth.User, mechanism string) (auth.User, error) {
+			c, err := auth.FromSalted(mechanism, p.SaltedPassword, p.Salt, int(p.Iterations))
 			if err != nil {
 				return u, userError{kerr.UnacceptableCredential, err.Error()}
 			}
@@ -103,15 +103,15 @@ type userError struct {
 // Error implements error.
 func (e userError) Error() string { return e.text }
 
-func (s *Server) alterUser(ctx context.Context, name string, number int8, change func(access.User, string) (access.User, error)) error {
+func (s *Server) alterUser(ctx context.Context, name string, number int8, change func(auth.User, string) (auth.User, error)) error {
 	if s.deps.Users == nil {
 		return kerr.UnsupportedVersion
 	}
 	if number < 1 || int(number) >= len(scramMechanisms) {
 		return userError{kerr.UnsupportedSaslMechanism, "Unknown SCRAM mechanism"}
 	}
-	if err := access.CheckName(name); err != nil {
+	if err := auth.CheckName(name); err != nil {
 		return userError{kerr.UnacceptableCredential, err.Error()}
 	}
-	return s.deps.Users.Alter(ctx, name, func(u access.User) (access.User, error) { return change(u, scramMechanisms[number]) })
+	return s.deps.Users.Alter(ctx, name, func(u auth.User) (auth.User, error) { return change(u, scramMechanisms[number]) })
 }

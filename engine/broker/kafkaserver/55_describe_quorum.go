@@ -44,7 +44,7 @@ var errNoQuorum = errors.New("this broker has no metadata quorum to describe")
 
 func (s *Server) handle55DescribeQuorum(r *request) {
 	req := r.body.(*kmsg.DescribeQuorumRequest)
-	if asksForTime(req) {
+	if requestsTime(req) {
 		resp := kmsg.NewPtrDescribeQuorumResponse()
 		resp.UnknownTags.Set(wire.TimeTag, binary.BigEndian.AppendUint64(nil, uint64(s.deps.Clock.Now().UnixMilli())))
 		r.respond(resp)
@@ -57,18 +57,18 @@ func (s *Server) handle55DescribeQuorum(r *request) {
 		return
 	}
 	if s.deps.Quorum == nil {
-		s.answerQuorum(r, req, Quorum{}, errNoQuorum)
+		s.respondWithQuorum(r, req, Quorum{}, errNoQuorum)
 		return
 	}
-	s.deps.Quorum(func(q Quorum, err error) { s.answerQuorum(r, req, q, err) })
+	s.deps.Quorum(func(q Quorum, err error) { s.respondWithQuorum(r, req, q, err) })
 }
 
-func asksForTime(req *kmsg.DescribeQuorumRequest) (found bool) {
+func requestsTime(req *kmsg.DescribeQuorumRequest) (found bool) {
 	req.UnknownTags.Each(func(tag uint32, _ []byte) { found = found || tag == wire.TimeTag })
 	return found
 }
 
-func (s *Server) answerQuorum(r *request, req *kmsg.DescribeQuorumRequest, q Quorum, err error) {
+func (s *Server) respondWithQuorum(r *request, req *kmsg.DescribeQuorumRequest, q Quorum, err error) {
 	resp := kmsg.NewPtrDescribeQuorumResponse()
 	if err != nil {
 		text := err.Error()

@@ -20,7 +20,7 @@ func (s *Server) handle60DescribeCluster(r *request) {
 	snap := s.deps.Catalog.Current()
 	resp := kmsg.NewPtrDescribeClusterResponse()
 	resp.ControllerID, resp.ClusterID, resp.EndpointType = -1, snap.ClusterID, req.EndpointType
-	resp.ClusterAuthorizedOperations = notAsked
+	resp.ClusterAuthorizedOperations = notRequested
 	if r.version >= 1 && req.EndpointType != endpointBrokers {
 		text := "this is a broker endpoint; other endpoint types are not supported"
 		resp.ErrorCode, resp.ErrorMessage = kerr.UnsupportedEndpointType.Code, &text

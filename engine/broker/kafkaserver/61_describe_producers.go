@@ -21,12 +21,12 @@ func (s *Server) handle61DescribeProducers(r *request) {
 			resp.Topics[i].Partitions[j].Partition = number
 		}
 	}
-	r.askLeaders(len(req.Topics), func(i int) namedTopic {
+	r.submitToLeaders(len(req.Topics), func(i int) namedTopic {
 		out := resp.Topics[i].Partitions
 		return namedTopic{
 			name: resp.Topics[i].Topic, count: len(out), needs: acl.Read,
 			partition: func(j int) (int32, *int16) { return out[j].Partition, &out[j].ErrorCode },
-			ask: func(j int, leader Replica, done func()) {
+			submit: func(j int, leader Replica, done func()) {
 				leader.Producers(r.context(), func(known *partition.Producers, err error) {
 					out[j].ErrorCode = s.codeOf(err)
 					if err == nil {

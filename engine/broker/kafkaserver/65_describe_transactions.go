@@ -27,7 +27,7 @@ func (s *Server) handle65DescribeTransactions(r *request) {
 			continue
 		}
 		g.more()
-		s.deps.Transactions.Ask(r.context(), &txn.Describe{Target: txn.Target{ID: id}}, func(a txn.Answer) {
+		s.deps.Transactions.Submit(r.context(), &txn.Describe{Target: txn.Target{ID: id}}, func(a txn.Response) {
 			if out.TransactionalID, out.ErrorCode = id, groupCode(a.Err); a.Described != nil {
 				describeTransaction(out, a.Described, sees)
 			}

@@ -61,8 +61,8 @@ func handle68ConsumerGroupHeartbeat(s *Server, r *request) {
 	if r.activeAuthorizer() != nil {
 		q.Sees = r.permits(acl.Describe, acl.Topic)
 	}
-	s.deps.Groups.Ask(r.context(), q, func(answer group.Answer) {
-		a := answer.(*group.BeatAnswer)
+	s.deps.Groups.Submit(r.context(), q, func(response group.Response) {
+		a := response.(*group.BeatResponse)
 		resp := kmsg.NewPtrConsumerGroupHeartbeatResponse()
 		resp.MemberEpoch, resp.HeartbeatIntervalMillis = a.Epoch, int32(a.Interval.Milliseconds())
 		if a.MemberID != "" {

@@ -25,18 +25,18 @@ func handle69ConsumerGroupDescribe(s *Server, r *request) {
 	resp := kmsg.NewPtrConsumerGroupDescribeResponse()
 	resp.Groups = make([]kmsg.ConsumerGroupDescribeResponseGroup, len(req.Groups))
 	g := gather{left: len(req.Groups) + 1, done: func() { r.respondOwned(resp) }}
-	sees, asked := r.permits(acl.Describe, acl.Topic), req.IncludeAuthorizedOperations
+	sees, requested := r.permits(acl.Describe, acl.Topic), req.IncludeAuthorizedOperations
 	for i, id := range req.Groups {
 		out := &resp.Groups[i]
 		*out = kmsg.NewConsumerGroupDescribeResponseGroup()
-		if out.Group, out.AuthorizedOperations = id, notAsked; !r.may(acl.Describe, acl.Group, id) {
+		if out.Group, out.AuthorizedOperations = id, notRequested; !r.may(acl.Describe, acl.Group, id) {
 			out.ErrorCode = kerr.GroupAuthorizationFailed.Code
 			g.one()
 			continue
 		}
-		authorized := r.operations(asked, groupOperations, acl.Group, id)
-		s.deps.Groups.Ask(r.context(), &group.DescribeServed{Target: group.To(id)}, func(answer group.Answer) {
-			if a := answer.(*group.ServedAnswer); a.Err != nil {
+		authorized := r.operations(requested, groupOperations, acl.Group, id)
+		s.deps.Groups.Submit(r.context(), &group.DescribeServed{Target: group.To(id)}, func(response group.Response) {
+			if a := response.(*group.ServedResponse); a.Err != nil {
 				text := fmt.Sprintf("Group %s not found.", id)
 				if a.Classic {
 					text = fmt.Sprintf("Group %s is not a consumer group.", id)
@@ -52,7 +52,7 @@ func handle69ConsumerGroupDescribe(s *Server, r *request) {
 	g.one()
 }
 
-func describeServed(out *kmsg.ConsumerGroupDescribeResponseGroup, a *group.ServedAnswer, sees func(topic string) bool) {
+func describeServed(out *kmsg.ConsumerGroupDescribeResponseGroup, a *group.ServedResponse, sees func(topic string) bool) {
 	out.State, out.Epoch, out.AssignmentEpoch, out.AssignorName = a.State, a.Epoch, a.AssignedEpoch, a.Assignor
 	for _, m := range a.Members {
 		if slices.ContainsFunc(slices.Concat(m.Has, m.Target), func(p group.NamedPartition) bool { return !sees(p.Name) }) {

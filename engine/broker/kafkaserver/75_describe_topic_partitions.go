@@ -90,7 +90,7 @@ func (g *topicPage) topic(name string, t *catalog.Topic, code int16, from int) b
 	out := kmsg.NewDescribeTopicPartitionsResponseTopic()
 	out.Topic = &name
 	if t == nil {
-		out.AuthorizedOperations = notAsked
+		out.AuthorizedOperations = notRequested
 		if out.ErrorCode = code; code == kerr.UnknownTopicOrPartition.Code && !validTopicName(name) {
 			out.ErrorCode = kerr.InvalidTopicException.Code
 		}

@@ -30,7 +30,7 @@ func (r *request) recordActivity(who *principal, v acl.Verdict, o acl.Operation,
 	users := r.conn.server.deps.Users
 	for _, a := range &watchedActions {
 		if a.operation == o && a.resource == t && users != nil {
-			access.ActivityOf(users).Record(activity.Key{User: strings.TrimPrefix(who.Principal, acl.UserPrefix), Action: a.name, Name: name}, who.Host, v.Allowed())
+			auth.ActivityOf(users).Record(activity.Key{User: strings.TrimPrefix(who.Principal, acl.UserPrefix), Action: a.name, Name: name}, who.Host, v.Allowed())
 		}
 	}
 }
@@ -38,11 +38,11 @@ func (r *request) recordActivity(who *principal, v acl.Verdict, o acl.Operation,
 // setActivityChecks lets the activity log repeat a decision with the current ACLs and roles.
 func (s *Server) setActivityChecks() {
 	for _, a := range &watchedActions {
-		access.ActivityOf(s.deps.Users).SetCheck(a.name, func(e activity.Entry) bool {
+		auth.ActivityOf(s.deps.Users).SetCheck(a.name, func(e activity.Entry) bool {
 			address, _ := netip.ParseAddr(e.Credential) // an unknown address matches only ACLs for all hosts
 			who := principal{under: s.enforcedAuthorizer(), role: s.deps.Users.RoleOf(s.deps.Users.Called(e.User))}
 			who.Client = cmp.Or(who.under, policyAuthorizer).config.Client(acl.UserPrefix+e.User, address)
-			return who.role == access.Admin || who.judge(&s.deps.Catalog.Current().ACLs, a.operation, a.resource, e.Example).Allowed()
+			return who.role == auth.Admin || who.judge(&s.deps.Catalog.Current().ACLs, a.operation, a.resource, e.Example).Allowed()
 		})
 	}
 }

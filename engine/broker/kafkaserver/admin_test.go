@@ -23,8 +23,8 @@ import (
 // fakeController remembers what it was asked and answers what it was told to, from another
 // goroutine.
 type fakeController struct {
-	mu    sync.Mutex // protects asked
-	asked []any
+	mu        sync.Mutex // protects asked
+	requested []any
 
 	created    []controller.CreatedTopic
 	deleted    []controller.DeletedTopic
@@ -38,13 +38,13 @@ type fakeController struct {
 func (f *fakeController) note(req any) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.asked = append(f.asked, req)
+	f.requested = append(f.requested, req)
 }
 
 func (f *fakeController) last() any {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.asked[len(f.asked)-1]
+	return f.requested[len(f.requested)-1]
 }
 
 func (f *fakeController) CreateTopics(req controller.CreateTopics, done func([]controller.CreatedTopic)) {
@@ -150,7 +150,7 @@ func TestCreateTopics(t *testing.T) {
 		assignment.Partition, assignment.Replicas = 2, []int32{1, 4}
 		topic.ReplicaAssignment = append(topic.ReplicaAssignment, assignment)
 		req.Topics = append(req.Topics, topic)
-		resp := ask(c, version, req, kmsg.NewPtrCreateTopicsResponse())
+		resp := query(c, version, req, kmsg.NewPtrCreateTopicsResponse())
 		got := fake.last().(controller.CreateTopics)
 		if !got.ValidateOnly || got.Timeout != 1234*time.Millisecond || got.Topics[0].Name != "new" || got.Topics[0].Partitions != -1 ||
 			*got.Topics[0].Configs[0].Value != "77" || fmt.Sprint(got.Topics[0].Assignments) != "[{2 [1 4]}]" {
@@ -186,7 +186,7 @@ func TestDeleteTopics(t *testing.T) {
 			byID.TopicID = [16]byte{7}
 			req.Topics = append(req.Topics, byID)
 		}
-		resp := ask(c, version, req, kmsg.NewPtrDeleteTopicsResponse())
+		resp := query(c, version, req, kmsg.NewPtrDeleteTopicsResponse())
 		want := kerr.TopicDeletionDisabled.Code
 		if version < 3 {
 			want = kerr.InvalidRequest.Code
@@ -219,7 +219,7 @@ func TestDescribeConfigs(t *testing.T) {
 			}
 			req.Resources = append(req.Resources, r)
 		}
-		resp := ask(c, version, req, kmsg.NewPtrDescribeConfigsResponse())
+		resp := query(c, version, req, kmsg.NewPtrDescribeConfigsResponse())
 		var codes []string
 		for _, r := range resp.Resources {
 			codes = append(codes, fmt.Sprint(r.ErrorCode))
@@ -282,7 +282,7 @@ func TestAlterConfigs(t *testing.T) {
 		config.Name, config.Value = "retention.ms", kmsg.StringPtr("1")
 		res.Configs = append(res.Configs, config)
 		req.Resources = append(req.Resources, res)
-		resp := ask(c, version, req, kmsg.NewPtrAlterConfigsResponse())
+		resp := query(c, version, req, kmsg.NewPtrAlterConfigsResponse())
 		got := fake.last().(controller.AlterConfigs)
 		if got.Incremental || !got.ValidateOnly || got.Resources[0].Type != controller.TopicResource || got.Resources[0].Changes[0].Op != controller.SetConfig {
 			t.Errorf("v%d: asked %+v", version, got)
@@ -299,7 +299,7 @@ func TestAlterConfigs(t *testing.T) {
 		config.Name, config.Op = "log.retention.ms", 1
 		res.Configs = append(res.Configs, config)
 		req.Resources = append(req.Resources, res)
-		ask(c, version, req, kmsg.NewPtrIncrementalAlterConfigsResponse())
+		query(c, version, req, kmsg.NewPtrIncrementalAlterConfigsResponse())
 		got := fake.last().(controller.AlterConfigs)
 		if !got.Incremental || got.Resources[0].Changes[0].Op != controller.DeleteConfig || got.Resources[0].Changes[0].Value != nil {
 			t.Errorf("v%d: asked %+v", version, got)
@@ -318,7 +318,7 @@ func TestCreatePartitions(t *testing.T) {
 			topic.Assignment = []kmsg.CreatePartitionsRequestTopicAssignment{{Replicas: []int32{1}}}
 		}
 		req.Topics = append(req.Topics, topic)
-		resp := ask(c, version, req, kmsg.NewPtrCreatePartitionsResponse())
+		resp := query(c, version, req, kmsg.NewPtrCreatePartitionsResponse())
 		got := fake.last().(controller.CreatePartitions).Topics[0]
 		if (version%2 == 1) != (got.Assignments != nil) || got.Count != 2 || resp.Topics[0].ErrorCode != kerr.InvalidPartitions.Code {
 			t.Errorf("v%d: asked %+v, answered %+v", version, got, resp.Topics)
@@ -336,7 +336,7 @@ func TestElectLeaders(t *testing.T) {
 	for version := int16(0); version <= 2; version++ {
 		req := kmsg.NewPtrElectLeadersRequest()
 		req.ElectionType = 1
-		resp := ask(c, version, req, kmsg.NewPtrElectLeadersResponse())
+		resp := query(c, version, req, kmsg.NewPtrElectLeadersResponse())
 		got := fake.last().(controller.ElectLeaders)
 		if !got.All || (got.Type == controller.UncleanElection) != (version >= 1) {
 			t.Errorf("v%d: asked %+v", version, got)
@@ -353,14 +353,14 @@ func TestReassignments(t *testing.T) {
 	for version := int16(0); version <= 1; version++ {
 		req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
 		req.Topics = []kmsg.AlterPartitionAssignmentsRequestTopic{{Topic: "t", Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{{Partition: 0}, {Partition: 1, Replicas: []int32{1}}}}}
-		resp := ask(c, version, req, kmsg.NewPtrAlterPartitionAssignmentsResponse())
+		resp := query(c, version, req, kmsg.NewPtrAlterPartitionAssignmentsResponse())
 		got := fake.last().(controller.AlterReassignments).Partitions
 		if got[0].Replicas != nil || fmt.Sprint(got[1].Replicas) != "[1]" || resp.Topics[0].Partitions[0].ErrorCode != kerr.NoReassignmentInProgress.Code {
 			t.Errorf("v%d: asked %+v, answered %+v", version, got, resp.Topics)
 		}
 		for _, allow := range []bool{true, false} {
 			req.AllowReplicationFactorChange = allow
-			ask(c, version, req, kmsg.NewPtrAlterPartitionAssignmentsResponse())
+			query(c, version, req, kmsg.NewPtrAlterPartitionAssignmentsResponse())
 			if keep := fake.last().(controller.AlterReassignments).KeepFactor; keep != (version >= 1 && !allow) {
 				t.Errorf("v%d: a change of the factor allowed is %v, asked to keep it %v", version, allow, keep)
 			}
@@ -370,7 +370,7 @@ func TestReassignments(t *testing.T) {
 	for _, topics := range [][]kmsg.ListPartitionReassignmentsRequestTopic{nil, {{Topic: "t", Partitions: []int32{0, 1, 9}}, {Topic: "gone", Partitions: []int32{0}}}} {
 		list := kmsg.NewPtrListPartitionReassignmentsRequest()
 		list.Topics = topics
-		resp := ask(c, 0, list, kmsg.NewPtrListPartitionReassignmentsResponse())
+		resp := query(c, 0, list, kmsg.NewPtrListPartitionReassignmentsResponse())
 		if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 || fmt.Sprint(resp.Topics[0].Partitions[0].AddingReplicas) != "[2]" {
 			t.Errorf("%+v", resp.Topics)
 		}
@@ -395,7 +395,7 @@ func TestReassignmentsAreRecent(t *testing.T) {
 					go done(nil)
 				}
 			})
-			resp := ask(c, 0, kmsg.NewPtrListPartitionReassignmentsRequest(), kmsg.NewPtrListPartitionReassignmentsResponse())
+			resp := query(c, 0, kmsg.NewPtrListPartitionReassignmentsRequest(), kmsg.NewPtrListPartitionReassignmentsResponse())
 			if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) == 2 != recent {
 				t.Errorf("%+v", resp.Topics)
 			}
@@ -408,33 +408,33 @@ func TestReassignmentsAreRecent(t *testing.T) {
 func TestNothingThere(t *testing.T) {
 	_, c := adminRig(t)
 	for version := int16(1); version <= 3; version++ {
-		acls := ask(c, version, kmsg.NewPtrDescribeACLsRequest(), kmsg.NewPtrDescribeACLsResponse())
+		acls := query(c, version, kmsg.NewPtrDescribeACLsRequest(), kmsg.NewPtrDescribeACLsResponse())
 		create := kmsg.NewPtrCreateACLsRequest()
 		create.Creations = append(create.Creations, kmsg.NewCreateACLsRequestCreation())
 		remove := kmsg.NewPtrDeleteACLsRequest()
 		remove.Filters = append(remove.Filters, kmsg.NewDeleteACLsRequestFilter())
 		if acls.ErrorCode != kerr.SecurityDisabled.Code ||
-			ask(c, version, create, kmsg.NewPtrCreateACLsResponse()).Results[0].ErrorCode != kerr.SecurityDisabled.Code ||
-			ask(c, version, remove, kmsg.NewPtrDeleteACLsResponse()).Results[0].ErrorCode != kerr.SecurityDisabled.Code {
+			query(c, version, create, kmsg.NewPtrCreateACLsResponse()).Results[0].ErrorCode != kerr.SecurityDisabled.Code ||
+			query(c, version, remove, kmsg.NewPtrDeleteACLsResponse()).Results[0].ErrorCode != kerr.SecurityDisabled.Code {
 			t.Errorf("v%d: %+v", version, acls)
 		}
 	}
 	for version := int16(0); version <= 1; version++ {
-		quotas := ask(c, version, kmsg.NewPtrDescribeClientQuotasRequest(), kmsg.NewPtrDescribeClientQuotasResponse())
+		quotas := query(c, version, kmsg.NewPtrDescribeClientQuotasRequest(), kmsg.NewPtrDescribeClientQuotasResponse())
 		if quotas.ErrorCode != 0 || quotas.Entries == nil || len(quotas.Entries) != 0 {
 			t.Errorf("v%d: quotas %+v", version, quotas)
 		}
-		list := ask(c, version, kmsg.NewPtrListConfigResourcesRequest(), kmsg.NewPtrListConfigResourcesResponse())
+		list := query(c, version, kmsg.NewPtrListConfigResourcesRequest(), kmsg.NewPtrListConfigResourcesResponse())
 		if want := map[int16]int{0: 0, 1: 3}[version]; len(list.ConfigResources) != want {
 			t.Errorf("v%d: resources %+v", version, list.ConfigResources)
 		}
 	}
-	if scram := ask(c, 0, kmsg.NewPtrDescribeUserSCRAMCredentialsRequest(), kmsg.NewPtrDescribeUserSCRAMCredentialsResponse()); scram.ErrorCode != 0 || len(scram.Results) != 0 {
+	if scram := query(c, 0, kmsg.NewPtrDescribeUserSCRAMCredentialsRequest(), kmsg.NewPtrDescribeUserSCRAMCredentialsResponse()); scram.ErrorCode != 0 || len(scram.Results) != 0 {
 		t.Errorf("%+v", scram)
 	}
 	named := kmsg.NewPtrDescribeUserSCRAMCredentialsRequest()
 	named.Users = append(named.Users, kmsg.DescribeUserSCRAMCredentialsRequestUser{Name: "u"})
-	if scram := ask(c, 0, named, kmsg.NewPtrDescribeUserSCRAMCredentialsResponse()); scram.Results[0].ErrorCode != kerr.ResourceNotFound.Code {
+	if scram := query(c, 0, named, kmsg.NewPtrDescribeUserSCRAMCredentialsResponse()); scram.Results[0].ErrorCode != kerr.ResourceNotFound.Code {
 		t.Errorf("%+v", scram)
 	}
 }

@@ -50,13 +50,13 @@ func TestOtherBrokersHaveAHost(t *testing.T) {
 	for id, host := range map[int32]string{2: "0.0.0.0", 3: "::", 4: "0.0.0.0", 5: "", 6: "six.example"} {
 		r.broker(id, host, 9092)
 	}
-	told := map[int32]string{}
-	for _, b := range ask(r.dial(), 1, kmsg.NewPtrMetadataRequest(), kmsg.NewPtrMetadataResponse()).Brokers {
-		told[b.NodeID] = b.Host
+	reported := map[int32]string{}
+	for _, b := range query(r.dial(), 1, kmsg.NewPtrMetadataRequest(), kmsg.NewPtrMetadataResponse()).Brokers {
+		reported[b.NodeID] = b.Host
 	}
 	want := map[int32]string{rigBroker: "127.0.0.1", 2: "two.example", 3: "three.example", 6: "six.example"}
-	if !maps.Equal(told, want) {
-		t.Errorf("told %v, want %v", told, want)
+	if !maps.Equal(reported, want) {
+		t.Errorf("told %v, want %v", reported, want)
 	}
 }
 
@@ -78,8 +78,8 @@ func TestClientsThatComeByALinkLocalAddress(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer nc.Close()
-	told := ask(&client{t: t, conn: nc}, 1, kmsg.NewPtrMetadataRequest(), kmsg.NewPtrMetadataResponse()).Brokers
-	if len(told) != 1 || told[0].Host != "192.0.2.7" {
-		t.Errorf("told %+v", told)
+	reported := query(&client{t: t, conn: nc}, 1, kmsg.NewPtrMetadataRequest(), kmsg.NewPtrMetadataResponse()).Brokers
+	if len(reported) != 1 || reported[0].Host != "192.0.2.7" {
+		t.Errorf("told %+v", reported)
 	}
 }

@@ -30,7 +30,7 @@ func once(ids []string) []string {
 	return slices.DeleteFunc(ids, func(id string) bool { return !names.first(id) })
 }
 
-// namedTopic describes the requested partitions of one topic, for askLeaders.
+// namedTopic describes the requested partitions of one topic, for submitToLeaders.
 type namedTopic struct {
 	name  string
 	count int
@@ -41,15 +41,15 @@ type namedTopic struct {
 	needs acl.Operation
 	// refuse returns an error code if the topic does not support the request. It may be nil.
 	refuse func(*catalog.Topic) int16
-	// ask sends the operation for the i-th partition to the local replica that leads it. When the
+	// submit sends the operation for the i-th partition to the local replica that leads it. When the
 	// operation has completed, ask calls the done callback, on any goroutine.
-	ask func(i int, leader Replica, done func())
+	submit func(i int, leader Replica, done func())
 }
 
-// askLeaders runs an operation (namedTopic.ask) on every requested partition that this node leads,
+// submitToLeaders runs an operation (namedTopic.submit) on every requested partition that this node leads,
 // and sets an error code for every other requested partition. When all the operations have
 // completed, it calls the done callback once, on any goroutine.
-func (r *request) askLeaders(topics int, topic func(i int) namedTopic, done func()) {
+func (r *request) submitToLeaders(topics int, topic func(i int) namedTopic, done func()) {
 	names := named[partitionKey]{}
 	for i := range topics {
 		t := topic(i)
@@ -78,7 +78,7 @@ func (r *request) askLeaders(topics int, topic func(i int) namedTopic, done func
 			leader, _, missing := s.findLeader(found, number)
 			if *code = missing; missing == codeNone {
 				g.more()
-				t.ask(j, leader, g.one)
+				t.submit(j, leader, g.one)
 			}
 		}
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// What is named again is told once: no small frame makes an answer larger than what there is to
+// What is named again is told once: no small frame makes a response larger than what there is to
 // tell.
 
 func TestMetadataOfATopicNamedTwice(t *testing.T) {
@@ -19,7 +19,7 @@ func TestMetadataOfATopicNamedTwice(t *testing.T) {
 	id := r.topic("t", 3)
 	c := r.dial()
 	for version := int16(0); version <= 13; version++ {
-		if topics := ask(c, version, metadataRequest("t", "u", "t", "u", "t"), kmsg.NewPtrMetadataResponse()).Topics; len(topics) != 2 || *topics[0].Topic != "t" || *topics[1].Topic != "u" {
+		if topics := query(c, version, metadataRequest("t", "u", "t", "u", "t"), kmsg.NewPtrMetadataResponse()).Topics; len(topics) != 2 || *topics[0].Topic != "t" || *topics[1].Topic != "u" {
 			t.Errorf("v%d: %+v", version, topics)
 		}
 	}
@@ -29,7 +29,7 @@ func TestMetadataOfATopicNamedTwice(t *testing.T) {
 		topic.TopicID = x
 		req.Topics = append(req.Topics, topic)
 	}
-	if topics := ask(c, 12, req, kmsg.NewPtrMetadataResponse()).Topics; len(topics) != 2 || topics[1].ErrorCode != kerr.UnknownTopicID.Code {
+	if topics := query(c, 12, req, kmsg.NewPtrMetadataResponse()).Topics; len(topics) != 2 || topics[1].ErrorCode != kerr.UnknownTopicID.Code {
 		t.Errorf("by id: %+v", topics)
 	}
 	r.mu.Lock()
@@ -50,7 +50,7 @@ func TestDescribeConfigsNamedTwice(t *testing.T) {
 		res.ResourceType, res.ResourceName = x.kind, x.name
 		req.Resources = append(req.Resources, res)
 	}
-	resp := ask(c, 4, req, kmsg.NewPtrDescribeConfigsResponse())
+	resp := query(c, 4, req, kmsg.NewPtrDescribeConfigsResponse())
 	if len(resp.Resources) != 5 {
 		t.Fatalf("%d resources", len(resp.Resources))
 	}
@@ -74,20 +74,20 @@ func TestGroupsNamedTwice(t *testing.T) {
 	part.Offset = 7
 	topic.Partitions = append(topic.Partitions, part)
 	commit.Topics = append(commit.Topics, topic)
-	if got := ask(c, 8, commit, kmsg.NewPtrOffsetCommitResponse()).Topics[0].Partitions[0].ErrorCode; got != 0 {
+	if got := query(c, 8, commit, kmsg.NewPtrOffsetCommitResponse()).Topics[0].Partitions[0].ErrorCode; got != 0 {
 		t.Fatal(got)
 	}
 
 	describe := kmsg.NewPtrDescribeGroupsRequest()
 	describe.Groups = []string{"g", "h", "g", "g"}
-	if got := ask(c, 5, describe, kmsg.NewPtrDescribeGroupsResponse()).Groups; len(got) != 2 || got[0].Group != "g" || got[1].Group != "h" {
+	if got := query(c, 5, describe, kmsg.NewPtrDescribeGroupsResponse()).Groups; len(got) != 2 || got[0].Group != "g" || got[1].Group != "h" {
 		t.Errorf("described: %+v", got)
 	}
 
 	one := kmsg.NewPtrOffsetFetchRequest()
 	one.Group = "g"
 	one.Topics = []kmsg.OffsetFetchRequestTopic{{Topic: "t", Partitions: []int32{0, 1, 0, 0}}, {Topic: "t", Partitions: []int32{0}}}
-	if got := ask(c, 7, one, kmsg.NewPtrOffsetFetchResponse()).Topics; len(got) != 1 || len(got[0].Partitions) != 2 || got[0].Partitions[0].Offset != 7 {
+	if got := query(c, 7, one, kmsg.NewPtrOffsetFetchResponse()).Topics; len(got) != 1 || len(got[0].Partitions) != 2 || got[0].Partitions[0].Offset != 7 {
 		t.Errorf("fetched of one group: %+v", got)
 	}
 
@@ -103,7 +103,7 @@ func TestGroupsNamedTwice(t *testing.T) {
 			{Topic: "u", TopicID: [16]byte{9}, Partitions: []int32{3, 3}},
 		}
 		several.Groups = append(several.Groups, all, some, all, all)
-		got := ask(c, version, several, kmsg.NewPtrOffsetFetchResponse()).Groups
+		got := query(c, version, several, kmsg.NewPtrOffsetFetchResponse()).Groups
 		if len(got) != 2 || len(got[0].Topics) != 1 || len(got[1].Topics) != 2 || len(got[1].Topics[0].Partitions) != 2 || len(got[1].Topics[1].Partitions) != 1 {
 			t.Errorf("v%d: fetched of several groups: %+v", version, got)
 		}
@@ -132,7 +132,7 @@ func TestPartitionsNamedTwice(t *testing.T) {
 	alone := kmsg.NewListOffsetsRequestTopicPartition()
 	alone.Partition, alone.Timestamp = 1, -1
 	offsets.Topics[1].Partitions = append(offsets.Topics[1].Partitions, alone)
-	got := ask(c, 7, offsets, kmsg.NewPtrListOffsetsResponse()).Topics
+	got := query(c, 7, offsets, kmsg.NewPtrListOffsetsResponse()).Topics
 	for _, p := range append(got[0].Partitions, got[1].Partitions[:2]...) {
 		if p.ErrorCode != kerr.InvalidRequest.Code || p.Offset != -1 {
 			t.Errorf("ListOffsets: %+v", p)
@@ -144,7 +144,7 @@ func TestPartitionsNamedTwice(t *testing.T) {
 
 	producers := kmsg.NewPtrDescribeProducersRequest()
 	producers.Topics = append(producers.Topics, kmsg.DescribeProducersRequestTopic{Topic: "t", Partitions: []int32{0, 1, 0}})
-	for i, p := range ask(c, 0, producers, kmsg.NewPtrDescribeProducersResponse()).Topics[0].Partitions {
+	for i, p := range query(c, 0, producers, kmsg.NewPtrDescribeProducersResponse()).Topics[0].Partitions {
 		if want := []int16{kerr.InvalidRequest.Code, 0, kerr.InvalidRequest.Code}[i]; p.ErrorCode != want || len(p.ActiveProducers) != 0 {
 			t.Errorf("DescribeProducers: %+v", p)
 		}
@@ -155,7 +155,7 @@ func TestPartitionsNamedTwice(t *testing.T) {
 	topic.Topic = "t"
 	topic.Partitions = []kmsg.DeleteRecordsRequestTopicPartition{{Partition: 0, Offset: 1}, {Partition: 0, Offset: 2}, {Partition: 1, Offset: 0}}
 	remove.Topics = append(remove.Topics, topic)
-	for i, p := range ask(c, 2, remove, kmsg.NewPtrDeleteRecordsResponse()).Topics[0].Partitions {
+	for i, p := range query(c, 2, remove, kmsg.NewPtrDeleteRecordsResponse()).Topics[0].Partitions {
 		if want := []int16{kerr.InvalidRequest.Code, kerr.InvalidRequest.Code, 0}[i]; p.ErrorCode != want {
 			t.Errorf("DeleteRecords: %+v", p)
 		}
@@ -170,7 +170,7 @@ func TestScramUsersNamedTwice(t *testing.T) {
 		user.Name = name
 		req.Users = append(req.Users, user)
 	}
-	got := ask(c, 0, req, kmsg.NewPtrDescribeUserSCRAMCredentialsResponse()).Results
+	got := query(c, 0, req, kmsg.NewPtrDescribeUserSCRAMCredentialsResponse()).Results
 	if len(got) != 2 || got[0].ErrorCode != kerr.DuplicateResource.Code || got[1].ErrorCode != kerr.ResourceNotFound.Code {
 		t.Errorf("%+v", got)
 	}

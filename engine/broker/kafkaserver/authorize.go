@@ -31,7 +31,7 @@ type authorizer struct {
 // principals is the server's state for authorizing clients, with or without an authorizer.
 type principals struct {
 	denied  *observe.Counter
-	audited observe.Seldom
+	audited observe.LogLimiter
 	changes atomic.Int64 // number of user changes seen so far
 	// registryTopic is the argument of ProtectRegistryTopic, or nil.
 	registryTopic atomic.Pointer[string]
@@ -40,7 +40,7 @@ type principals struct {
 // principal is a connection's identity for authorization.
 type principal struct {
 	acl.Client
-	role  access.Role
+	role  auth.Role
 	under *authorizer // the authorizer for which Client was computed, or nil for none
 	// aliases are further identities whose Deny ACLs apply. Their Allow ACLs do not.
 	aliases []acl.Client
@@ -84,7 +84,7 @@ func (r *request) restricted() *principal {
 	if r.conn.hasFullAccess() {
 		return nil
 	}
-	if who := r.conn.principal(); who.under != nil || who.role == access.Viewer {
+	if who := r.conn.principal(); who.under != nil || who.role == auth.Viewer {
 		return who
 	}
 	return nil
@@ -195,7 +195,7 @@ const (
 	topicOperations   int32 = 1<<acl.Read | 1<<acl.Write | 1<<acl.Create | 1<<acl.Delete | 1<<acl.Alter | 1<<acl.Describe | 1<<acl.DescribeConfigs | 1<<acl.AlterConfigs
 	clusterOperations int32 = 1<<acl.Create | 1<<acl.Alter | 1<<acl.Describe | 1<<acl.ClusterAction | 1<<acl.DescribeConfigs | 1<<acl.AlterConfigs | 1<<acl.IdempotentWrite
 	groupOperations   int32 = 1<<acl.Read | 1<<acl.Delete | 1<<acl.Describe
-	notAsked          int32 = -1 << 31
+	notRequested      int32 = -1 << 31
 
 	// settingsOperations are the operations on a group's settings. They are reported as authorized
 	// operations only if ACLs are enforced. Otherwise a response has only groupOperations, as it
@@ -204,10 +204,10 @@ const (
 )
 
 // operations returns the bit mask of the given operations that the client is authorized for on a
-// resource. It returns notAsked if the request did not ask for authorized operations.
-func (r *request) operations(asked bool, all int32, t acl.ResourceType, name string) int32 {
-	if !asked {
-		return notAsked
+// resource. It returns notRequested if the request did not ask for authorized operations.
+func (r *request) operations(requested bool, all int32, t acl.ResourceType, name string) int32 {
+	if !requested {
+		return notRequested
 	}
 	who, acls := r.restricted(), r.acls()
 	if who == nil {
@@ -226,11 +226,11 @@ func (r *request) operations(asked bool, all int32, t acl.ResourceType, name str
 
 // onCluster returns the client's authorized operations on the cluster. The set is empty if the
 // client may not describe the cluster.
-func (r *request) onCluster(asked bool) int32 {
-	if asked && !r.mayCluster(acl.Describe) {
+func (r *request) onCluster(requested bool) int32 {
+	if requested && !r.mayCluster(acl.Describe) {
 		return 0
 	}
-	return r.operations(asked, clusterOperations, acl.Cluster, acl.ClusterName)
+	return r.operations(requested, clusterOperations, acl.Cluster, acl.ClusterName)
 }
 
 func (r *request) acls() *acl.Set { return &r.conn.server.deps.Catalog.Current().ACLs }
@@ -253,7 +253,7 @@ func (c *conn) principal() *principal {
 		config = a.config
 	}
 	p.Client = config.Client(name, c.clientAddr)
-	p.Super = p.Super || p.role == access.Admin
+	p.Super = p.Super || p.role == auth.Admin
 	if c.login.delegator != nil {
 		p.restrict(s, c.login.delegator, config)
 	}

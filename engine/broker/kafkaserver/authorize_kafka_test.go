@@ -30,7 +30,7 @@ func TestKafkaJudgesAlike(t *testing.T) {
 	}
 	r := &reference{aclRig: &aclRig{groupRig: &groupRig{rig: &rig{t: t, address: address}}}}
 	r.admin = r.as("admin")
-	versions := ask(r.admin, 3, &kmsg.ApiVersionsRequest{ClientSoftwareName: "cairn", ClientSoftwareVersion: "1"}, kmsg.NewPtrApiVersionsResponse())
+	versions := query(r.admin, 3, &kmsg.ApiVersionsRequest{ClientSoftwareName: "cairn", ClientSoftwareVersion: "1"}, kmsg.NewPtrApiVersionsResponse())
 	r.activeAuthorizer = &activeAuthorizer{anna: r.as("anna"), only: r.only, serves: func(a *api) (from, to int16) {
 		for _, k := range versions.ApiKeys {
 			if k.ApiKey == kmsg.Produce.Int16() {
@@ -47,17 +47,17 @@ func TestKafkaJudgesAlike(t *testing.T) {
 		req := kmsg.NewPtrOffsetCommitRequest()
 		about(reflect.ValueOf(req).Elem(), "orders", r.id)
 		req.Generation, req.MemberID = -1, ""
-		_ = ask(r.admin, 1, &kmsg.FindCoordinatorRequest{CoordinatorKey: "orders"}, kmsg.NewPtrFindCoordinatorResponse())
-		return codesIn(reflect.ValueOf(ask(r.admin, 9, req, kmsg.NewPtrOffsetCommitResponse()))) == nil
+		_ = query(r.admin, 1, &kmsg.FindCoordinatorRequest{CoordinatorKey: "orders"}, kmsg.NewPtrFindCoordinatorResponse())
+		return codesIn(reflect.ValueOf(query(r.admin, 9, req, kmsg.NewPtrOffsetCommitResponse()))) == nil
 	})
 	for _, c := range []*client{r.admin, r.activeAuthorizer.anna} {
 		_ = c.conn.SetDeadline(time.Now().Add(5 * time.Minute))
 	}
 	r.wait("the transactional id to be known", func() bool {
-		_ = ask(r.admin, 1, &kmsg.FindCoordinatorRequest{CoordinatorKey: "orders", CoordinatorType: 1}, kmsg.NewPtrFindCoordinatorResponse())
-		return ask(r.admin, 5, transactionalID("orders"), kmsg.NewPtrInitProducerIDResponse()).ErrorCode == 0
+		_ = query(r.admin, 1, &kmsg.FindCoordinatorRequest{CoordinatorKey: "orders", CoordinatorType: 1}, kmsg.NewPtrFindCoordinatorResponse())
+		return query(r.admin, 5, transactionalID("orders"), kmsg.NewPtrInitProducerIDResponse()).ErrorCode == 0
 	})
-	r.activeAuthorizer.tellOperations(t)
+	r.activeAuthorizer.reportOperations(t)
 	table := newTable()
 	for _, e := range judgedAPIs {
 		r.without = e.key == 19
@@ -71,16 +71,16 @@ func TestKafkaJudgesAlike(t *testing.T) {
 // topic makes sure that the topic orders is there, or is gone: others may have changed that.
 func (r *reference) topic() {
 	if r.without {
-		_ = ask(r.admin, 5, &kmsg.DeleteTopicsRequest{TopicNames: []string{"orders"}, TimeoutMillis: 5000}, kmsg.NewPtrDeleteTopicsResponse())
+		_ = query(r.admin, 5, &kmsg.DeleteTopicsRequest{TopicNames: []string{"orders"}, TimeoutMillis: 5000}, kmsg.NewPtrDeleteTopicsResponse())
 		return
 	}
 	r.wait("the topic", func() bool {
 		create := kmsg.NewPtrCreateTopicsRequest()
 		create.TimeoutMillis = 5000
 		create.Topics = []kmsg.CreateTopicsRequestTopic{{Topic: "orders", NumPartitions: 1, ReplicationFactor: 1}}
-		_ = ask(r.admin, 5, create, kmsg.NewPtrCreateTopicsResponse())
+		_ = query(r.admin, 5, create, kmsg.NewPtrCreateTopicsResponse())
 		name := "orders"
-		resp := ask(r.admin, 12, &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &name}}}, kmsg.NewPtrMetadataResponse())
+		resp := query(r.admin, 12, &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &name}}}, kmsg.NewPtrMetadataResponse())
 		r.id = resp.Topics[0].TopicID
 		return codesIn(reflect.ValueOf(resp)) == nil
 	})
@@ -92,7 +92,7 @@ func (r *reference) only(needs []string, name string) {
 	r.topic()
 	anna := "User:anna"
 	drop := &kmsg.DeleteACLsRequest{Filters: []kmsg.DeleteACLsRequestFilter{{ResourceType: 1, ResourcePatternType: 1, Principal: &anna, Operation: 1, PermissionType: 1}}}
-	_ = ask(r.admin, 3, drop, kmsg.NewPtrDeleteACLsResponse())
+	_ = query(r.admin, 3, drop, kmsg.NewPtrDeleteACLsResponse())
 	create := kmsg.NewPtrCreateACLsRequest()
 	for _, need := range needs {
 		b := rightOf(r.t, need, name)
@@ -101,11 +101,11 @@ func (r *reference) only(needs []string, name string) {
 			Principal: b.Principal, Host: b.Host, Operation: kmsg.ACLOperation(b.Operation), PermissionType: kmsg.ACLPermissionType(b.Permission),
 		})
 	}
-	if codes := codesIn(reflect.ValueOf(ask(r.admin, 3, create, kmsg.NewPtrCreateACLsResponse()))); codes != nil {
+	if codes := codesIn(reflect.ValueOf(query(r.admin, 3, create, kmsg.NewPtrCreateACLsResponse()))); codes != nil {
 		r.t.Fatalf("ACLs for %v: %v", needs, codes)
 	}
 	r.wait("the ACLs to count", func() bool {
-		got := ask(r.admin, 3, &kmsg.DescribeACLsRequest{ResourceType: 1, ResourcePatternType: 1, Principal: &anna, Operation: 1, PermissionType: 1}, kmsg.NewPtrDescribeACLsResponse())
+		got := query(r.admin, 3, &kmsg.DescribeACLsRequest{ResourceType: 1, ResourcePatternType: 1, Principal: &anna, Operation: 1, PermissionType: 1}, kmsg.NewPtrDescribeACLsResponse())
 		return total(len(got.Resources), func(i int) int { return len(got.Resources[i].ACLs) }) == len(needs)
 	})
 }

@@ -30,7 +30,7 @@ var (
 type judgedAPI struct {
 	key    int16
 	needs  string // operation and type of each, such as "read topic, read group"
-	denied int16  // 0: the name is left out of the answer
+	denied int16  // 0: the name is left out of the response
 	byID   int16  // from this version on topics are named by id alone; 0: never
 	from   int16  // the versions, where it is not all of them
 	to     int16
@@ -210,7 +210,7 @@ func about(v reflect.Value, name string, id [16]byte) {
 	}
 }
 
-// codesIn are all errors in an answer.
+// codesIn are all errors in a response.
 func codesIn(v reflect.Value) (codes []int16) {
 	switch v.Kind() {
 	case reflect.Pointer:
@@ -274,8 +274,8 @@ type aclRig struct {
 }
 
 func newACLRig(t *testing.T, options ...rigOption) *aclRig {
-	users := access.New(new(access.Memory))
-	for name, role := range map[string]access.Role{"anna": access.NoRole, "root": access.Admin} {
+	users := auth.New(new(auth.Memory))
+	for name, role := range map[string]auth.Role{"anna": auth.NoRole, "root": auth.Admin} {
 		if err := users.Create(t.Context(), name, password, role, false); err != nil {
 			t.Fatal(err)
 		}
@@ -283,7 +283,7 @@ func newACLRig(t *testing.T, options ...rigOption) *aclRig {
 	g := &aclRig{groupRig: newGroupRig(t, append(options, func(c *rigConfig) {
 		c.deps.Users, c.deps.Controller, c.deps.ACLs = users, obliging{}, obliging{}
 		c.config.Authorizer = &acl.Config{SuperUsers: []string{"User:boss"}} // who is yet to be made
-		c.config.Listeners = []ListenerConfig{{Name: "SASL_PLAINTEXT", Address: "127.0.0.1:0", Login: access.Mechanisms}}
+		c.config.Listeners = []ListenerConfig{{Name: "SASL_PLAINTEXT", Address: "127.0.0.1:0", Login: auth.Mechanisms}}
 	})...)}
 	g.lead()
 	g.id = g.topic("orders", 1)
@@ -291,10 +291,10 @@ func newACLRig(t *testing.T, options ...rigOption) *aclRig {
 	req := kmsg.NewPtrOffsetCommitRequest()
 	about(reflect.ValueOf(req).Elem(), "orders", g.id)
 	req.Generation, req.MemberID = -1, ""
-	if codes := codesIn(reflect.ValueOf(ask(root, 9, req, kmsg.NewPtrOffsetCommitResponse()))); codes != nil {
+	if codes := codesIn(reflect.ValueOf(query(root, 9, req, kmsg.NewPtrOffsetCommitResponse()))); codes != nil {
 		t.Fatalf("root is told %v", codes)
 	}
-	if resp := ask(root, 5, transactionalID("orders"), kmsg.NewPtrInitProducerIDResponse()); resp.ErrorCode != 0 {
+	if resp := query(root, 5, transactionalID("orders"), kmsg.NewPtrInitProducerIDResponse()); resp.ErrorCode != 0 {
 		t.Fatalf("%+v", resp)
 	}
 	return g
@@ -310,7 +310,7 @@ func transactionalID(name string) *kmsg.InitProducerIDRequest {
 // as is a connection of a user who has logged in.
 func (g *aclRig) as(user string) *client {
 	s := speak(g.t.(*testing.T), g.rig)
-	if code, err := s.handshake(1, access.Plain); code != 0 || err != nil {
+	if code, err := s.handshake(1, auth.Plain); code != 0 || err != nil {
 		g.t.Fatal(code, err)
 	}
 	if resp, err := s.authenticate("\x00" + user + "\x00" + password); err != nil || resp.ErrorCode != 0 {
@@ -354,7 +354,7 @@ type activeAuthorizer struct {
 	id   catalog.UUID // of the topic orders
 	// serves gives the versions of an API that are tried.
 	serves func(a *api) (from, to int16)
-	// whole says that all of an answer is compared, and not its errors alone.
+	// whole says that all of a response is compared, and not its errors alone.
 	whole bool
 }
 
@@ -368,12 +368,12 @@ func (j *activeAuthorizer) try(t *testing.T, a *api, e *judgedAPI) {
 	needs := strings.Split(e.needs, ", ")
 	for version := max(from, e.from); version <= to; version++ {
 		j.only(nil, "")
-		there, codes := j.answer(t, a, e, version, "orders")
+		there, codes := j.respond(t, a, e, version, "orders")
 		if e.denied != 0 && (len(codes) == 0 || slices.ContainsFunc(codes, func(c int16) bool { return c != e.denied })) ||
 			e.denied == 0 && bytes.Contains(there, []byte("orders")) {
 			t.Errorf("%s version %d without rights: %v, want %d", a.name, version, codes, e.denied)
 		}
-		missing, _ := j.answer(t, a, e, version, "nobody")
+		missing, _ := j.respond(t, a, e, version, "nobody")
 		if j.whole && !bytes.Equal(there, bytes.ReplaceAll(missing, []byte("nobody"), []byte("orders"))) {
 			t.Errorf("%s version %d tells what is there:\n%q\n%q", a.name, version, there, missing)
 		}
@@ -382,12 +382,12 @@ func (j *activeAuthorizer) try(t *testing.T, a *api, e *judgedAPI) {
 		}
 		for i := range needs {
 			j.only(slices.Delete(slices.Clone(needs), i, i+1), "orders")
-			if _, codes := j.answer(t, a, e, version, "orders"); e.denied != 0 && !slices.ContainsFunc(codes, isDenial) {
+			if _, codes := j.respond(t, a, e, version, "orders"); e.denied != 0 && !slices.ContainsFunc(codes, isDenial) {
 				t.Errorf("%s version %d does not need %s: %v", a.name, version, needs[i], codes)
 			}
 		}
 		j.only(needs, "orders")
-		if body, codes := j.answer(t, a, e, version, "orders"); slices.ContainsFunc(codes, isDenial) || e.denied == 0 && !bytes.Contains(body, []byte("orders")) {
+		if body, codes := j.respond(t, a, e, version, "orders"); slices.ContainsFunc(codes, isDenial) || e.denied == 0 && !bytes.Contains(body, []byte("orders")) {
 			t.Errorf("%s version %d with all rights: %v", a.name, version, codes)
 		}
 	}
@@ -413,8 +413,8 @@ func (j *activeAuthorizer) request(a *api, e *judgedAPI, version int16, name str
 	return req
 }
 
-// answer gives the answer to anna, and the errors in it.
-func (j *activeAuthorizer) answer(t *testing.T, a *api, e *judgedAPI, version int16, name string) ([]byte, []int16) {
+// respond gives the response to anna, and the errors in it.
+func (j *activeAuthorizer) respond(t *testing.T, a *api, e *judgedAPI, version int16, name string) ([]byte, []int16) {
 	j.anna.send(version, j.request(a, e, version, name))
 	_, body, err := j.anna.readFrame()
 	if err != nil {
@@ -437,18 +437,18 @@ func (j *activeAuthorizer) operations(t *testing.T) [3]int32 {
 	name := "orders"
 	m := kmsg.NewPtrMetadataRequest()
 	m.Topics, m.IncludeTopicAuthorizedOperations, m.IncludeClusterAuthorizedOperations = []kmsg.MetadataRequestTopic{{Topic: &name}}, true, true
-	topic := ask(j.anna, 8, m, kmsg.NewPtrMetadataResponse())
-	groups := ask(j.anna, 5, &kmsg.DescribeGroupsRequest{Groups: []string{name}, IncludeAuthorizedOperations: true}, kmsg.NewPtrDescribeGroupsResponse())
-	cluster := ask(j.anna, 0, &kmsg.DescribeClusterRequest{IncludeClusterAuthorizedOperations: true}, kmsg.NewPtrDescribeClusterResponse())
+	topic := query(j.anna, 8, m, kmsg.NewPtrMetadataResponse())
+	groups := query(j.anna, 5, &kmsg.DescribeGroupsRequest{Groups: []string{name}, IncludeAuthorizedOperations: true}, kmsg.NewPtrDescribeGroupsResponse())
+	cluster := query(j.anna, 0, &kmsg.DescribeClusterRequest{IncludeClusterAuthorizedOperations: true}, kmsg.NewPtrDescribeClusterResponse())
 	if topic.AuthorizedOperations != cluster.ClusterAuthorizedOperations {
 		t.Errorf("operations on the cluster: Metadata tells %b, DescribeCluster %b", topic.AuthorizedOperations, cluster.ClusterAuthorizedOperations)
 	}
 	return [3]int32{topic.Topics[0].AuthorizedOperations, groups.Groups[0].AuthorizedOperations, cluster.ClusterAuthorizedOperations}
 }
 
-// tellOperations compares what clients are told of their rights (KIP-430).
-func (j *activeAuthorizer) tellOperations(t *testing.T) {
-	const none = notAsked
+// reportOperations compares what clients are told of their rights (KIP-430).
+func (j *activeAuthorizer) reportOperations(t *testing.T) {
+	const none = notRequested
 	for _, c := range []struct {
 		needs                 []string
 		topic, group, cluster int32
@@ -470,24 +470,24 @@ func (j *activeAuthorizer) tellOperations(t *testing.T) {
 func TestEveryAPIIsJudged(t *testing.T) {
 	g := newACLRig(t)
 	j := activeAuthorizer{anna: g.as("anna"), only: g.only, id: g.id, serves: func(a *api) (int16, int16) { return a.min, a.max }, whole: true}
-	j.tellOperations(t)
-	told := map[int16]bool{}
+	j.reportOperations(t)
+	reported := map[int16]bool{}
 	for _, e := range judgedAPIs {
 		a := g.table.find(e.key)
 		if a == nil {
 			t.Fatalf("API %d is not served", e.key)
 		}
-		told[e.key] = true
+		reported[e.key] = true
 		if e.key == keySASLHandshake || e.key == keySASLAuthenticate || e.key == wire.KeyApiVersions {
 			continue
 		}
-		if stranger := speak(t, g.rig); stranger.logRejected(j.request(a, &e, a.max, "orders"), a.new().ResponseKind()) == nil {
+		if unauthenticated := speak(t, g.rig); unauthenticated.logRejected(j.request(a, &e, a.max, "orders"), a.new().ResponseKind()) == nil {
 			t.Errorf("%s is answered before a login", a.name)
 		}
 		j.try(t, a, &e)
 	}
 	for _, a := range g.table {
-		if !told[a.key] {
+		if !reported[a.key] {
 			t.Errorf("nobody has said who may use %s: add it to judgedAPIs, and have its handler ask", a.name)
 		}
 	}
@@ -502,7 +502,7 @@ func TestAdminsAreNotJudged(t *testing.T) {
 	commit := func() int16 {
 		req := kmsg.NewPtrHeartbeatRequest()
 		req.Group = "orders"
-		return ask(anna, 4, req, kmsg.NewPtrHeartbeatResponse()).ErrorCode
+		return query(anna, 4, req, kmsg.NewPtrHeartbeatResponse()).ErrorCode
 	}
 	for range 1000 {
 		if code := commit(); code != noGroup {
@@ -512,15 +512,15 @@ func TestAdminsAreNotJudged(t *testing.T) {
 	if text := log.String(); strings.Count(text, "Kafka client denied") > 5 || !strings.Contains(text, "principal=User:anna") || g.principals.denied.Get() != 1000 {
 		t.Errorf("%d are counted, and the log says %s", g.principals.denied.Get(), text)
 	}
-	role := func(r access.Role) {
-		if err := g.deps.Users.Alter(t.Context(), "anna", func(u access.User) (access.User, error) { return u.WithRole(r), nil }); err != nil {
+	role := func(r auth.Role) {
+		if err := g.deps.Users.Alter(t.Context(), "anna", func(u auth.User) (auth.User, error) { return u.WithRole(r), nil }); err != nil {
 			t.Fatal(err)
 		}
 		g.deps.Users.Changed()
 	}
-	role(access.Admin)
+	role(auth.Admin)
 	g.wait("anna to be an admin", func() bool { return commit() != noGroup })
-	role(access.NoRole)
+	role(auth.NoRole)
 	g.wait("anna to be none", func() bool { return commit() == noGroup })
 }
 
@@ -539,19 +539,19 @@ func BenchmarkProduceJudged(b *testing.B) {
 	benchmarkProduce(b, r)
 }
 
-// Whoever has not logged in is User:ANONYMOUS, and other boxes and the node's own socket may do
+// Whoever has not logged in is User:ANONYMOUS, and other nodes and the node's own socket may do
 // everything.
 func TestWhoIsNotJudged(t *testing.T) {
 	r := newRig(t, func(c *rigConfig) { c.config.Authorizer, c.deps.ACLs = &acl.Config{}, obliging{} })
 	r.topic("orders", 1)
 	fetch := func(c *client) int16 {
-		return ask(c, 12, fetchRequest("orders", 0, 0), kmsg.NewPtrFetchResponse()).Topics[0].Partitions[0].ErrorCode
+		return query(c, 12, fetchRequest("orders", 0, 0), kmsg.NewPtrFetchResponse()).Topics[0].Partitions[0].ErrorCode
 	}
 	anybody := r.dial()
 	if code := fetch(anybody); code != noTopic {
 		t.Errorf("a client without a right: %d", code)
 	}
-	for name, serve := range map[string]func(net.Conn){"a box": func(c net.Conn) { r.ServeBox(c, 7) }, "a local client": r.ServeLocal} {
+	for name, serve := range map[string]func(net.Conn){"a box": func(c net.Conn) { r.ServeNode(c, 7) }, "a local client": r.ServeLocal} {
 		here, there := net.Pipe()
 		go serve(there)
 		_ = here.SetDeadline(time.Now().Add(10 * time.Second))

@@ -56,7 +56,7 @@ func TestBudgetHoldersGoFirst(t *testing.T) {
 	})
 }
 
-// Requests that wait for their answers' memory and hold all of it with their frames do not wait for
+// Requests that wait for their responses' memory and hold all of it with their frames do not wait for
 // each other for ever.
 func TestBulkyRequestsDoNotWaitForEachOther(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -68,7 +68,7 @@ func TestBulkyRequestsDoNotWaitForEachOther(t *testing.T) {
 		r.topic("t", 1)
 		frame := (&client{t: t}).frame(9, body)
 		r.budget.mu.Lock()
-		r.budget.max = 2*int64(wire.FrameCost(len(frame))+1000*40) + bulkyBytes/2 // two, with what they decode into, and not their answers
+		r.budget.max = 2*int64(wire.FrameCost(len(frame))+1000*40) + bulkyBytes/2 // two, with what they decode into, and not their responses
 		r.budget.mu.Unlock()
 		r.bulky <- struct{}{} // the place is taken, until all the memory is
 		var clients []*client
@@ -79,15 +79,15 @@ func TestBulkyRequestsDoNotWaitForEachOther(t *testing.T) {
 		}
 		r.wait("no memory left", func() bool { used, _ := r.budget.load(); return used > r.budget.max })
 		<-r.bulky
-		answered := 0
+		responded := 0
 		for _, c := range clients {
 			if _, _, err := c.readFrame(); err == nil {
-				answered++
+				responded++
 			}
 		}
-		if answered == 0 {
+		if responded == 0 {
 			t.Error("nobody was answered")
 		}
-		ask(r.dial(), 9, metadataRequest("t"), kmsg.NewPtrMetadataResponse())
+		query(r.dial(), 9, metadataRequest("t"), kmsg.NewPtrMetadataResponse())
 	})
 }

@@ -80,8 +80,8 @@ func (c *Call) May(o acl.Operation, t acl.ResourceType, name string) bool { retu
 func (c *Call) Sees(topic string) bool { return c.r.permits(acl.Describe, acl.Topic)(topic) }
 
 // GroupOperations returns the authorized operations field for a group (KIP-430).
-func (c *Call) GroupOperations(asked bool, id string) int32 {
-	return c.r.operations(asked, groupOperations, acl.Group, id)
+func (c *Call) GroupOperations(requested bool, id string) int32 {
+	return c.r.operations(requested, groupOperations, acl.Group, id)
 }
 
 // TooMany closes the connection and returns true if the request lists more items than are allowed.
@@ -137,7 +137,7 @@ func (c *Call) RespondShareFetch(resp *kmsg.ShareFetchResponse, records []sockio
 	c.r.recordUsage(quota.Fetch, float64(total(len(records), func(i int) int { return int(records[i].Length) + len(records[i].Bytes) })))
 	c.StopWork()
 	c.r.throttle = min(c.r.throttle, requestWaitMax)
-	c.r.tellThrottle(resp)
+	c.r.setThrottle(resp)
 	parts, err := wire.EncodeShareFetch(c.r.correlation, resp, records)
 	if err != nil {
 		sent()

@@ -57,7 +57,7 @@ func (u catchUp) follow(ctx context.Context, recent func(done func(error))) {
 
 // before wraps a connection handshake so that it first waits until the node's metadata is up to
 // date.
-func (u catchUp) before(next door.Handshake) door.Handshake {
+func (u catchUp) before(next listen.Handshake) listen.Handshake {
 	return func(ctx context.Context, c net.Conn) (net.Conn, *x509.Certificate, error) {
 		select {
 		case <-u: // already up to date: the common case, which needs no timer

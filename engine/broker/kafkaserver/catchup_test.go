@@ -15,10 +15,10 @@ import (
 
 // While a node that has started does not know all users yet, it refuses nobody: clients wait.
 func TestLoginsWaitForTheUsers(t *testing.T) {
-	asked := make(chan func(error))
-	r := withLogin(t, nil, func(c *rigConfig) { c.deps.Recent = func(done func(error)) { asked <- done } })
-	(<-asked)(errors.New("no leader"))
-	done := <-asked
+	requested := make(chan func(error))
+	r := withLogin(t, nil, func(c *rigConfig) { c.deps.Recent = func(done func(error)) { requested <- done } })
+	(<-requested)(errors.New("no leader"))
+	done := <-requested
 	address := r.Address("SASL_PLAINTEXT").String()
 	c, err := net.Dial("tcp", address)
 	if err != nil {
@@ -32,7 +32,7 @@ func TestLoginsWaitForTheUsers(t *testing.T) {
 	if _, err := c.Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Errorf("a client is answered before the node knows the users: %v", err)
 	}
-	if err := r.deps.Users.Create(t.Context(), "bert", password, access.NoRole, false); err != nil { // as the others have it
+	if err := r.deps.Users.Create(t.Context(), "bert", password, auth.NoRole, false); err != nil { // as the others have it
 		t.Fatal(err)
 	}
 	done(nil)
@@ -40,7 +40,7 @@ func TestLoginsWaitForTheUsers(t *testing.T) {
 	if _, err := io.ReadFull(c, make([]byte, 8)); err != nil {
 		t.Errorf("it is not answered then: %v", err)
 	}
-	if err := askAs(t, address, mechanisms("bert", password)[access.ScramSHA256]); err != nil {
+	if err := requestAs(t, address, mechanisms("bert", password)[auth.ScramSHA256]); err != nil {
 		t.Error(err)
 	}
 }

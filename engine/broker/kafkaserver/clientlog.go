@@ -19,7 +19,7 @@ var errRefused = errors.New("request refused")
 
 // clientLog holds what the server remembers of clients' errors.
 type clientLog struct {
-	logLimit observe.Seldom
+	logLimit observe.LogLimiter
 	refusals refusals
 }
 

@@ -50,7 +50,7 @@ func TestWhyAClientWasDisconnected(t *testing.T) {
 		c := r.dial()
 		versions := kmsg.NewPtrApiVersionsRequest()
 		versions.ClientSoftwareName, versions.ClientSoftwareVersion = "librdkafka", "1.0"
-		ask(c, 3, versions, kmsg.NewPtrApiVersionsResponse())
+		query(c, 3, versions, kmsg.NewPtrApiVersionsResponse())
 		c.write(x.frame(c))
 		if !c.closedByServer() {
 			t.Fatalf("%v: still connected", x.want)

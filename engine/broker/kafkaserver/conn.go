@@ -182,17 +182,17 @@ func (c *conn) next() error {
 		return fmt.Errorf("%w: %s request of %d bytes exceeds the limit of %d", wire.ErrFrame, a.name, length, c.server.limits.ControlFrameBytesMax)
 	}
 	if c.server.withdrawn.Load().refusesRequest(route.Key, &c.server.budget) {
-		door.Abort(c.net)
+		listen.Abort(c.net)
 		return errWithdrawn
 	}
-	if c.asksElsewhere(route.Key) {
-		door.Abort(c.net)
+	if c.needsReset(route.Key) {
+		listen.Abort(c.net)
 		return errNoLease
 	}
 	if err := c.awaitThrottle(a); err != nil {
 		return err
 	}
-	if err := c.waitTurn(a, int64(wire.FrameCost(length))+stateBytes(a, nil)); err != nil {
+	if err := c.waitForBudget(a, int64(wire.FrameCost(length))+stateBytes(a, nil)); err != nil {
 		return err
 	}
 	r, err := c.readRequest(a, route, length)

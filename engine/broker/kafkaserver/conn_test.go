@@ -79,7 +79,7 @@ func (r *rig) holdAppends() *heldReplicas {
 	return h
 }
 
-// Behaviour 1: an ApiVersions of an unknown version is not parsed; every client can read the answer
+// Behaviour 1: an ApiVersions of an unknown version is not parsed; every client can read the response
 // and goes on.
 func TestBehaviour01ApiVersionsOfTheFuture(t *testing.T) {
 	r := newRig(t)
@@ -88,12 +88,12 @@ func TestBehaviour01ApiVersionsOfTheFuture(t *testing.T) {
 		b := binary.BigEndian.AppendUint32(nil, uint32(8+len(body)))
 		b = append(b, 0, 18, 0, 99, 0, 0, 0, 55)
 		c.write(append(b, body...))
-		correlation, answer, err := c.readFrame()
+		correlation, response, err := c.readFrame()
 		if err != nil {
 			t.Fatal(err)
 		}
 		resp := kmsg.NewPtrApiVersionsResponse()
-		if err := resp.ReadFrom(answer); err != nil || correlation != 55 {
+		if err := resp.ReadFrom(response); err != nil || correlation != 55 {
 			t.Fatal(err, correlation)
 		}
 		found := false
@@ -104,13 +104,13 @@ func TestBehaviour01ApiVersionsOfTheFuture(t *testing.T) {
 			t.Errorf("code %d, keys %v", resp.ErrorCode, resp.ApiKeys)
 		}
 	}
-	resp := ask(c, 0, kmsg.NewPtrApiVersionsRequest(), kmsg.NewPtrApiVersionsResponse())
+	resp := query(c, 0, kmsg.NewPtrApiVersionsRequest(), kmsg.NewPtrApiVersionsResponse())
 	if resp.ErrorCode != 0 {
 		t.Error(resp.ErrorCode)
 	}
 }
 
-// Behaviour 1: any other unknown key or version closes the connection without an answer.
+// Behaviour 1: any other unknown key or version closes the connection without a response.
 func TestBehaviour01UnknownKeysAndVersionsClose(t *testing.T) {
 	r := newRig(t)
 	for _, c := range []struct{ key, version int16 }{{999, 0}, {-1, 0}, {4, 0}, {0, 2}, {0, 14}, {1, 3}, {1, 19}, {2, 0}, {3, 14}, {3, -1}, {23, 1}} {
@@ -135,7 +135,7 @@ func TestBehaviour02ApiVersions(t *testing.T) {
 	req := kmsg.NewPtrApiVersionsRequest()
 	req.ClientSoftwareName, req.ClientSoftwareVersion = "apache-kafka-java", "4.0.0"
 	for _, version := range []int16{0, 1, 2, 3, 4, 5} {
-		resp := ask(c, version, req, kmsg.NewPtrApiVersionsResponse())
+		resp := query(c, version, req, kmsg.NewPtrApiVersionsResponse())
 		if resp.ErrorCode != 0 || len(resp.ApiKeys) != len(r.table) {
 			t.Errorf("v%d: code %d, %d keys", version, resp.ErrorCode, len(resp.ApiKeys))
 		}
@@ -151,7 +151,7 @@ func TestBehaviour02ApiVersions(t *testing.T) {
 	}
 	for _, name := range []string{"", "a b", "-x", "x-", "name\n"} {
 		req.ClientSoftwareName = name
-		if resp := ask(c, 3, req, kmsg.NewPtrApiVersionsResponse()); resp.ErrorCode != 42 {
+		if resp := query(c, 3, req, kmsg.NewPtrApiVersionsResponse()); resp.ErrorCode != 42 {
 			t.Errorf("%q: code %d", name, resp.ErrorCode)
 		}
 	}
@@ -216,7 +216,7 @@ func TestTurns(t *testing.T) {
 		for range x.inFlight {
 			c.queue = append(c.queue, &request{api: x.of})
 		}
-		if err := c.waitTurn(x.next, 100); (err == nil) != x.free {
+		if err := c.waitForBudget(x.next, 100); (err == nil) != x.free {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
@@ -270,14 +270,14 @@ func TestBehaviour08AdvertisedAddress(t *testing.T) {
 			t.Skip(err)
 		}
 		c := &client{t: t, conn: nc}
-		b := ask(c, 1, kmsg.NewPtrMetadataRequest(), kmsg.NewPtrMetadataResponse()).Brokers
+		b := query(c, 1, kmsg.NewPtrMetadataRequest(), kmsg.NewPtrMetadataResponse()).Brokers
 		if len(b) != 1 || b[0].Host != host || fmt.Sprint(b[0].Port) != port {
 			t.Errorf("%s:%s: told %+v", host, port, b)
 		}
 		_ = nc.Close()
 	}
 	r2 := newRig(t, withListener(ListenerConfig{Name: "PLAINTEXT", Address: "127.0.0.1:0", AdvertisedHost: "kafka.example", AdvertisedPort: 1234}))
-	if b := ask(r2.dial(), 1, kmsg.NewPtrMetadataRequest(), kmsg.NewPtrMetadataResponse()).Brokers; b[0].Host != "kafka.example" || b[0].Port != 1234 {
+	if b := query(r2.dial(), 1, kmsg.NewPtrMetadataRequest(), kmsg.NewPtrMetadataResponse()).Brokers; b[0].Host != "kafka.example" || b[0].Port != 1234 {
 		t.Errorf("told %+v", b)
 	}
 }
@@ -293,7 +293,7 @@ func TestBehaviour08Idle(t *testing.T) {
 			t.Error("idle connection stays")
 		}
 		r.wait("append", func() bool { return held.count() == 1 })
-		for range 2 { // a connection that came later has been idle for too long meanwhile: one that waits for its answer is not idle
+		for range 2 { // a connection that came later has been idle for too long meanwhile: one that waits for its response is not idle
 			if !r.dial().closedByServer() {
 				t.Error("idle connection stays")
 			}
@@ -313,7 +313,7 @@ func TestConnectionLimits(t *testing.T) {
 	var first []*client
 	for range 3 {
 		c := r.dial()
-		ask(c, 0, kmsg.NewPtrApiVersionsRequest(), kmsg.NewPtrApiVersionsResponse())
+		query(c, 0, kmsg.NewPtrApiVersionsRequest(), kmsg.NewPtrApiVersionsResponse())
 		first = append(first, c)
 	}
 	if c := r.dial(); !c.closedByServer() {
@@ -321,7 +321,7 @@ func TestConnectionLimits(t *testing.T) {
 	}
 	_ = first[0].conn.Close()
 	r.wait("a place", func() bool { return r.open.Load() == 2 })
-	ask(r.dial(), 0, kmsg.NewPtrApiVersionsRequest(), kmsg.NewPtrApiVersionsResponse())
+	query(r.dial(), 0, kmsg.NewPtrApiVersionsRequest(), kmsg.NewPtrApiVersionsResponse())
 }
 
 // Requests beyond the server's memory wait until others have been answered.
@@ -370,7 +370,7 @@ func TestSlowloris(t *testing.T) {
 		slow.write([]byte{0, 0, 0, 40, 0, 18, 0, 0})
 		header := r.dial()
 		header.write([]byte{0, 0})
-		ask(r.dial(), 0, kmsg.NewPtrApiVersionsRequest(), kmsg.NewPtrApiVersionsResponse())
+		query(r.dial(), 0, kmsg.NewPtrApiVersionsRequest(), kmsg.NewPtrApiVersionsResponse())
 		if !slow.closedByServer() || !header.closedByServer() {
 			t.Error("still open")
 		}
@@ -401,7 +401,7 @@ func TestStopAnswersWhatIsInHand(t *testing.T) {
 	r.topic("t", 1)
 	held := r.holdAppends()
 	c, idle := r.dial(), r.dial()
-	ask(idle, 0, kmsg.NewPtrApiVersionsRequest(), kmsg.NewPtrApiVersionsResponse())
+	query(idle, 0, kmsg.NewPtrApiVersionsRequest(), kmsg.NewPtrApiVersionsResponse())
 	c.send(9, produceRequest("t", 0, -1, batchOf(nil, "v")))
 	r.wait("append", func() bool { return held.count() == 1 })
 	stopped := make(chan struct{})

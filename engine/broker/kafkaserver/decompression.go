@@ -23,13 +23,13 @@ const (
 type decompression struct {
 	openers    chan *batch.Opener // pool of decompressors; its size limits concurrent decompression
 	rebuilders sync.Pool          // of *batch.Rebuilder; only the holder of an opener takes one
-	searchTurn chan struct{}      // lets one search of the period index read batches at a time
+	searchSlot chan struct{}      // lets one search of the period index read batches at a time
 	// timesPaidAt is the monotonic time by which the rate allows what readTimesIfCheap has read.
 	timesPaidAt atomic.Int64
 }
 
 func newDecompression() *decompression {
-	d := &decompression{openers: make(chan *batch.Opener, openersMax), searchTurn: make(chan struct{}, 1)}
+	d := &decompression{openers: make(chan *batch.Opener, openersMax), searchSlot: make(chan struct{}, 1)}
 	d.rebuilders.New = func() any { return new(batch.Rebuilder) }
 	for range openersMax {
 		d.openers <- new(batch.Opener)

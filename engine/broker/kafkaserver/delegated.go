@@ -33,12 +33,12 @@ func (s *Server) Admits(p *policy.Principal) error {
 	if err := s.deps.Policy.Get().Check(p.User != nil, p.User != nil || p.Encrypted); err != nil {
 		return fmt.Errorf("%w: %w", policy.ErrNoListener, err)
 	}
-	if p.User != nil && s.deps.Users.RoleOf(*p.User) == access.Admin {
+	if p.User != nil && s.deps.Users.RoleOf(*p.User) == auth.Admin {
 		return nil
 	}
 	reached := false
 	for _, l := range s.listeners {
-		if p.Reaches(l.door.Address()) {
+		if p.Reaches(l.acceptor.Address()) {
 			if reached = true; s.accepts(l, p) {
 				return nil
 			}
@@ -65,20 +65,20 @@ func (s *Server) accepts(l *listener, p *policy.Principal) bool {
 		return true
 	}
 	user, ok := s.findUser(p.Name())
-	return ok && slices.ContainsFunc(l.config.Login, func(m string) bool { return m == access.Plain || slices.Contains(user.Mechanisms(), m) })
+	return ok && slices.ContainsFunc(l.config.Login, func(m string) bool { return m == auth.Plain || slices.Contains(user.Mechanisms(), m) })
 }
 
 // knowsUser reports whether the principal could authenticate as its user on a listener that it reaches.
 // If not, its own connection would be anonymous, and ACLs for the user would not allow it anything.
 func (s *Server) knowsUser(p *policy.Principal) bool {
-	if p.User == nil || p.Local() || s.deps.Users.RoleOf(*p.User) == access.Admin {
+	if p.User == nil || p.Local() || s.deps.Users.RoleOf(*p.User) == auth.Admin {
 		return p.User != nil
 	}
 	anyListener := s.deps.Policy.Get().Exists() // under a policy, every listener accepts SASL
 	return slices.ContainsFunc(s.listeners, func(l *listener) bool {
 		cfg := &l.config
 		byCertificate := p.Certified && (cfg.CertificateLogin || cfg.TLS != nil && cfg.TLS.Config().ClientAuth != tls.NoClientCert)
-		return (anyListener || len(cfg.Login) > 0 || byCertificate) && p.Reaches(l.door.Address()) && s.accepts(l, p)
+		return (anyListener || len(cfg.Login) > 0 || byCertificate) && p.Reaches(l.acceptor.Address()) && s.accepts(l, p)
 	})
 }
 
@@ -89,8 +89,8 @@ func (who *principal) restrict(s *Server, p *policy.Principal, config *acl.Confi
 	names := []string{who.Principal}
 	if p.User != nil && who.Principal != acl.UserPrefix+p.User.Name {
 		names = append(names, acl.UserPrefix+p.User.Name)
-		if s.deps.Users.RoleOf(*p.User) == access.Viewer {
-			who.role = access.Viewer
+		if s.deps.Users.RoleOf(*p.User) == auth.Viewer {
+			who.role = auth.Viewer
 		}
 	}
 	for _, name := range names {

@@ -20,12 +20,12 @@ const tokenTime = 20 * time.Second
 
 // tokensOf returns the cluster's delegation tokens and the client's identity, or an error code if
 // the client may not use the token APIs.
-func (s *Server) tokensOf(r *request) (*access.Delegations, access.Client, int16) {
+func (s *Server) tokensOf(r *request) (*auth.Delegations, auth.Client, int16) {
 	l := &r.conn.login
 	who := l.who.Load()
 	switch {
 	case who == nil || l.byToken:
-		return nil, access.Vouched(strings.TrimPrefix(acl.Anonymous, acl.UserPrefix)), kerr.DelegationTokenRequestNotAllowed.Code
+		return nil, auth.External(strings.TrimPrefix(acl.Anonymous, acl.UserPrefix)), kerr.DelegationTokenRequestNotAllowed.Code
 	case s.deps.Users == nil || s.deps.Users.Tokens == nil:
 		return nil, *who, kerr.DelegationTokenAuthDisabled.Code
 	case s.deps.GoodClock != nil && !s.deps.GoodClock(s.deps.Clock.Now()):
@@ -42,8 +42,8 @@ func (r *request) changeToken(change func(ctx context.Context, now time.Time) er
 	defer cancel()
 	err := change(ctx, r.conn.server.deps.Clock.Now().ForCredentials())
 	for is, kind := range map[error]*kerr.Error{
-		access.ErrNoToken: kerr.DelegationTokenNotFound, access.ErrNotRenewer: kerr.DelegationTokenOwnerMismatch,
-		access.ErrTokenOver: kerr.DelegationTokenExpired, access.ErrManyTokens: kerr.PolicyViolation,
+		auth.ErrNoToken: kerr.DelegationTokenNotFound, auth.ErrNotRenewer: kerr.DelegationTokenOwnerMismatch,
+		auth.ErrTokenOver: kerr.DelegationTokenExpired, auth.ErrManyTokens: kerr.PolicyViolation,
 	} {
 		if errors.Is(err, is) {
 			return kind.Code

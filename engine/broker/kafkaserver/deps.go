@@ -42,7 +42,7 @@ type Deps struct {
 	// ACLs changes the ACLs. It may be nil only if there is no authorizer.
 	ACLs ACLs
 	// Users authenticates clients. It may be nil if no listener requires authentication.
-	Users *access.Users
+	Users *auth.Users
 	// Policy is the cluster's security policy; nil means none. PolicyTLS provides TLS for the
 	// listeners that have none of their own, while there is a policy.
 	Policy    *policy.Live

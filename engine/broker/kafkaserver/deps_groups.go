@@ -12,7 +12,7 @@ import (
 // Groups is the group coordinator. *coordinator.Coordinator implements it and documents the
 // methods. Each done callback is called once, on the coordinator's goroutine, and must not block.
 type Groups interface {
-	Ask(ctx context.Context, q group.Request, done func(group.Answer))
+	Submit(ctx context.Context, q group.Request, done func(group.Response))
 	List(ctx context.Context, states []string, done func([]group.Listed, *kerr.Error))
 }
 

@@ -68,7 +68,7 @@ var errorCodes = []struct {
 	{batch.ErrTruncated, kerr.CorruptMessage.Code},
 	{batch.ErrCorrupt, kerr.CorruptMessage.Code},
 
-	{access.ErrTooManyUsers, kerr.PolicyViolation.Code},
+	{auth.ErrTooManyUsers, kerr.PolicyViolation.Code},
 
 	{catalog.ErrNotLeader, kerr.NotController.Code},
 	{catalog.ErrNoQuorum, kerr.RequestTimedOut.Code},

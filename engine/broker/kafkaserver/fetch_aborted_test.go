@@ -89,7 +89,7 @@ func BenchmarkFetchCommitted(b *testing.B) {
 				r.abortMany("t", aborts, spanned)
 				c := r.dial()
 				_ = c.conn.SetDeadline(time.Time{})
-				answer := make([]byte, 128<<10)
+				response := make([]byte, 128<<10)
 				for _, at := range []struct {
 					name   string
 					offset int
@@ -99,7 +99,7 @@ func BenchmarkFetchCommitted(b *testing.B) {
 					frame := c.frame(12, req)
 					b.Run("at="+at.name, func(b *testing.B) {
 						for b.Loop() {
-							roundTrip(b, c.conn, frame, answer)
+							roundTrip(b, c.conn, frame, response)
 						}
 					})
 				}

@@ -33,11 +33,11 @@ type changeList struct {
 	over   bool   // the session has ended
 
 	basis fetchBasis // on which the idle partitions were read
-	// turn identifies the in-flight request. A client that has reconnected may send the next request
+	// requestID identifies the in-flight request. A client that has reconnected may send the next request
 	// while the previous one still waits, or after it was abandoned.
-	turn     uint64
-	inFlight bool // the request of that turn has not given its partitions back
-	orphaned bool // an earlier request never will
+	requestID uint64
+	inFlight  bool // the request of that turn has not given its partitions back
+	orphaned  bool // an earlier request never will
 }
 
 // fetchBasis is everything outside a replica that decides the result of reading it. If it changes,
@@ -83,9 +83,9 @@ func (f *fetch) upToDate(p *fetchPart) bool {
 func (f *changeList) claim() uint64 {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.turn++
+	f.requestID++
 	f.orphaned, f.inFlight = f.orphaned || f.inFlight, true
-	return f.turn
+	return f.requestID
 }
 
 // note queues a partition of the session to be read again. If urgent is set, it also wakes
@@ -119,11 +119,11 @@ func (f *changeList) queue(c *sessionPartition) {
 // take hands the queued partitions, which have changed, to the in-flight Fetch request, by calling
 // the callback for each. The argument held lists the partitions that the request took earlier. The
 // request then reads both sets. take returns false if the turn is over.
-func (f *changeList) take(turn uint64, basis fetchBasis, all map[partitionKey]*sessionPartition,
+func (f *changeList) take(requestID uint64, basis fetchBasis, all map[partitionKey]*sessionPartition,
 	held []fetchPart, each func(*sessionPartition)) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if turn != f.turn {
+	if requestID != f.requestID {
 		return false
 	}
 	if f.orphaned || basis != f.basis {
@@ -158,9 +158,9 @@ func (f *changeList) take(turn uint64, basis fetchBasis, all map[partitionKey]*s
 // park registers the function that wakes a waiting Fetch request. The function is called when a
 // partition has a change that must be sent at once. If such a change has happened
 // since the last read, park calls the function immediately.
-func (f *changeList) park(turn uint64, wake func()) {
+func (f *changeList) park(requestID uint64, wake func()) {
 	f.mu.Lock()
-	now := f.urgent || turn != f.turn
+	now := f.urgent || requestID != f.requestID
 	if !now {
 		f.wake = wake
 	}
@@ -171,10 +171,10 @@ func (f *changeList) park(turn uint64, wake func()) {
 }
 
 // unpark removes the wake function that park registered.
-func (f *changeList) unpark(turn uint64) {
+func (f *changeList) unpark(requestID uint64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if turn == f.turn {
+	if requestID == f.requestID {
 		f.wake = nil
 	}
 }
@@ -209,10 +209,10 @@ func (f *changeList) watch(ctx context.Context, p *fetchPart) {
 // giveBack returns to the session the partitions that a finished Fetch request was
 // reading. A partition that is unchanged and fully read is not read again until its replica
 // changes. The other partitions are queued for the next request.
-func (f *changeList) giveBack(turn uint64, parts []fetchPart, upToDate func(*fetchPart) bool) {
+func (f *changeList) giveBack(requestID uint64, parts []fetchPart, upToDate func(*fetchPart) bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if turn != f.turn {
+	if requestID != f.requestID {
 		return
 	}
 	f.inFlight = false

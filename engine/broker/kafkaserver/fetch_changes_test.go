@@ -31,8 +31,8 @@ func (s *consumerSession) request(offset int64, partitions ...int32) *kmsg.Fetch
 func (s *consumerSession) expect(t *testing.T, want string, offset int64, partitions ...int32) {
 	t.Helper()
 	resp := s.fetch(12, s.request(offset, partitions...))
-	if s.id = resp.SessionID; want != "" && told(t, resp) != want {
-		t.Fatalf("the response is %q, want %q", told(t, resp), want)
+	if s.id = resp.SessionID; want != "" && reported(t, resp) != want {
+		t.Fatalf("the response is %q, want %q", reported(t, resp), want)
 	}
 }
 
@@ -81,7 +81,7 @@ func TestIdlePartitionsNoticeNewLeadersAndTopics(t *testing.T) {
 	req.MaxWaitMillis = 60_000
 	s.send(12, req)
 	r.replica("t", 1).Resign(5)
-	if got := told(t, receive(s.client, 12, kmsg.NewPtrFetchResponse())); got != "0: 1/6/0" {
+	if got := reported(t, receive(s.client, 12, kmsg.NewPtrFetchResponse())); got != "0: 1/6/0" {
 		t.Fatalf("after a change of the leader: %s", got)
 	}
 	r.declare("t", 2, rigBroker)

@@ -22,7 +22,7 @@ func checksPurges(req *kmsg.FetchRequest) (checks bool) {
 // checkOldFollower withholds records from a follower that has missed tombstones or transaction
 // markers that compaction has since purged, and whose release is too old to detect that. If such a
 // follower caught up and became leader, it would serve deleted or aborted records.
-func (f *fetch) checkOldFollower(p *fetchPart, at replica.Position, a *replica.Answer) error {
+func (f *fetch) checkOldFollower(p *fetchPart, at replica.Position, a *replica.FetchResponse) error {
 	if f.checksPurges {
 		return nil
 	}

@@ -25,7 +25,7 @@ func TestFollowersBehindAPurge(t *testing.T) {
 		}
 	}
 	r.topic("t", 1, "cleanup.policy", "compact")
-	c := r.dialBox(2)
+	c := r.dialNode(2)
 	fetch := func(offset int64, bytesMax int32, checks bool) (code int16, purges wire.FetchPurges) {
 		req := fetchRequest("t", offset, 0)
 		part := &req.Topics[0].Partitions[0]

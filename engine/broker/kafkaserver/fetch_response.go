@@ -15,11 +15,11 @@ func (f *fetch) encode() ([]sockio.Part, error) {
 	f.encoder.Throttle = f.r.throttleMillis()
 	f.encoder.Begin(f.version, f.r.correlation, codeNone, f.id, topics)
 	var named map[int32]bool
-	f.eachTopic(func(run []fetchPart, told int) {
-		f.encoder.Topic(run[0].name, run[0].id, told)
+	f.eachTopic(func(run []fetchPart, included int) {
+		f.encoder.Topic(run[0].name, run[0].id, included)
 		for i := range run {
 			p := &run[i]
-			if !p.tell {
+			if !p.included {
 				continue
 			}
 			out := wire.FetchPartition{
@@ -53,17 +53,17 @@ func (f *fetch) encode() ([]sockio.Part, error) {
 
 // eachTopic calls the callback for each run of adjacent partitions of one topic, and passes the
 // number of those partitions that the response includes. It skips a run if that number is 0.
-func (f *fetch) eachTopic(do func(run []fetchPart, told int)) {
+func (f *fetch) eachTopic(do func(run []fetchPart, included int)) {
 	for i := 0; i < len(f.parts); {
-		j, told := i, 0
+		j, included := i, 0
 		for j < len(f.parts) && f.parts[j].name == f.parts[i].name && f.parts[j].id == f.parts[i].id {
-			if f.parts[j].tell {
-				told++
+			if f.parts[j].included {
+				included++
 			}
 			j++
 		}
-		if told > 0 {
-			do(f.parts[i:j], told)
+		if included > 0 {
+			do(f.parts[i:j], included)
 		}
 		i = j
 	}

@@ -49,7 +49,7 @@ type sessionPartition struct {
 	lastFetchedEpoch int32
 
 	highWatermark, lastStable, logStart int64
-	told                                bool  // if false, the next response includes the partition even if nothing has changed
+	reported                            bool  // if false, the next response includes the partition even if nothing has changed
 	knownStart                          int64 // the log start offset that the follower knows, or -1
 	led                                 bool  // fetchPart.led, until the client changes the partition's parameters
 
@@ -240,7 +240,7 @@ func (f *fetchSessions) update(s *fetchSession, req *kmsg.FetchRequest) bool {
 				// The leader epoch has changed. Include the partition in the next response even
 				// without new data, so that a follower learns that its log matches the new
 				// leader's.
-				p.told = false
+				p.reported = false
 			}
 			p.offset, p.maxBytes, p.led = in.FetchOffset, in.PartitionMaxBytes, false
 			p.leaderEpoch, p.lastFetchedEpoch, p.knownStart = in.CurrentLeaderEpoch, in.LastFetchedEpoch, in.LogStartOffset
@@ -256,7 +256,7 @@ func (f *fetchSessions) take(request *fetch, basis fetchBasis) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	s := request.session
-	current := s.changes.take(request.turn, basis, s.partitions, request.parts, func(p *sessionPartition) {
+	current := s.changes.take(request.requestID, basis, s.partitions, request.parts, func(p *sessionPartition) {
 		part := partOf(p)
 		part.follows, part.knownStart, part.led = f.peers, p.knownStart, p.led
 		request.parts = append(request.parts, part)
@@ -283,15 +283,15 @@ func (f *fetchSessions) settle(s *fetchSession, parts []fetchPart, incremental b
 		p := &parts[i]
 		c := p.cached
 		c.led = p.led && p.code == codeNone
-		p.tell = !incremental || !c.told || p.length() > 0 || p.code != codeNone || p.diverging != nil || p.preferred >= 0 ||
+		p.included = !incremental || !c.reported || p.length() > 0 || p.code != codeNone || p.diverging != nil || p.preferred >= 0 ||
 			p.highWatermark != c.highWatermark || p.lastStable != c.lastStable || p.logStart != c.logStart
-		if !p.tell {
+		if !p.included {
 			continue
 		}
 		c.highWatermark, c.lastStable, c.logStart = p.highWatermark, p.lastStable, p.logStart
 		// after an error or a divergence, the next response must include the partition
-		c.told = p.code == codeNone && p.diverging == nil
-		if c.told {
+		c.reported = p.code == codeNone && p.diverging == nil
+		if c.reported {
 			c.knownStart = p.logStart
 		}
 		if p.length() > 0 {

@@ -16,7 +16,7 @@ import (
 
 func (c *client) fetch(version int16, req *kmsg.FetchRequest) *kmsg.FetchResponse {
 	c.t.Helper()
-	return ask(c, version, req, kmsg.NewPtrFetchResponse())
+	return query(c, version, req, kmsg.NewPtrFetchResponse())
 }
 
 func TestFetchEveryVersion(t *testing.T) {
@@ -230,8 +230,8 @@ func TestBehaviour13TopicIDs(t *testing.T) {
 	}
 }
 
-// told is what an incremental answer says: partition, code, number of values.
-func told(t *testing.T, resp *kmsg.FetchResponse) string {
+// reported is what an incremental answer says: partition, code, number of values.
+func reported(t *testing.T, resp *kmsg.FetchResponse) string {
 	out := fmt.Sprintf("%d:", resp.ErrorCode)
 	for _, topic := range resp.Topics {
 		for _, p := range topic.Partitions {
@@ -251,8 +251,8 @@ func TestBehaviour27Sessions(t *testing.T) {
 	begin.SessionEpoch = 0
 	resp := c.fetch(12, begin)
 	id := resp.SessionID
-	if id == 0 || told(t, resp) != "0: 0/0/0 1/0/1 2/0/0" {
-		t.Fatalf("session %d, %s", id, told(t, resp))
+	if id == 0 || reported(t, resp) != "0: 0/0/0 1/0/1 2/0/0" {
+		t.Fatalf("session %d, %s", id, reported(t, resp))
 	}
 	next := func(epoch int32, change func(*kmsg.FetchRequest)) string {
 		req := fetchRequest("t", 0)
@@ -260,7 +260,7 @@ func TestBehaviour27Sessions(t *testing.T) {
 		if change != nil {
 			change(req)
 		}
-		return told(t, c.fetch(12, req))
+		return reported(t, c.fetch(12, req))
 	}
 	moveTo := func(p int32, offset int64) func(*kmsg.FetchRequest) {
 		return func(req *kmsg.FetchRequest) { req.Topics = fetchRequest("t", offset, p).Topics }
@@ -394,7 +394,7 @@ func TestBehaviour28Rotation(t *testing.T) {
 	}
 }
 
-// A fetch at the wrong box is told the leader from version 16 on.
+// A fetch at the wrong node is told the leader from version 16 on.
 func TestFetchNamesTheLeader(t *testing.T) {
 	r := newRig(t)
 	id := r.declare("away", 1, 2)
@@ -416,11 +416,11 @@ func BenchmarkFetch(b *testing.B) {
 	_ = c.conn.SetDeadline(time.Time{})
 	c.produce("t", 0, string(make([]byte, 64<<10)))
 	frame := c.frame(12, fetchRequest("t", 0, 0))
-	answer := make([]byte, 128<<10)
+	response := make([]byte, 128<<10)
 	b.ReportAllocs()
 	b.SetBytes(64 << 10)
 	for b.Loop() {
-		roundTrip(b, c.conn, frame, answer)
+		roundTrip(b, c.conn, frame, response)
 	}
 	if r.sent.SendfileBytes() == 0 {
 		b.Error("not sent by sendfile")

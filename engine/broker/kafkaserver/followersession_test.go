@@ -13,9 +13,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// asking is a follower's request for partitions of t from an offset, in epoch 1, that waits. In a
+// requesting is a follower's request for partitions of t from an offset, in epoch 1, that waits. In a
 // session that is there it knows that their logs begin at 0.
-func asking(session, epoch int32, wait time.Duration, offset int64, partitions ...int32) *kmsg.FetchRequest {
+func requesting(session, epoch int32, wait time.Duration, offset int64, partitions ...int32) *kmsg.FetchRequest {
 	req := waiting(offset)
 	req.SessionID, req.SessionEpoch, req.MaxWaitMillis = session, epoch, int32(wait.Milliseconds())
 	one := req.Topics[0].Partitions[0]
@@ -33,7 +33,7 @@ func asking(session, epoch int32, wait time.Duration, offset int64, partitions .
 	return req
 }
 
-// partitionsIn are the partitions that an answer tells of.
+// partitionsIn are the partitions that a response tells of.
 func partitionsIn(resp *kmsg.FetchResponse) (partitions []int32) {
 	for _, topic := range resp.Topics {
 		for _, p := range topic.Partitions {
@@ -81,17 +81,17 @@ func TestAFollowersIdlePartitionsAreLeftAlone(t *testing.T) {
 			r.replica("t", p).Lead(1, partition.Membership{Epoch: 1, Replicas: []partition.Member{second}, InSync: []int32{rigBroker, 2}}, func(int32, error) {})
 			r.wait("two in sync", func() bool { return r.replica("t", p).View().InSync == 2 })
 		}
-		producer, follower := r.dial(), r.dialBox(2)
-		begin := follower.fetch(11, asking(0, 0, 0, 0, all...))
+		producer, follower := r.dial(), r.dialNode(2)
+		begin := follower.fetch(11, requesting(0, 0, 0, 0, all...))
 		if got := partitionsIn(begin); !slices.Equal(got, all) {
 			t.Fatalf("a new session tells of %v", got)
 		}
 		id, epoch := begin.SessionID, int32(0)
-		ask := func(wait time.Duration, offset int64, partitions ...int32) {
+		request := func(wait time.Duration, offset int64, partitions ...int32) {
 			epoch++
-			follower.send(11, asking(id, epoch, wait, offset, partitions...))
+			follower.send(11, requesting(id, epoch, wait, offset, partitions...))
 		}
-		answer := func() *kmsg.FetchResponse {
+		respond := func() *kmsg.FetchResponse {
 			t.Helper()
 			resp := receive(follower, 11, kmsg.NewPtrFetchResponse())
 			if resp.ErrorCode != 0 {
@@ -100,61 +100,61 @@ func TestAFollowersIdlePartitionsAreLeftAlone(t *testing.T) {
 			return resp
 		}
 
-		ask(20*time.Second, 0)
+		request(20*time.Second, 0)
 		r.wait("the request to wait", func() bool { return r.parked() == 1 })
 		if looked, resting := r.lookedAt(); looked != 0 || resting != partitions {
 			t.Fatalf("%d partitions are looked at and %d rest while nothing happens", looked, resting)
 		}
 		producer.produceAcks(1, "t", 7, "a")
-		if got := partitionsIn(answer()); !slices.Equal(got, []int32{7}) {
+		if got := partitionsIn(respond()); !slices.Equal(got, []int32{7}) {
 			t.Fatalf("after a record in partition 7: %v", got)
 		}
-		ask(20*time.Second, 1, 7)
+		request(20*time.Second, 1, 7)
 		r.wait("the request to wait", func() bool { return r.parked() == 1 })
 		if looked, resting := r.lookedAt(); looked > 1 || resting < partitions-1 {
 			t.Fatalf("%d partitions are looked at and %d rest after one had news", looked, resting)
 		}
 
-		ask(20*time.Second, 0) // ends the wait of the one before, and is the one that waits now
-		answer()
+		request(20*time.Second, 0) // ends the wait of the one before, and is the one that waits now
+		respond()
 		r.wait("all to rest", func() bool {
 			looked, resting := r.lookedAt()
 			return looked == 0 && resting == partitions && r.parked() == 1
 		})
-		r.replica("t", 7).Vouch(second, 1, 1)
+		r.replica("t", 7).SetDurableOffset(second, 1, 1)
 		r.wait("the high watermark", func() bool { return r.replica("t", 7).View().HighWatermark == 1 })
 		if r.parked() != 1 {
 			t.Fatal("a high watermark has woken the request")
 		}
-		ask(200*time.Millisecond, 0) // ends the wait of the one before
-		resp := answer()
+		request(200*time.Millisecond, 0) // ends the wait of the one before
+		resp := respond()
 		if got := partitionsIn(resp); !slices.Equal(got, []int32{7}) || resp.Topics[0].Partitions[0].HighWatermark != 1 {
 			t.Fatalf("after the high watermark of partition 7: %v", got)
 		}
-		if got := partitionsIn(answer()); len(got) != 0 {
+		if got := partitionsIn(respond()); len(got) != 0 {
 			t.Fatalf("at the end of a wait without news: %v", got)
 		}
 
-		forgets := asking(id, epoch+1, 100*time.Millisecond, 0)
+		forgets := requesting(id, epoch+1, 100*time.Millisecond, 0)
 		forgotten := kmsg.NewFetchRequestForgottenTopic()
 		forgotten.Topic, forgotten.Partitions = "t", []int32{9}
 		forgets.ForgottenTopics = append(forgets.ForgottenTopics, forgotten)
 		epoch++
 		producer.produceAcks(1, "t", 9, "b")
 		follower.send(11, forgets)
-		if got := partitionsIn(answer()); len(got) != 0 {
+		if got := partitionsIn(respond()); len(got) != 0 {
 			t.Fatalf("a forgotten partition is told: %v", got)
 		}
 		// A leader that is none any more is said at once, and again until the follower forgets it.
-		ask(20*time.Second, 0)
+		request(20*time.Second, 0)
 		r.wait("the request to wait", func() bool { return r.parked() == 1 })
 		r.replica("t", 3).Resign(2)
 		for range 2 {
-			resp := answer()
+			resp := respond()
 			if got := partitionsIn(resp); !slices.Equal(got, []int32{3}) || resp.Topics[0].Partitions[0].ErrorCode == 0 {
 				t.Fatalf("after the leadership of partition 3: %v", got)
 			}
-			ask(20*time.Second, 0)
+			request(20*time.Second, 0)
 		}
 	})
 }
@@ -165,35 +165,35 @@ func TestAFollowersIdlePartitionsAreLeftAlone(t *testing.T) {
 func TestAFollowerIsToldAtOnceWhatOthersWaitFor(t *testing.T) {
 	r := newRig(t)
 	r.topic("t", 2)
-	producer, follower := r.dial(), r.dialBox(2)
-	begin := follower.fetch(11, asking(0, 0, time.Hour, 0, 0))
+	producer, follower := r.dial(), r.dialNode(2)
+	begin := follower.fetch(11, requesting(0, 0, time.Hour, 0, 0))
 	if got := partitionsIn(begin); !slices.Equal(got, []int32{0}) {
 		t.Fatalf("a new session tells of %v", got)
 	}
-	answered := func(req *kmsg.FetchRequest, want int32) {
+	responded := func(req *kmsg.FetchRequest, want int32) {
 		t.Helper()
 		if got := partitionsIn(follower.fetch(11, req)); !slices.Equal(got, []int32{want}) {
 			t.Fatalf("an answer tells of %v", got)
 		}
 	}
-	news := asking(begin.SessionID, 1, time.Hour, 0, 1)
+	news := requesting(begin.SessionID, 1, time.Hour, 0, 1)
 	news.Topics[0].Partitions[0].LogStartOffset = -1
-	answered(news, 1)
+	responded(news, 1)
 	producer.produceAcks(1, "t", 0, "a")
-	answered(asking(begin.SessionID, 2, time.Hour, 0), 0)
+	responded(requesting(begin.SessionID, 2, time.Hour, 0), 0)
 
-	follower.send(11, asking(begin.SessionID, 3, time.Hour, 1, 0))
+	follower.send(11, requesting(begin.SessionID, 3, time.Hour, 1, 0))
 	r.wait("the request to wait", func() bool { return r.parked() == 1 })
 	r.replica("t", 0).DeleteRecords(t.Context(), 1, func(int64, error) {})
 	resp := receive(follower, 11, kmsg.NewPtrFetchResponse())
 	if got := partitionsIn(resp); !slices.Equal(got, []int32{0}) || resp.Topics[0].Partitions[0].LogStartOffset != 1 {
 		t.Fatalf("after a deletion in partition 0: %v", got)
 	}
-	follower.send(11, asking(begin.SessionID, 4, time.Hour, 0))
+	follower.send(11, requesting(begin.SessionID, 4, time.Hour, 0))
 	r.wait("the request to wait, for it was told", func() bool { return r.parked() == 1 })
 }
 
-// What moves after the last look of a request, and before its answer, is told with the next: of a
+// What moves after the last look of a request, and before its response, is told with the next: of a
 // high watermark no watcher wakes.
 func TestNewsBetweenTheLookAndTheAnswerAreToldNext(t *testing.T) {
 	r := newRig(t)
@@ -203,7 +203,7 @@ func TestNewsBetweenTheLookAndTheAnswerAreToldNext(t *testing.T) {
 	r.wait("two in sync", func() bool { return rep.View().InSync == 2 })
 	r.dial().produceAcks(1, "t", 0, "a")
 
-	f, c := &changeList{}, &sessionPartition{key: partitionKey{topic: "t"}, told: true}
+	f, c := &changeList{}, &sessionPartition{key: partitionKey{topic: "t"}, reported: true}
 	look := func(parts []fetchPart) []fetchPart {
 		f.take(0, fetchBasis{}, nil, parts, func(c *sessionPartition) {
 			parts = append(parts, fetchPart{cached: c, replica: rep, follows: true, preferred: -1})
@@ -218,7 +218,7 @@ func TestNewsBetweenTheLookAndTheAnswerAreToldNext(t *testing.T) {
 	noted := func() bool { f.mu.Lock(); defer f.mu.Unlock(); return c.noted }
 	f.note(c, false)
 	before := look(nil)
-	rep.Vouch(second, 1, 1)
+	rep.SetDurableOffset(second, 1, 1)
 	r.wait("the high watermark to be noted", noted)
 	f.giveBack(0, before, new(fetch).upToDate)
 	after := look(nil)
@@ -228,7 +228,7 @@ func TestNewsBetweenTheLookAndTheAnswerAreToldNext(t *testing.T) {
 	r.dial().produceAcks(1, "t", 0, "b")
 	r.wait("the record to be noted", noted)
 	after = look(after) // the request has waited, and looks once more
-	rep.Vouch(second, 1, 2)
+	rep.SetDurableOffset(second, 1, 2)
 	r.wait("the next high watermark to be noted", noted)
 	after = look(after)
 	f.giveBack(0, after, new(fetch).upToDate)
@@ -237,29 +237,29 @@ func TestNewsBetweenTheLookAndTheAnswerAreToldNext(t *testing.T) {
 	}
 }
 
-// What an answer had no room for comes with the next ones: all partitions in turn, none before the
+// What a response had no room for comes with the next ones: all partitions in turn, none before the
 // others have had theirs.
 func TestAFollowersFullAnswersStarveNobody(t *testing.T) {
 	r := newRig(t)
 	r.topic("t", 3)
-	producer, follower := r.dial(), r.dialBox(2)
+	producer, follower := r.dial(), r.dialNode(2)
 	for p := range int32(3) {
 		for range 3 {
 			producer.produceAcks(1, "t", p, "a")
 		}
 	}
 	offsets := map[int32]int64{}
-	begin := asking(0, 0, 0, 0, 0, 1, 2)
+	begin := requesting(0, 0, 0, 0, 0, 1, 2)
 	begin.MaxBytes = 1
 	resp := follower.fetch(11, begin)
 	id := resp.SessionID
 	for epoch := int32(1); epoch <= 9; epoch++ {
-		req := asking(id, epoch, 0, 0)
+		req := requesting(id, epoch, 0, 0)
 		for _, topic := range resp.Topics {
 			for _, p := range topic.Partitions {
 				if n := len(valuesOf(t, p.RecordBatches)); n > 0 {
 					offsets[p.Partition] += int64(n)
-					req.Topics = asking(id, epoch, 0, offsets[p.Partition], p.Partition).Topics
+					req.Topics = requesting(id, epoch, 0, offsets[p.Partition], p.Partition).Topics
 				}
 			}
 		}
@@ -274,17 +274,17 @@ func TestAFollowersFullAnswersStarveNobody(t *testing.T) {
 	}
 }
 
-// A box's session ends with its connection, or when the connection begins another, and leaves
+// A node's session ends with its connection, or when the connection begins another, and leaves
 // nothing at the replicas.
 func TestAFollowersSessionEndsWithItsConnection(t *testing.T) {
 	r := newRig(t)
 	r.topic("t", 3)
-	follower := r.dialBox(2)
-	first := follower.fetch(11, asking(0, 0, 0, 0, 0, 1, 2)).SessionID
+	follower := r.dialNode(2)
+	first := follower.fetch(11, requesting(0, 0, 0, 0, 0, 1, 2)).SessionID
 	r.Server.follows.mu.Lock()
 	s := r.Server.follows.byID[first]
 	r.Server.follows.mu.Unlock()
-	follower.fetch(11, asking(0, 0, 0, 0, 0, 1))
+	follower.fetch(11, requesting(0, 0, 0, 0, 0, 1))
 	if n := r.Server.follows.count(); n != 1 {
 		t.Fatalf("%d sessions of one connection", n)
 	}
@@ -310,33 +310,33 @@ func TestAFollowerHasASessionWhateverClientsHold(t *testing.T) {
 			t.Fatal("a client without session")
 		}
 	}
-	follower, client := r.dialBox(2), r.dial()
-	id := follower.fetch(11, asking(0, 0, 0, 0, 0, 1)).SessionID
+	follower, client := r.dialNode(2), r.dial()
+	id := follower.fetch(11, requesting(0, 0, 0, 0, 0, 1)).SessionID
 	if id == 0 {
 		t.Fatal("a follower is given no session")
 	}
 	if client.fetch(11, begin).SessionID != 0 {
 		t.Error("a client that calls itself a broker has a session beyond what clients may hold")
 	}
-	if code := client.fetch(11, asking(id, 1, 0, 0)).ErrorCode; code != kerr.FetchSessionIDNotFound.Code {
+	if code := client.fetch(11, requesting(id, 1, 0, 0)).ErrorCode; code != kerr.FetchSessionIDNotFound.Code {
 		t.Errorf("a client asks in a follower's session: error %d", code)
 	}
 	for _, epoch := range []int32{sessionEpochInitial, sessionEpochFinal} {
-		client.fetch(11, asking(id, epoch, 0, 0, 0))
+		client.fetch(11, requesting(id, epoch, 0, 0, 0))
 	}
-	if resp := follower.fetch(11, asking(id, 1, 0, 0)); resp.ErrorCode != 0 || resp.SessionID != id {
+	if resp := follower.fetch(11, requesting(id, 1, 0, 0)); resp.ErrorCode != 0 || resp.SessionID != id {
 		t.Errorf("a follower's session that a client has named: error %d, session %d", resp.ErrorCode, resp.SessionID)
 	}
 }
 
-// Boxes' sessions have a bound of their own, within which a connection may begin another at any
+// Nodes' sessions have a bound of their own, within which a connection may begin another at any
 // time.
 func TestFollowersSessionsAreBounded(t *testing.T) {
 	r := newRig(t, withLimits(func(l *limits.Kafka) { l.FollowSessionsMax, l.FollowSessionPartitionsMax = 2, 3 }))
 	r.topic("t", 4)
-	first, second, third := r.dialBox(2), r.dialBox(3), r.dialBox(4)
+	first, second, third := r.dialNode(2), r.dialNode(3), r.dialNode(4)
 	begins := func(c *client, partitions ...int32) bool {
-		return c.fetch(11, asking(0, 0, 0, 0, partitions...)).SessionID != 0
+		return c.fetch(11, requesting(0, 0, 0, 0, partitions...)).SessionID != 0
 	}
 	if !begins(first, 0, 1) || !begins(second, 0) {
 		t.Fatal("two sessions fit")

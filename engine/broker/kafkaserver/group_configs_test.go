@@ -22,7 +22,7 @@ func TestGroupConfigs(t *testing.T) {
 		{ResourceType: kmsg.ConfigResourceType(controller.GroupResource), ResourceName: "other"},
 		{ResourceType: kmsg.ConfigResourceType(controller.GroupResource)},
 	}
-	got := ask(c, 4, req, kmsg.NewPtrDescribeConfigsResponse()).Resources
+	got := query(c, 4, req, kmsg.NewPtrDescribeConfigsResponse()).Resources
 	if one := got[0].Configs; len(one) != 1 || *one[0].Value != "50000" || one[0].Source != 8 || one[0].IsDefault {
 		t.Errorf("%+v", one)
 	}
@@ -34,7 +34,7 @@ func TestGroupConfigs(t *testing.T) {
 	}
 	list := kmsg.NewPtrListConfigResourcesRequest()
 	list.ResourceTypes = []int8{int8(controller.GroupResource)}
-	if l := ask(c, 1, list, kmsg.NewPtrListConfigResourcesResponse()).ConfigResources; len(l) != 1 || l[0].Name != "a/b" {
+	if l := query(c, 1, list, kmsg.NewPtrListConfigResourcesResponse()).ConfigResources; len(l) != 1 || l[0].Name != "a/b" {
 		t.Errorf("%+v", l)
 	}
 }

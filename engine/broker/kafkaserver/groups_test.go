@@ -70,7 +70,7 @@ func TestFindCoordinator(t *testing.T) {
 	for version := int16(0); version <= 6; version++ {
 		req := kmsg.NewPtrFindCoordinatorRequest()
 		req.CoordinatorKey, req.CoordinatorKeys = "g", []string{"g", "h"}
-		resp := ask(c, version, req, kmsg.NewPtrFindCoordinatorResponse())
+		resp := query(c, version, req, kmsg.NewPtrFindCoordinatorResponse())
 		if version < 4 && resp.ErrorCode != kerr.CoordinatorNotAvailable.Code || version >= 4 && resp.Coordinators[1].ErrorCode != kerr.CoordinatorNotAvailable.Code {
 			t.Fatalf("version %d before there is a topic: %+v", version, resp)
 		}
@@ -84,7 +84,7 @@ func TestFindCoordinator(t *testing.T) {
 	for version := int16(0); version <= 6; version++ {
 		req := kmsg.NewPtrFindCoordinatorRequest()
 		req.CoordinatorKey, req.CoordinatorKeys = "g", []string{"g", "h"}
-		resp := ask(c, version, req, kmsg.NewPtrFindCoordinatorResponse())
+		resp := query(c, version, req, kmsg.NewPtrFindCoordinatorResponse())
 		host, port, _ := strings.Cut(g.address, ":")
 		if version < 4 && (resp.ErrorCode != 0 || resp.NodeID != rigBroker || resp.Host != host || fmt.Sprint(resp.Port) != port) {
 			t.Fatalf("version %d: %+v", version, resp)
@@ -95,16 +95,16 @@ func TestFindCoordinator(t *testing.T) {
 	}
 	req := kmsg.NewPtrFindCoordinatorRequest()
 	req.CoordinatorKeys, req.CoordinatorType = []string{"t"}, transactionCoordinator
-	resp := ask(c, 4, req, kmsg.NewPtrFindCoordinatorResponse())
+	resp := query(c, 4, req, kmsg.NewPtrFindCoordinatorResponse())
 	if got := resp.Coordinators[0]; got.ErrorCode != kerr.CoordinatorNotAvailable.Code || !slices.Contains(g.topicsMade(), catalog.TransactionStateTopic) {
 		t.Errorf("the first transaction: %+v, created %v", got, g.topicsMade())
 	}
 	g.broker(7, "older", 1)
-	if got := ask(c, 4, req, kmsg.NewPtrFindCoordinatorResponse()).Coordinators[0]; got.ErrorMessage == nil || *got.ErrorMessage != textNoTransactions {
+	if got := query(c, 4, req, kmsg.NewPtrFindCoordinatorResponse()).Coordinators[0]; got.ErrorMessage == nil || *got.ErrorMessage != textNoTransactions {
 		t.Errorf("beside a node that has no transactions: %+v", got)
 	}
 	req.CoordinatorType = 9
-	if got := ask(c, 6, req, kmsg.NewPtrFindCoordinatorResponse()).Coordinators[0]; got.ErrorCode != kerr.InvalidRequest.Code {
+	if got := query(c, 6, req, kmsg.NewPtrFindCoordinatorResponse()).Coordinators[0]; got.ErrorCode != kerr.InvalidRequest.Code {
 		t.Errorf("type 9: %+v", got)
 	}
 }
@@ -122,12 +122,12 @@ func TestGroupAPIsAtEveryVersion(t *testing.T) {
 		sync.Group, sync.MemberID, sync.Generation = name, member, generation
 		sync.ProtocolType, sync.Protocol = kmsg.StringPtr("consumer"), kmsg.StringPtr("range")
 		sync.GroupAssignment = []kmsg.SyncGroupRequestGroupAssignment{{MemberID: member, MemberAssignment: []byte("all")}}
-		if s := ask(c, min(version, 5), sync, kmsg.NewPtrSyncGroupResponse()); s.ErrorCode != 0 || string(s.MemberAssignment) != "all" {
+		if s := query(c, min(version, 5), sync, kmsg.NewPtrSyncGroupResponse()); s.ErrorCode != 0 || string(s.MemberAssignment) != "all" {
 			t.Fatalf("sync version %d: %+v", version, s)
 		}
 		beat := kmsg.NewPtrHeartbeatRequest()
 		beat.Group, beat.MemberID, beat.Generation = name, member, generation
-		if h := ask(c, min(version, 4), beat, kmsg.NewPtrHeartbeatResponse()); h.ErrorCode != 0 {
+		if h := query(c, min(version, 4), beat, kmsg.NewPtrHeartbeatResponse()); h.ErrorCode != 0 {
 			t.Fatalf("heartbeat version %d: %+v", version, h)
 		}
 		commitAndFetch(t, c, name, member, generation, version, id)
@@ -142,7 +142,7 @@ func joinAt(t *testing.T, c *client, name string, version int16) (member string,
 	meta := kmsg.NewConsumerMemberMetadata()
 	meta.Topics = []string{"t"}
 	req.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: "range", Metadata: meta.AppendTo(nil)}}
-	resp := ask(c, version, req, kmsg.NewPtrJoinGroupResponse())
+	resp := query(c, version, req, kmsg.NewPtrJoinGroupResponse())
 	if (version >= 4) != (resp.ErrorCode == kerr.MemberIDRequired.Code) {
 		t.Fatalf("join version %d: %+v", version, resp)
 	}
@@ -151,7 +151,7 @@ func joinAt(t *testing.T, c *client, name string, version int16) (member string,
 			t.Fatalf("member id %q does not begin with the client's", resp.MemberID)
 		}
 		req.MemberID = resp.MemberID
-		resp = ask(c, version, req, kmsg.NewPtrJoinGroupResponse())
+		resp = query(c, version, req, kmsg.NewPtrJoinGroupResponse())
 	}
 	if resp.ErrorCode != 0 || resp.LeaderID != resp.MemberID || len(resp.Members) != 1 || resp.Generation != 1 || *resp.Protocol != "range" {
 		t.Fatalf("join version %d: %+v", version, resp)
@@ -178,7 +178,7 @@ func commitAndFetch(t *testing.T, c *client, name, member string, generation int
 		commit.Topics = append(commit.Topics, ct)
 	}
 	cv := max(version, 2)
-	cr := ask(c, cv, commit, kmsg.NewPtrOffsetCommitResponse())
+	cr := query(c, cv, commit, kmsg.NewPtrOffsetCommitResponse())
 	missing := kerr.UnknownTopicOrPartition.Code
 	if cv >= 10 {
 		missing = kerr.UnknownTopicID.Code
@@ -204,7 +204,7 @@ func commitAndFetch(t *testing.T, c *client, name, member string, generation int
 			fg.Topics = []kmsg.OffsetFetchRequestGroupTopic{{Topic: "t", TopicID: id, Partitions: []int32{0, 1}}}
 		}
 		fetch.Groups = []kmsg.OffsetFetchRequestGroup{fg}
-		fr := ask(c, fv, fetch, kmsg.NewPtrOffsetFetchResponse())
+		fr := query(c, fv, fetch, kmsg.NewPtrOffsetFetchResponse())
 		var offsets []int64
 		if fv >= 8 {
 			if fr.Groups[0].Group != name || fr.Groups[0].ErrorCode != 0 || len(fr.Groups[0].Topics) != 1 || fv >= 10 && fr.Groups[0].Topics[0].TopicID != id {
@@ -238,7 +238,7 @@ func describeListDelete(t *testing.T, c *client, name, member string, version in
 	describe := kmsg.NewPtrDescribeGroupsRequest()
 	describe.Groups, describe.IncludeAuthorizedOperations = []string{name, "nobody"}, version%2 == 0
 	dv := min(version, 6)
-	d := ask(c, dv, describe, kmsg.NewPtrDescribeGroupsResponse())
+	d := query(c, dv, describe, kmsg.NewPtrDescribeGroupsResponse())
 	if got := d.Groups[0]; got.State != "Stable" || got.Protocol != "range" || len(got.Members) != 1 || got.Members[0].MemberID != member ||
 		got.Members[0].ClientID != "rig" || got.Members[0].ClientHost != "/127.0.0.1" || string(got.Members[0].MemberAssignment) != "all" {
 		t.Fatalf("describe version %d: %+v", dv, got)
@@ -249,7 +249,7 @@ func describeListDelete(t *testing.T, c *client, name, member string, version in
 	list := kmsg.NewPtrListGroupsRequest()
 	lv := min(version, 5)
 	list.StatesFilter, list.TypesFilter = []string{"stable"}, []string{"Classic"}
-	l := ask(c, lv, list, kmsg.NewPtrListGroupsResponse())
+	l := query(c, lv, list, kmsg.NewPtrListGroupsResponse())
 	if !slices.ContainsFunc(l.Groups, func(g kmsg.ListGroupsResponseGroup) bool {
 		return g.Group == name && g.ProtocolType == "consumer" && (lv < 4 || g.GroupState == "Stable") && (lv < 5 || g.GroupType == "classic")
 	}) {
@@ -258,24 +258,24 @@ func describeListDelete(t *testing.T, c *client, name, member string, version in
 	del := kmsg.NewPtrDeleteGroupsRequest()
 	del.Groups = []string{name, "nobody", name}
 	ev := min(version, 3)
-	if r := ask(c, ev, del, kmsg.NewPtrDeleteGroupsResponse()); len(r.Groups) != 2 || r.Groups[0].ErrorCode != kerr.NonEmptyGroup.Code || r.Groups[1].ErrorCode != kerr.GroupIDNotFound.Code {
+	if r := query(c, ev, del, kmsg.NewPtrDeleteGroupsResponse()); len(r.Groups) != 2 || r.Groups[0].ErrorCode != kerr.NonEmptyGroup.Code || r.Groups[1].ErrorCode != kerr.GroupIDNotFound.Code {
 		t.Fatalf("delete version %d: %+v", ev, r)
 	}
 	offsets := kmsg.NewPtrOffsetDeleteRequest()
 	offsets.Group = name
 	offsets.Topics = []kmsg.OffsetDeleteRequestTopic{{Topic: "t", Partitions: []kmsg.OffsetDeleteRequestTopicPartition{{Partition: 0}, {Partition: 9}}}}
-	if r := ask(c, 0, offsets, kmsg.NewPtrOffsetDeleteResponse()); r.ErrorCode != 0 || r.Topics[0].Partitions[0].ErrorCode != kerr.GroupSubscribedToTopic.Code || r.Topics[0].Partitions[1].ErrorCode != kerr.UnknownTopicOrPartition.Code {
+	if r := query(c, 0, offsets, kmsg.NewPtrOffsetDeleteResponse()); r.ErrorCode != 0 || r.Topics[0].Partitions[0].ErrorCode != kerr.GroupSubscribedToTopic.Code || r.Topics[0].Partitions[1].ErrorCode != kerr.UnknownTopicOrPartition.Code {
 		t.Fatalf("offset delete: %+v", r)
 	}
 	leave := kmsg.NewPtrLeaveGroupRequest()
 	leave.Group, leave.MemberID = name, member
 	leave.Members = []kmsg.LeaveGroupRequestMember{{MemberID: member}, {MemberID: "other"}}
 	vv := min(version, 5)
-	v := ask(c, vv, leave, kmsg.NewPtrLeaveGroupResponse())
+	v := query(c, vv, leave, kmsg.NewPtrLeaveGroupResponse())
 	if v.ErrorCode != 0 || vv >= 3 && (v.Members[0].ErrorCode != 0 || v.Members[1].ErrorCode != kerr.UnknownMemberID.Code) {
 		t.Fatalf("leave version %d: %+v", vv, v)
 	}
-	if r := ask(c, ev, del, kmsg.NewPtrDeleteGroupsResponse()); r.Groups[0].ErrorCode != 0 {
+	if r := query(c, ev, del, kmsg.NewPtrDeleteGroupsResponse()); r.Groups[0].ErrorCode != 0 {
 		t.Fatalf("delete of an empty group, version %d: %+v", ev, r)
 	}
 }
@@ -286,21 +286,21 @@ func TestGroupErrorsAtTheEdge(t *testing.T) {
 	// No __consumer_offsets: nobody coordinates.
 	fetch := kmsg.NewPtrOffsetFetchRequest()
 	fetch.Group, fetch.Topics = "g", []kmsg.OffsetFetchRequestTopic{{Topic: "t", Partitions: []int32{0}}}
-	if r := ask(c, 1, fetch, kmsg.NewPtrOffsetFetchResponse()); r.Topics[0].Partitions[0].ErrorCode != kerr.NotCoordinator.Code {
+	if r := query(c, 1, fetch, kmsg.NewPtrOffsetFetchResponse()); r.Topics[0].Partitions[0].ErrorCode != kerr.NotCoordinator.Code {
 		t.Errorf("fetch version 1: %+v", r)
 	}
-	if r := ask(c, 5, fetch, kmsg.NewPtrOffsetFetchResponse()); r.ErrorCode != kerr.NotCoordinator.Code {
+	if r := query(c, 5, fetch, kmsg.NewPtrOffsetFetchResponse()); r.ErrorCode != kerr.NotCoordinator.Code {
 		t.Errorf("fetch version 5: %+v", r)
 	}
 	leave := kmsg.NewPtrLeaveGroupRequest()
 	leave.Group = "g"
-	if r := ask(c, 1, leave, kmsg.NewPtrLeaveGroupResponse()); r.ErrorCode != kerr.NotCoordinator.Code {
+	if r := query(c, 1, leave, kmsg.NewPtrLeaveGroupResponse()); r.ErrorCode != kerr.NotCoordinator.Code {
 		t.Errorf("leave: %+v", r)
 	}
 	g.lead()
 	sync := kmsg.NewPtrSyncGroupRequest()
 	sync.Group = "g"
-	if r := ask(c, 5, sync, kmsg.NewPtrSyncGroupResponse()); r.ErrorCode != kerr.InconsistentGroupProtocol.Code {
+	if r := query(c, 5, sync, kmsg.NewPtrSyncGroupResponse()); r.ErrorCode != kerr.InconsistentGroupProtocol.Code {
 		t.Errorf("sync without a protocol: %+v", r)
 	}
 	many := kmsg.NewPtrDescribeGroupsRequest()
@@ -325,7 +325,7 @@ func TestHangUpWhileJoining(t *testing.T) {
 	describe := kmsg.NewPtrDescribeGroupsRequest()
 	describe.Groups = []string{"g"}
 	g.wait("the second member", func() bool {
-		return len(ask(first, 5, describe, kmsg.NewPtrDescribeGroupsResponse()).Groups[0].Members) == 2
+		return len(query(first, 5, describe, kmsg.NewPtrDescribeGroupsResponse()).Groups[0].Members) == 2
 	})
 	_ = second.conn.Close()
 	g.wait("the memory of its request", func() bool { used, _ := g.budget.load(); return used == 0 })

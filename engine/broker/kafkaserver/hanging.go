@@ -32,7 +32,7 @@ func (s *Server) checkHanging(ctx context.Context, producer int64, p txn.Partiti
 	if err != nil {
 		return err
 	}
-	if err := s.askCoordinators(ctx, producer, p); err != nil {
+	if err := s.confirmWithCoordinators(ctx, producer, p); err != nil {
 		return err
 	}
 	after, err := s.transactionStart(ctx, producer, p)
@@ -71,9 +71,9 @@ func (s *Server) transactionStart(ctx context.Context, producer int64, p txn.Par
 	return start, nil
 }
 
-// askCoordinators returns nil if the leaders of all partitions of __transaction_state confirm that
+// confirmWithCoordinators returns nil if the leaders of all partitions of __transaction_state confirm that
 // they do not know the transaction.
-func (s *Server) askCoordinators(ctx context.Context, producer int64, p txn.Partition) error {
+func (s *Server) confirmWithCoordinators(ctx context.Context, producer int64, p txn.Partition) error {
 	if s.deps.Recent != nil {
 		if err := awaitCall(ctx, s.deps.Recent); err != nil {
 			return err

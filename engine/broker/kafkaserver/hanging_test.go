@@ -11,9 +11,9 @@ import (
 )
 
 func TestMarkersEndOnlyHangingTransactions(t *testing.T) {
-	asked := make(chan func(error))
+	requested := make(chan func(error))
 	r := newRig(t, func(c *rigConfig) {
-		c.deps.CheckHanging = func(_ int32, _ txn.Hanging, done func(error)) { asked <- done }
+		c.deps.CheckHanging = func(_ int32, _ txn.Hanging, done func(error)) { requested <- done }
 	})
 	r.topic("t", 1)
 	r.topic(catalog.TransactionStateTopic, 2)
@@ -31,7 +31,7 @@ func TestMarkersEndOnlyHangingTransactions(t *testing.T) {
 			ProducerID: p.id, ProducerEpoch: p.epoch, CoordinatorEpoch: 1, Topics: []kmsg.WriteTxnMarkersRequestMarkerTopic{{Topic: "t", Partitions: []int32{0}}},
 		}}})
 		if coordinator != nil {
-			done := <-asked
+			done := <-requested
 			done(coordinator())
 		}
 		if got := receive(operator, 1, kmsg.NewPtrWriteTxnMarkersResponse()).Markers[0].Topics[0].Partitions[0].ErrorCode; got != want {

@@ -147,7 +147,7 @@ func TestThousandsOfConnections(t *testing.T) {
 	const limit, clients = 200, 2000
 	r := newRig(t, withLimits(func(l *limits.Kafka) { l.ConnectionsMax, l.ConnectionsPerAddressMax = limit, limit }))
 	first := r.dial()
-	ask(first, 0, kmsg.NewPtrApiVersionsRequest(), kmsg.NewPtrApiVersionsResponse())
+	query(first, 0, kmsg.NewPtrApiVersionsRequest(), kmsg.NewPtrApiVersionsResponse())
 	var group sync.WaitGroup
 	gate := make(chan struct{}, 100)
 	for range clients {
@@ -166,7 +166,7 @@ func TestThousandsOfConnections(t *testing.T) {
 		})
 	}
 	group.Wait()
-	ask(first, 0, kmsg.NewPtrApiVersionsRequest(), kmsg.NewPtrApiVersionsResponse())
+	query(first, 0, kmsg.NewPtrApiVersionsRequest(), kmsg.NewPtrApiVersionsResponse())
 	r.wait("connections gone", func() bool { return r.open.Load() == 1 })
 }
 
@@ -182,7 +182,7 @@ func (l smallBuffers) Accept() (net.Conn, error) {
 }
 
 // Many clients ask for everything and read nothing: what is held for them is bounded by the memory
-// for requests and the answers that a few bulky requests make at a time, not by the clients.
+// for requests and the responses that a few bulky requests make at a time, not by the clients.
 func TestBulkyAnswersAreBounded(t *testing.T) {
 	const budget, clients = 2 << 20, 60
 	r := newRig(t, withLimits(func(l *limits.Kafka) { l.RequestBytesMax, l.BulkyMax = budget, 2 }),
@@ -193,7 +193,7 @@ func TestBulkyAnswersAreBounded(t *testing.T) {
 			}
 		})
 	r.declare("many", 8000, rigBroker)
-	one := int64(len(kmsgAnswer(r)))
+	one := int64(len(kmsgResponse(r)))
 	for range clients {
 		c := r.dial()
 		_ = c.conn.(*net.TCPConn).SetReadBuffer(4096)
@@ -215,8 +215,8 @@ func TestBulkyAnswersAreBounded(t *testing.T) {
 	}
 }
 
-// kmsgAnswer is the answer to a request for all metadata.
-func kmsgAnswer(r *rig) []byte {
+// kmsgResponse is the response to a request for all metadata.
+func kmsgResponse(r *rig) []byte {
 	c := r.dial()
 	c.send(9, kmsg.NewPtrMetadataRequest())
 	_, b, err := c.readFrame()

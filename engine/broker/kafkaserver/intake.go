@@ -162,7 +162,7 @@ func decode(a *api, req kmsg.Request, body []byte) error {
 // and responds at version 0 with UNSUPPORTED_VERSION and the supported versions, which every client
 // can parse (KIP-511, RequestContext.java).
 func (c *conn) unknownApiVersions(a *api, route wire.Header, length int) error {
-	if err := c.waitTurn(a, 0); err != nil {
+	if err := c.waitForBudget(a, 0); err != nil {
 		return err
 	}
 	c.expect(length)
@@ -170,13 +170,13 @@ func (c *conn) unknownApiVersions(a *api, route wire.Header, length int) error {
 		return err
 	}
 	route.Version = 0
-	c.answerUnread(a, route, c.server.apiVersions(kerr.UnsupportedVersion.Code))
+	c.respondToUnread(a, route, c.server.apiVersions(kerr.UnsupportedVersion.Code))
 	return nil
 }
 
-// answerUnread queues the response to a request whose body was skipped, after the responses to
+// respondToUnread queues the response to a request whose body was skipped, after the responses to
 // earlier requests.
-func (c *conn) answerUnread(a *api, route wire.Header, resp kmsg.Response) {
+func (c *conn) respondToUnread(a *api, route wire.Header, resp kmsg.Response) {
 	r := &request{conn: c, api: a, version: route.Version, correlation: route.Correlation, inline: true, arrived: c.server.deps.Clock.Now().Mono}
 	c.mu.Lock()
 	c.queue = append(c.queue, r)

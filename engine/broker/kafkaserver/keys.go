@@ -119,7 +119,7 @@ func (s *Server) findKeyIn(ctx context.Context, t *catalog.Topic, partition int3
 	case !caughtUp(v) || v.Keys == nil:
 		return nil, kerr.OffsetNotAvailable.Code
 	}
-	offsets, err := v.Keys.Answer(ctx, query, partitions)
+	offsets, err := v.Keys.Respond(ctx, query, partitions)
 	if errors.Is(err, context.DeadlineExceeded) {
 		return nil, kerr.ReplicaNotAvailable.Code
 	}

@@ -35,8 +35,8 @@ func (c *conn) redirected() bool {
 	return c.server.unleased.Load() && !c.isPeer() && c.listener != localListener && c.listener != delegatedListener
 }
 
-// asksElsewhere reports whether a request must reset its connection.
-func (c *conn) asksElsewhere(key int16) bool {
+// needsReset reports whether a request must reset its connection.
+func (c *conn) needsReset(key int16) bool {
 	return kmsg.Key(key) == kmsg.FindCoordinator && c.redirected()
 }
 
@@ -69,7 +69,7 @@ func (r *request) refusalMark() *atomic.Bool {
 func (r *request) respondMetadata(resp *kmsg.MetadataResponse) {
 	unknown := func(t kmsg.MetadataResponseTopic) bool { return kerr.IsRetriable(kerr.ErrorForCode(t.ErrorCode)) }
 	if r.conn.redirected() && len(resp.Topics) > 0 && (r.refusalMark().Swap(false) || slices.ContainsFunc(resp.Topics, unknown)) {
-		door.Abort(r.conn.net)
+		listen.Abort(r.conn.net)
 		r.conn.shut(errNoLease)
 	}
 	r.respond(resp)

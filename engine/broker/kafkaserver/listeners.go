@@ -24,11 +24,11 @@ type ListenerConfig struct {
 	// address that the client connected to, which is correct unless there is NAT in between.
 	AdvertisedHost string
 	AdvertisedPort int32
-	// Login lists the enabled SASL mechanisms, as named in package access. If it is nil, the
+	// Login lists the enabled SASL mechanisms, as named in package auth. If it is nil, the
 	// listener does not use SASL.
 	Login []string
-	// Token validates access tokens if Login includes access.OAuthBearer.
-	Token access.TokenCheck
+	// Token validates access tokens if Login includes auth.OAuthBearer.
+	Token auth.TokenCheck
 	// TLS configures TLS, and is nil for an unencrypted listener. Without SASL, clients are
 	// identified by their certificates.
 	TLS TLS
@@ -43,31 +43,31 @@ type TLS interface {
 	// Config returns the server-side TLS configuration, which also verifies client certificates.
 	Config() *tls.Config
 	// Client returns the identity in the client's certificate, or nil if it presented none.
-	Client(tls.ConnectionState) (*access.Client, error)
+	Client(tls.ConnectionState) (*auth.Client, error)
 }
 
 // unauthenticatedShare limits unauthenticated connections to ConnectionsMax/unauthenticatedShare.
 const unauthenticatedShare = 8
 
 type listener struct {
-	config ListenerConfig
-	door   *door.Door
+	config   ListenerConfig
+	acceptor *listen.Listener
 }
 
 func (s *Server) openListeners() {
 	m := s.deps.Observer.Metrics
-	refused := map[door.Reason]*observe.Counter{
-		door.Full:        m.Counter("cairn_kafka_connections_refused_total", "reason", "total"),
-		door.FullAddress: m.Counter("cairn_kafka_connections_refused_total", "reason", "address"),
+	refused := map[listen.Reason]*observe.Counter{
+		listen.Full:        m.Counter("cairn_kafka_connections_refused_total", "reason", "total"),
+		listen.FullAddress: m.Counter("cairn_kafka_connections_refused_total", "reason", "address"),
 	}
-	places := &door.Places{
-		Max: s.limits.ConnectionsMax, PerAddressMax: s.limits.ConnectionsPerAddressMax, StrangersMax: max(s.limits.ConnectionsMax/unauthenticatedShare, 1),
+	slots := &listen.Slots{
+		Max: s.limits.ConnectionsMax, PerAddressMax: s.limits.ConnectionsPerAddressMax, UnauthenticatedMax: max(s.limits.ConnectionsMax/unauthenticatedShare, 1),
 	}
 	for _, lc := range s.cfg.Listeners {
 		l := &listener{config: lc}
-		cfg := door.Config{
-			What: "Kafka connection", Address: lc.Address, Listen: s.deps.Listen, Places: places, Log: s.log, Logins: s.deps.Logins,
-			Open: lc.Login == nil && lc.TLS == nil, Refused: func(why door.Reason) { refused[why].Inc() },
+		cfg := listen.Config{
+			What: "Kafka connection", Address: lc.Address, Listen: s.deps.Listen, Slots: slots, Log: s.log, Logins: s.deps.Logins,
+			Open: lc.Login == nil && lc.TLS == nil, Refused: func(why listen.Reason) { refused[why].Inc() },
 		}
 		cfg.Closed = func() bool { return s.deps.Policy.Get().Check(false, false) != nil }
 		if lc.TLS != nil {
@@ -76,13 +76,13 @@ func (s *Server) openListeners() {
 			cfg.Handshake = s.detectTLS(&l.config)
 		}
 		cfg.Handshake, cfg.HandshakeTimeout = s.caughtUp.before(s.limitConnectionRate(cfg.Handshake)), loginTime
-		l.door = door.New(cfg, func(g *door.Guest) { s.serveAccepted(l, g) })
+		l.acceptor = listen.New(cfg, func(g *listen.Conn) { s.serveAccepted(l, g) })
 		s.listeners = append(s.listeners, l)
 	}
 }
 
 // overTLS returns a TLS handshake that uses cfg, which also verifies client certificates.
-func overTLS(cfg *tls.Config) door.Handshake {
+func overTLS(cfg *tls.Config) listen.Handshake {
 	return func(ctx context.Context, c net.Conn) (net.Conn, *x509.Certificate, error) {
 		t, err := admission.Handshake(ctx, sockio.NewRecords(c), cfg)
 		return t, nil, err
@@ -90,7 +90,7 @@ func overTLS(cfg *tls.Config) door.Handshake {
 }
 
 // serveAccepted serves a connection that a listener has accepted.
-func (s *Server) serveAccepted(l *listener, g *door.Guest) {
+func (s *Server) serveAccepted(l *listener, g *listen.Conn) {
 	s.accepted.Inc()
 	c := newConn(s, l, g.Conn)
 	if !c.admit(g) {
@@ -102,7 +102,7 @@ func (s *Server) serveAccepted(l *listener, g *door.Guest) {
 
 func (s *Server) closeListeners() {
 	for _, l := range s.listeners {
-		_ = l.door.Close() // accepted connections stay open
+		_ = l.acceptor.Close() // accepted connections stay open
 	}
 }
 
@@ -110,7 +110,7 @@ func (s *Server) closeListeners() {
 func (s *Server) Address(name string) net.Addr {
 	for _, l := range s.listeners {
 		if l.config.Name == name {
-			return l.door.Address()
+			return l.acceptor.Address()
 		}
 	}
 	return nil

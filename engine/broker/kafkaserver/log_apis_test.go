@@ -26,7 +26,7 @@ func (c *client) listOffsets(version int16, topic string, p int32, timestamp int
 	if change != nil {
 		change(req)
 	}
-	return ask(c, version, req, kmsg.NewPtrListOffsetsResponse()).Topics[0].Partitions[0]
+	return query(c, version, req, kmsg.NewPtrListOffsetsResponse()).Topics[0].Partitions[0]
 }
 
 // Behaviour 34: every special timestamp, and the versions that have it.
@@ -140,20 +140,20 @@ func TestBehaviour33OffsetForLeaderEpoch(t *testing.T) {
 	c.produce("t", 0, "c")
 	for _, version := range []int16{2, 3, 4} {
 		for _, x := range []struct {
-			asked, current int32
-			code           int16
-			epoch          int32
-			end            int64
+			requested, current int32
+			code               int16
+			epoch              int32
+			end                int64
 		}{{0, -1, 0, 0, 0}, {1, -1, 0, 1, 2}, {3, 4, 0, 1, 2}, {4, 4, 0, 4, 3}, {9, -1, 0, -1, -1}, {4, 3, 74, -1, -1}, {4, 5, 75, -1, -1}} {
 			req := kmsg.NewPtrOffsetForLeaderEpochRequest()
 			req.ReplicaID = -1
 			part := kmsg.NewOffsetForLeaderEpochRequestTopicPartition()
-			part.CurrentLeaderEpoch, part.LeaderEpoch = x.current, x.asked
+			part.CurrentLeaderEpoch, part.LeaderEpoch = x.current, x.requested
 			topic := kmsg.NewOffsetForLeaderEpochRequestTopic()
 			topic.Topic = "t"
 			topic.Partitions = append(topic.Partitions, part)
 			req.Topics = append(req.Topics, topic)
-			p := ask(c, version, req, kmsg.NewPtrOffsetForLeaderEpochResponse()).Topics[0].Partitions[0]
+			p := query(c, version, req, kmsg.NewPtrOffsetForLeaderEpochResponse()).Topics[0].Partitions[0]
 			if p.ErrorCode != x.code || p.LeaderEpoch != x.epoch || p.EndOffset != x.end {
 				t.Errorf("v%d: %+v: %+v", version, x, p)
 			}
@@ -178,7 +178,7 @@ func TestBehaviour37DeleteRecords(t *testing.T) {
 		topicReq.Topic = topic
 		topicReq.Partitions = append(topicReq.Partitions, part)
 		req.Topics = append(req.Topics, topicReq)
-		return ask(c, 2, req, kmsg.NewPtrDeleteRecordsResponse()).Topics[0].Partitions[0]
+		return query(c, 2, req, kmsg.NewPtrDeleteRecordsResponse()).Topics[0].Partitions[0]
 	}
 	for _, x := range []struct {
 		topic  string
@@ -197,7 +197,7 @@ func TestBehaviour37DeleteRecords(t *testing.T) {
 	if p := c.listOffsets(7, "t", 0, -2, nil); p.Offset != 4 {
 		t.Errorf("earliest: %+v", p)
 	}
-	if req := kmsg.NewPtrDeleteRecordsRequest(); len(ask(c, 0, req, kmsg.NewPtrDeleteRecordsResponse()).Topics) != 0 {
+	if req := kmsg.NewPtrDeleteRecordsRequest(); len(query(c, 0, req, kmsg.NewPtrDeleteRecordsResponse()).Topics) != 0 {
 		t.Error("nothing was asked")
 	}
 }
@@ -209,12 +209,12 @@ func TestBehaviour46InitProducerID(t *testing.T) {
 	for version := int16(0); version <= 5; version++ {
 		req := kmsg.NewPtrInitProducerIDRequest()
 		req.ProducerID, req.ProducerEpoch = 17, 3
-		resp := ask(c, version, req, kmsg.NewPtrInitProducerIDResponse())
+		resp := query(c, version, req, kmsg.NewPtrInitProducerIDResponse())
 		if resp.ErrorCode != 0 || resp.ProducerID != 4001+int64(version) || resp.ProducerEpoch != 0 {
 			t.Errorf("v%d: %+v", version, resp)
 		}
 		req.TransactionalID = kmsg.StringPtr("")
-		if resp := ask(c, version, req, kmsg.NewPtrInitProducerIDResponse()); resp.ErrorCode != 42 || resp.ProducerID != -1 {
+		if resp := query(c, version, req, kmsg.NewPtrInitProducerIDResponse()); resp.ErrorCode != 42 || resp.ProducerID != -1 {
 			t.Errorf("v%d: an empty transactional id: %+v", version, resp)
 		}
 	}
@@ -228,7 +228,7 @@ func TestDescribeProducers(t *testing.T) {
 	req := kmsg.NewPtrDescribeProducersRequest()
 	req.Topics = append(req.Topics, kmsg.DescribeProducersRequestTopic{Topic: "t", Partitions: []int32{0, 4}},
 		kmsg.DescribeProducersRequestTopic{Topic: "nowhere", Partitions: []int32{0}})
-	resp := ask(c, 0, req, kmsg.NewPtrDescribeProducersResponse())
+	resp := query(c, 0, req, kmsg.NewPtrDescribeProducersResponse())
 	p := resp.Topics[0].Partitions
 	if p[0].ErrorCode != 0 || len(p[0].ActiveProducers) != 1 || p[1].ErrorCode != 3 || resp.Topics[1].Partitions[0].ErrorCode != 3 {
 		t.Fatalf("%+v", resp)
@@ -242,7 +242,7 @@ func TestAlterReplicaLogDirs(t *testing.T) {
 	r := newRig(t)
 	r.topic("b", 2)
 	c := r.dial()
-	dirs := ask(c, 1, kmsg.NewPtrDescribeLogDirsRequest(), kmsg.NewPtrDescribeLogDirsResponse()).Dirs
+	dirs := query(c, 1, kmsg.NewPtrDescribeLogDirsRequest(), kmsg.NewPtrDescribeLogDirsResponse()).Dirs
 	for version := int16(1); version <= 2; version++ {
 		req := kmsg.NewPtrAlterReplicaLogDirsRequest()
 		for _, path := range []string{dirs[0].Dir, dirs[1].Dir, "/nowhere"} {
@@ -251,14 +251,14 @@ func TestAlterReplicaLogDirs(t *testing.T) {
 			d.Topics = []kmsg.AlterReplicaLogDirsRequestDirTopic{{Topic: "b", Partitions: []int32{1, 7}}}
 			req.Dirs = append(req.Dirs, d)
 		}
-		resp := ask(c, version, req, kmsg.NewPtrAlterReplicaLogDirsResponse())
+		resp := query(c, version, req, kmsg.NewPtrAlterReplicaLogDirsResponse())
 		var codes []int16
 		for _, topic := range resp.Topics {
 			for _, p := range topic.Partitions {
 				codes = append(codes, p.ErrorCode)
 			}
 		}
-		// Where it is, not on this box, twice a directory that has failed, twice one that is not
+		// Where it is, not on this node, twice a directory that has failed, twice one that is not
 		// there.
 		if want := []int16{0, 9, 56, 56, 57, 57}; len(resp.Topics) != 1 || !slices.Equal(codes, want) {
 			t.Errorf("v%d: %v in %d topics, want %v", version, codes, len(resp.Topics), want)
@@ -274,7 +274,7 @@ func TestDescribeLogDirs(t *testing.T) {
 	c.produce("b", 1, "v")
 	for version := int16(1); version <= 4; version++ {
 		req := kmsg.NewPtrDescribeLogDirsRequest()
-		resp := ask(c, version, req, kmsg.NewPtrDescribeLogDirsResponse())
+		resp := query(c, version, req, kmsg.NewPtrDescribeLogDirsResponse())
 		d := resp.Dirs[0]
 		if len(resp.Dirs) != 2 || len(d.Topics) != 2 || d.Topics[0].Topic != "a" || len(d.Topics[1].Partitions) != 2 || d.Topics[1].Partitions[1].Size == 0 {
 			t.Errorf("v%d: %+v", version, resp)
@@ -286,7 +286,7 @@ func TestDescribeLogDirs(t *testing.T) {
 			t.Errorf("%+v", d)
 		}
 		req.Topics = []kmsg.DescribeLogDirsRequestTopic{{Topic: "b", Partitions: []int32{1}}}
-		if d := ask(c, version, req, kmsg.NewPtrDescribeLogDirsResponse()).Dirs[0]; len(d.Topics) != 1 || len(d.Topics[0].Partitions) != 1 {
+		if d := query(c, version, req, kmsg.NewPtrDescribeLogDirsResponse()).Dirs[0]; len(d.Topics) != 1 || len(d.Topics[0].Partitions) != 1 {
 			t.Errorf("v%d: named: %+v", version, d)
 		}
 	}

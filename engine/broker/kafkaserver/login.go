@@ -25,16 +25,16 @@ type login struct {
 	unauthorized unauthorized
 	delegator    *policy.Principal // the client for which a service has opened the connection, or nil
 
-	attempt *access.Login                 // the SASL exchange in progress, or nil
-	raw     bool                          // SASL messages arrive without Kafka request headers (SaslHandshake version 0)
-	who     atomic.Pointer[access.Client] // nil until the client has authenticated
-	began   time.Duration                 // monotonic time of the last SaslHandshake
-	lasts   time.Duration                 // lifetime of the SASL session; 0 means unlimited
-	until   time.Duration                 // monotonic time by which the client must re-authenticate; 0 means never
-	byToken bool                          // authenticated with a delegation token, and so may not use the token APIs
-	failed  error                         // if set, the connection is closed with this error after the response is sent
-	use     atomic.Pointer[allowance]     // the client's cached quotas
-	known   func() bool                   // counts the connection as authenticated; false if that limit is reached
+	attempt *auth.Login                 // the SASL exchange in progress, or nil
+	raw     bool                        // SASL messages arrive without Kafka request headers (SaslHandshake version 0)
+	who     atomic.Pointer[auth.Client] // nil until the client has authenticated
+	began   time.Duration               // monotonic time of the last SaslHandshake
+	lasts   time.Duration               // lifetime of the SASL session; 0 means unlimited
+	until   time.Duration               // monotonic time by which the client must re-authenticate; 0 means never
+	byToken bool                        // authenticated with a delegation token, and so may not use the token APIs
+	failed  error                       // if set, the connection is closed with this error after the response is sent
+	use     atomic.Pointer[allowance]   // the client's cached quotas
+	known   func() bool                 // counts the connection as authenticated; false if that limit is reached
 }
 
 // errLogin closes the connection of a client that fails to authenticate.
@@ -85,13 +85,13 @@ func (c *conn) idle() time.Duration {
 
 // step processes one SASL message from the client. A failure is reported only after a delay, to
 // slow down password guessing, and closes the connection.
-func (c *conn) step(message []byte) (answer []byte, err error) {
+func (c *conn) step(message []byte) (response []byte, err error) {
 	s, l := c.server, &c.login
 	var began time.Time
-	var who *access.Client
+	var who *auth.Client
 	if dropped := l.budget.Do(func() {
 		began = time.Now()
-		answer, who, err = l.attempt.Step(message)
+		response, who, err = l.attempt.Step(message)
 	}); dropped != nil {
 		l.failed = dropped
 		return nil, dropped
@@ -112,7 +112,7 @@ func (c *conn) step(message []byte) (answer []byte, err error) {
 		err = errors.New("the limit of authenticated connections is reached")
 	}
 	if err != nil {
-		if errors.Is(err, access.ErrGuessed) {
+		if errors.Is(err, auth.ErrGuessed) {
 			s.loginsBlocked.Inc()
 		} else {
 			s.notLoggedIn.Inc()
@@ -138,13 +138,13 @@ func (c *conn) step(message []byte) (answer []byte, err error) {
 			l.until = now.Mono + l.lasts
 		}
 	}
-	return answer, nil
+	return response, nil
 }
 
 // rawStep reads one length-prefixed SASL message without a Kafka request header, and responds in
 // the same format (SaslHandshake version 0, KIP-43).
 func (c *conn) rawStep() error {
-	if err := c.waitTurn(c.server.table.find(keySASLHandshake), 0); err != nil {
+	if err := c.waitForBudget(c.server.table.find(keySASLHandshake), 0); err != nil {
 		return err
 	}
 	c.setReadDeadline(time.Now().Add(loginTime))
@@ -153,18 +153,18 @@ func (c *conn) rawStep() error {
 		return err
 	}
 	n := binary.BigEndian.Uint32(length[:])
-	if n > access.MessageMax {
-		return fmt.Errorf("%w: SASL message of %d bytes exceeds the limit of %d", wire.ErrFrame, n, access.MessageMax)
+	if n > auth.MessageMax {
+		return fmt.Errorf("%w: SASL message of %d bytes exceeds the limit of %d", wire.ErrFrame, n, auth.MessageMax)
 	}
 	message := make([]byte, n)
 	if _, err := io.ReadFull(c.reader, message); err != nil {
 		return err
 	}
-	answer, err := c.step(message)
+	response, err := c.step(message)
 	if err != nil {
 		return err
 	}
-	_, err = c.writer.Send([]sockio.Part{{Bytes: append(binary.BigEndian.AppendUint32(nil, uint32(len(answer))), answer...)}})
+	_, err = c.writer.Send([]sockio.Part{{Bytes: append(binary.BigEndian.AppendUint32(nil, uint32(len(response))), response...)}})
 	return err
 }
 
@@ -179,7 +179,7 @@ func (s *Server) closeDeletedUsers(changes <-chan struct{}) {
 		case <-s.ctx.Done():
 			return
 		}
-		users := map[access.Client][]*conn{}
+		users := map[auth.Client][]*conn{}
 		s.mu.Lock()
 		for c := range s.conns.all() {
 			if who := c.login.who.Load(); who != nil {

@@ -29,13 +29,13 @@ const password = "correct horse"
 // withLogin is a server whose clients log in, and that has the user anna.
 func withLogin(t *testing.T, change func(*Config), options ...rigOption) *rig {
 	t.Helper()
-	users := access.New(new(access.Memory))
-	if err := users.Create(t.Context(), "anna", password, access.NoRole, false); err != nil {
+	users := auth.New(new(auth.Memory))
+	if err := users.Create(t.Context(), "anna", password, auth.NoRole, false); err != nil {
 		t.Fatal(err)
 	}
 	return newRig(t, append(options, func(c *rigConfig) {
 		c.deps.Users = users
-		c.config.Listeners = []ListenerConfig{{Name: "SASL_PLAINTEXT", Address: "127.0.0.1:0", Login: access.Mechanisms}}
+		c.config.Listeners = []ListenerConfig{{Name: "SASL_PLAINTEXT", Address: "127.0.0.1:0", Login: auth.Mechanisms}}
 		if change != nil {
 			change(&c.config)
 		}
@@ -44,14 +44,14 @@ func withLogin(t *testing.T, change func(*Config), options ...rigOption) *rig {
 
 func mechanisms(user, password string) map[string]sasl.Mechanism {
 	return map[string]sasl.Mechanism{
-		access.Plain:       plain.Auth{User: user, Pass: password}.AsMechanism(),
-		access.ScramSHA256: scram.Auth{User: user, Pass: password}.AsSha256Mechanism(),
-		access.ScramSHA512: scram.Auth{User: user, Pass: password}.AsSha512Mechanism(),
+		auth.Plain:       plain.Auth{User: user, Pass: password}.AsMechanism(),
+		auth.ScramSHA256: scram.Auth{User: user, Pass: password}.AsSha256Mechanism(),
+		auth.ScramSHA512: scram.Auth{User: user, Pass: password}.AsSha512Mechanism(),
 	}
 }
 
-// askAs has a real client that logs in ask for the topics.
-func askAs(t *testing.T, address string, m sasl.Mechanism) error {
+// requestAs has a real client that logs in ask for the topics.
+func requestAs(t *testing.T, address string, m sasl.Mechanism) error {
 	t.Helper()
 	cl, err := kgo.NewClient(kgo.SeedBrokers(address), kgo.SASL(m), kgo.RequestRetries(0))
 	if err != nil {
@@ -70,25 +70,25 @@ func TestRealClientLogsIn(t *testing.T) {
 	var log lines
 	r := withLogin(t, nil, withLog(&log))
 	for name, m := range mechanisms("anna", password) {
-		if err := askAs(t, r.address, m); err != nil {
+		if err := requestAs(t, r.address, m); err != nil {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	var told []string
+	var reported []string
 	for _, who := range [][2]string{{"anna", "wrong horse"}, {"bert", password}} {
 		for name, m := range mechanisms(who[0], who[1]) {
-			err := askAs(t, r.address, m)
+			err := requestAs(t, r.address, m)
 			if !errors.Is(err, kerr.SaslAuthenticationFailed) {
 				t.Errorf("%s as %s: %v", name, who, err)
 				continue
 			}
-			if name == access.Plain {
-				told = append(told, err.Error())
+			if name == auth.Plain {
+				reported = append(reported, err.Error())
 			}
 		}
 	}
-	if len(told) != 2 || told[0] != told[1] {
-		t.Errorf("told %q", told)
+	if len(reported) != 2 || reported[0] != reported[1] {
+		t.Errorf("told %q", reported)
 	}
 	if in, out := r.loggedIn.Get(), r.notLoggedIn.Get(); in < 3 || out < 6 {
 		t.Errorf("counted %d logins, and %d refused", in, out)
@@ -115,7 +115,7 @@ func speak(t *testing.T, r *rig) speaker {
 	return speaker{c, t}
 }
 
-// logRejected sends a request and reads the answer, if there is one before the connection ends.
+// logRejected sends a request and reads the response, if there is one before the connection ends.
 func (s speaker) logRejected(req kmsg.Request, resp kmsg.Response) error {
 	s.t.Helper()
 	if _, err := s.Write(kmsg.NewRequestFormatter().AppendRequest(nil, req, 1)); err != nil {
@@ -154,7 +154,7 @@ func (s speaker) handshake(version int16, mechanism string) (int16, error) {
 func (s speaker) begin() {
 	s.t.Helper()
 	for {
-		code, err := s.handshake(1, access.Plain)
+		code, err := s.handshake(1, auth.Plain)
 		if err != nil {
 			s.t.Fatal(err)
 		}
@@ -173,7 +173,7 @@ func (s speaker) authenticate(message string) (*kmsg.SASLAuthenticateResponse, e
 
 func (s speaker) login() *kmsg.SASLAuthenticateResponse {
 	s.t.Helper()
-	if code, err := s.handshake(1, access.Plain); code != 0 || err != nil {
+	if code, err := s.handshake(1, auth.Plain); code != 0 || err != nil {
 		s.t.Fatal(code, err)
 	}
 	resp, err := s.authenticate("\x00anna\x00" + password)
@@ -197,7 +197,7 @@ func TestNothingBeforeTheLogin(t *testing.T) {
 		}
 	}
 	s := speak(t, r)
-	if code, err := s.handshake(1, access.ScramSHA256); code != 0 || err != nil {
+	if code, err := s.handshake(1, auth.ScramSHA256); code != 0 || err != nil {
 		t.Fatal(code, err)
 	}
 	if err := s.logRejected(kmsg.NewPtrMetadataRequest(), kmsg.NewPtrMetadataResponse()); err == nil {
@@ -217,7 +217,7 @@ func TestLoginWithoutRequests(t *testing.T) {
 	r := withLogin(t, nil)
 	for secret, ok := range map[string]bool{password: true, "wrong horse": false} {
 		s := speak(t, r)
-		if code, err := s.handshake(0, access.Plain); code != 0 || err != nil {
+		if code, err := s.handshake(0, auth.Plain); code != 0 || err != nil {
 			t.Fatal(code, err)
 		}
 		message := "\x00anna\x00" + secret
@@ -241,7 +241,7 @@ func TestClientsLogInAgain(t *testing.T) {
 		if resp := s.login(); resp.SessionLifetimeMillis != 1500 {
 			t.Errorf("told %d ms", resp.SessionLifetimeMillis)
 		}
-		if code, err := s.handshake(1, access.Plain); code != kerr.IllegalSaslState.Code || err != nil {
+		if code, err := s.handshake(1, auth.Plain); code != kerr.IllegalSaslState.Code || err != nil {
 			t.Errorf("again at once: %d %v", code, err)
 		}
 		metadata := func() error { return s.logRejected(kmsg.NewPtrMetadataRequest(), kmsg.NewPtrMetadataResponse()) }
@@ -263,7 +263,7 @@ func TestClientsLogInAgain(t *testing.T) {
 		if err := metadata(); err == nil {
 			t.Error("Metadata is answered while the client logs in again")
 		}
-		if err := r.deps.Users.Create(t.Context(), "bert", password, access.NoRole, false); err != nil {
+		if err := r.deps.Users.Create(t.Context(), "bert", password, auth.NoRole, false); err != nil {
 			t.Fatal(err)
 		}
 		s = speak(t, r)
@@ -279,12 +279,12 @@ func TestClientsLogInAgain(t *testing.T) {
 func TestDeletedUsersConnectionsEnd(t *testing.T) {
 	r := withLogin(t, nil)
 	users := r.deps.Users
-	if err := users.Create(t.Context(), "bert", password, access.NoRole, false); err != nil {
+	if err := users.Create(t.Context(), "bert", password, auth.NoRole, false); err != nil {
 		t.Fatal(err)
 	}
 	anna, bert := speak(t, r), speak(t, r)
 	anna.login()
-	if code, err := bert.handshake(1, access.Plain); code != 0 || err != nil {
+	if code, err := bert.handshake(1, auth.Plain); code != 0 || err != nil {
 		t.Fatal(code, err)
 	}
 	if resp, err := bert.authenticate("\x00bert\x00" + password); err != nil || resp.ErrorCode != 0 {
@@ -310,7 +310,7 @@ func TestDeletedAmidTheLogin(t *testing.T) {
 		t.Fatal(err)
 	}
 	s, c := speak(t, r), client.NewConversation()
-	if code, err := s.handshake(1, access.ScramSHA256); code != 0 || err != nil {
+	if code, err := s.handshake(1, auth.ScramSHA256); code != 0 || err != nil {
 		t.Fatal(code, err)
 	}
 	first, _ := c.Step("")
@@ -334,7 +334,7 @@ func TestFailedLoginsAreSlow(t *testing.T) {
 	const delay = 300 * time.Millisecond
 	r := withLogin(t, func(c *Config) { c.LoginFailedDelay = delay })
 	s := speak(t, r)
-	if code, err := s.handshake(1, access.Plain); code != 0 || err != nil {
+	if code, err := s.handshake(1, auth.Plain); code != 0 || err != nil {
 		t.Fatal(code, err)
 	}
 	begun := time.Now()
@@ -349,7 +349,7 @@ func TestFailedLoginsAreSlow(t *testing.T) {
 // Where no login is asked for, both requests say so and do no harm.
 func TestLoginWhereNoneIsAskedFor(t *testing.T) {
 	s := speak(t, newRig(t))
-	if code, err := s.handshake(1, access.Plain); code != kerr.IllegalSaslState.Code || err != nil {
+	if code, err := s.handshake(1, auth.Plain); code != kerr.IllegalSaslState.Code || err != nil {
 		t.Errorf("%d %v", code, err)
 	}
 	if resp, err := s.authenticate("x"); err != nil || resp.ErrorCode != kerr.IllegalSaslState.Code {

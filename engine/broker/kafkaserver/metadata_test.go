@@ -25,7 +25,7 @@ func metadataRequest(names ...string) *kmsg.MetadataRequest {
 
 func (c *client) metadata(version int16, req *kmsg.MetadataRequest) *kmsg.MetadataResponse {
 	c.t.Helper()
-	return ask(c, version, req, kmsg.NewPtrMetadataResponse())
+	return query(c, version, req, kmsg.NewPtrMetadataResponse())
 }
 
 func topicsOf(resp *kmsg.MetadataResponse) string {
@@ -79,9 +79,9 @@ func TestBehaviour09To13Metadata(t *testing.T) {
 			t.Errorf("v%d: without leader: %+v", version, p)
 		}
 	}
-	asked := metadataRequest("a", "__consumer_offsets")
-	asked.IncludeTopicAuthorizedOperations, asked.IncludeClusterAuthorizedOperations = true, true
-	if resp := c.metadata(8, asked); resp.Topics[0].AuthorizedOperations != 3576 || resp.AuthorizedOperations != 8096 || resp.Topics[0].IsInternal || !resp.Topics[1].IsInternal {
+	requested := metadataRequest("a", "__consumer_offsets")
+	requested.IncludeTopicAuthorizedOperations, requested.IncludeClusterAuthorizedOperations = true, true
+	if resp := c.metadata(8, requested); resp.Topics[0].AuthorizedOperations != 3576 || resp.AuthorizedOperations != 8096 || resp.Topics[0].IsInternal || !resp.Topics[1].IsInternal {
 		t.Errorf("%+v", resp)
 	}
 	byID := metadataRequest()
@@ -172,7 +172,7 @@ func TestDescribeCluster(t *testing.T) {
 	for version := int16(0); version <= 2; version++ {
 		req := kmsg.NewPtrDescribeClusterRequest()
 		req.IncludeClusterAuthorizedOperations = true
-		resp := ask(c, version, req, kmsg.NewPtrDescribeClusterResponse())
+		resp := query(c, version, req, kmsg.NewPtrDescribeClusterResponse())
 		if resp.ClusterID != "rig-cluster" || resp.ControllerID != rigBroker || len(resp.Brokers) != 1 || resp.ClusterAuthorizedOperations != 8096 {
 			t.Errorf("v%d: %+v", version, resp)
 		}
@@ -180,7 +180,7 @@ func TestDescribeCluster(t *testing.T) {
 	for kind, code := range map[int8]int16{2: 114, 9: 115} {
 		req := kmsg.NewPtrDescribeClusterRequest()
 		req.EndpointType = kind
-		if resp := ask(c, 1, req, kmsg.NewPtrDescribeClusterResponse()); resp.ErrorCode != code {
+		if resp := query(c, 1, req, kmsg.NewPtrDescribeClusterResponse()); resp.ErrorCode != code {
 			t.Errorf("endpoint type %d: %+v", kind, resp)
 		}
 	}
@@ -202,7 +202,7 @@ func TestBehaviour17DescribeTopicPartitions(t *testing.T) {
 		if cursor != "" {
 			req.Cursor = &kmsg.DescribeTopicPartitionsRequestCursor{Topic: cursor, Partition: partition}
 		}
-		resp := ask(c, 0, req, kmsg.NewPtrDescribeTopicPartitionsResponse())
+		resp := query(c, 0, req, kmsg.NewPtrDescribeTopicPartitionsResponse())
 		out := ""
 		for _, topic := range resp.Topics {
 			out += fmt.Sprintf("%s/%d", *topic.Topic, topic.ErrorCode)

@@ -30,7 +30,7 @@ type offsetReader struct {
 
 // fetch reads the offsets and calls the done callback once. It may block the connection's reader
 // goroutine for up to confirmWaitMax per request.
-func (o *offsetReader) fetch(q *group.FetchOffsets, done func(group.Answer)) {
+func (o *offsetReader) fetch(q *group.FetchOffsets, done func(group.Response)) {
 	if !o.checked {
 		o.checked, o.current = true, o.awaitCatalog()
 	}
@@ -38,7 +38,7 @@ func (o *offsetReader) fetch(q *group.FetchOffsets, done func(group.Answer)) {
 		done(group.Refuse(q, kerr.NotCoordinator))
 		return
 	}
-	o.s.deps.Groups.Ask(o.r.context(), q, done)
+	o.s.deps.Groups.Submit(o.r.context(), q, done)
 }
 
 // awaitCatalog waits until this node's cluster metadata reflects every leader election that

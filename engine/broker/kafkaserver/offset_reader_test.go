@@ -35,11 +35,11 @@ func TestOffsetFetchConfirmsTheCoordinator(t *testing.T) {
 		t.Helper()
 		req := kmsg.NewPtrOffsetFetchRequest()
 		req.Group, req.Groups = "g", []kmsg.OffsetFetchRequestGroup{{Group: "g"}, {Group: "h"}}
-		if code := ask(c, 7, req, kmsg.NewPtrOffsetFetchResponse()).ErrorCode; code != want {
+		if code := query(c, 7, req, kmsg.NewPtrOffsetFetchResponse()).ErrorCode; code != want {
 			t.Errorf("%s, version 7: code %d, want %d", when, code, want)
 		}
 		before := barriers.Load()
-		groups := ask(c, 8, req, kmsg.NewPtrOffsetFetchResponse()).Groups
+		groups := query(c, 8, req, kmsg.NewPtrOffsetFetchResponse()).Groups
 		if len(groups) != 2 || groups[0].ErrorCode != want || groups[1].ErrorCode != want {
 			t.Errorf("%s, version 8: %+v, want code %d", when, groups, want)
 		}

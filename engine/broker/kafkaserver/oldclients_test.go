@@ -25,11 +25,11 @@ func TestOldProduceAndListOffsets(t *testing.T) {
 	if got := valuesOf(t, c.fetch(12, fetchRequest("t", 0, 0)).Topics[0].Partitions[0].RecordBatches); len(got) != 3 {
 		t.Errorf("the topic has %q", got)
 	}
-	for asked, want := range map[[2]int64][]int64{{-1, 1}: {3}, {-1, 9}: {3, 0}, {-2, 9}: {0}, {1 << 50, 1}: {3}} {
-		p := []kmsg.ListOffsetsRequestTopicPartition{{Timestamp: asked[0], MaxNumOffsets: int32(asked[1])}}
+	for requested, want := range map[[2]int64][]int64{{-1, 1}: {3}, {-1, 9}: {3, 0}, {-2, 9}: {0}, {1 << 50, 1}: {3}} {
+		p := []kmsg.ListOffsetsRequestTopicPartition{{Timestamp: requested[0], MaxNumOffsets: int32(requested[1])}}
 		req := &kmsg.ListOffsetsRequest{Topics: []kmsg.ListOffsetsRequestTopic{{Topic: "t", Partitions: p}}}
-		if got := ask(c, 0, req, kmsg.NewPtrListOffsetsResponse()).Topics[0].Partitions[0]; !slices.Equal(got.OldStyleOffsets, want) {
-			t.Errorf("%v: got %+v, want %v", asked, got, want)
+		if got := query(c, 0, req, kmsg.NewPtrListOffsetsResponse()).Topics[0].Partitions[0]; !slices.Equal(got.OldStyleOffsets, want) {
+			t.Errorf("%v: got %+v, want %v", requested, got, want)
 		}
 	}
 }

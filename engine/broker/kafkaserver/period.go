@@ -31,7 +31,7 @@ type periodLookup struct {
 func (l *periodLookup) run(req *kmsg.ListOffsetsRequest, query []byte) *kmsg.ListOffsetsResponse {
 	clock := l.s.deps.Clock
 	deadline := clock.Now().Mono + periodSearchTime
-	l.search.Turn, l.search.Expired = l.s.searchTurn, func() bool { return clock.Now().Mono >= deadline }
+	l.search.Semaphore, l.search.Expired = l.s.searchSlot, func() bool { return clock.Now().Mono >= deadline }
 	resp := kmsg.NewPtrListOffsetsResponse()
 	for i := range req.Topics {
 		in := &req.Topics[i]

@@ -81,7 +81,7 @@ func TestFullPipelinesLeaveMemoryForOtherRequests(t *testing.T) {
 		r.wait("the first append of a connection", func() bool { return held.count() > before })
 	}
 	r.wait("full pipelines", func() bool { return r.budget.used.Load() > budget*5/8 && r.pipelining.Load() == 8 })
-	if m := ask(r.dial(), 9, kmsg.NewPtrMetadataRequest(), kmsg.NewPtrMetadataResponse()); len(m.Topics) != 1 {
+	if m := query(r.dial(), 9, kmsg.NewPtrMetadataRequest(), kmsg.NewPtrMetadataResponse()); len(m.Topics) != 1 {
 		t.Error(m)
 	}
 	if _, waits := r.budget.load(); waits != 0 {

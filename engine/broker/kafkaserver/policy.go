@@ -40,7 +40,7 @@ type policyState struct {
 	undecided bool
 	// certificate is the user in the client's certificate. That user applies unless the client
 	// chooses SASL.
-	certificate *access.Client
+	certificate *auth.Client
 	// servedSince is the monotonic time of the first request that was served after authentication,
 	// plus 1 ns, or 0 before that request.
 	servedSince atomic.Int64
@@ -61,8 +61,8 @@ func (s *Server) offersLogin(cfg *ListenerConfig) bool {
 }
 
 // detectTLS returns the handshake of a listener without TLS.
-func (s *Server) detectTLS(cfg *ListenerConfig) door.Handshake {
-	var secure door.Handshake
+func (s *Server) detectTLS(cfg *ListenerConfig) listen.Handshake {
+	var secure listen.Handshake
 	if s.deps.PolicyTLS != nil {
 		secure = overTLS(s.deps.PolicyTLS.Config())
 	}
@@ -70,7 +70,7 @@ func (s *Server) detectTLS(cfg *ListenerConfig) door.Handshake {
 		if !s.offersLogin(cfg) {
 			return c, nil, nil
 		}
-		first, err := door.FirstByte(ctx, c)
+		first, err := listen.FirstByte(ctx, c)
 		switch {
 		case errors.Is(err, io.EOF): // for example, a load balancer's health check
 			return c, nil, nil
@@ -78,8 +78,8 @@ func (s *Server) detectTLS(cfg *ListenerConfig) door.Handshake {
 			return c, nil, c.SetReadDeadline(time.Time{})
 		case err != nil:
 			return nil, nil, err
-		case first == door.TLSFirst && secure != nil: // no valid frame length starts with this byte
-			return secure(ctx, door.Unread(c, first))
+		case first == listen.TLSFirst && secure != nil: // no valid frame length starts with this byte
+			return secure(ctx, listen.Unread(c, first))
 		case s.deps.Policy.Get().TLS == policy.Required:
 			return nil, nil, policy.ErrPlaintext
 		}
@@ -89,7 +89,7 @@ func (s *Server) detectTLS(cfg *ListenerConfig) door.Handshake {
 
 // admit sets up the authentication of a new connection. It returns false if the connection must be
 // dropped: its user was deleted after the TLS handshake, or the connection limit is reached.
-func (c *conn) admit(g *door.Guest) bool {
+func (c *conn) admit(g *listen.Conn) bool {
 	cfg, l, p := &c.listener.config, &c.login, c.server.deps.Policy.Get()
 	l.known, l.budget = g.Known, g.Login
 	t, encrypted := g.Conn.(*tls.Conn)
@@ -117,7 +117,7 @@ func (c *conn) admit(g *door.Guest) bool {
 
 // clusterUser returns the cluster user in the client's certificate, or nil. Any other certificate
 // is ignored, because the client may be about to authenticate with SASL.
-func clusterUser(from TLS, t *tls.Conn) *access.Client {
+func clusterUser(from TLS, t *tls.Conn) *auth.Client {
 	if who, err := from.Client(t.ConnectionState()); err == nil && who != nil && who.IsUser() {
 		return who
 	}
@@ -140,7 +140,7 @@ func (c *conn) decide(key int16) error {
 	switch {
 	case key == keySASLHandshake:
 		if !c.requiresSASL() {
-			l.mechanisms = access.Stored
+			l.mechanisms = auth.Stored
 		}
 		return nil
 	case certificate != nil:

@@ -99,7 +99,7 @@ func (s *Server) Clients() []policy.Client {
 func (s *Server) missingACL(c *policy.Client) string {
 	principal := acl.Anonymous
 	if c.User != "" {
-		if user, ok := s.deps.Users.Find(c.User); ok && user.Role() == access.Admin {
+		if user, ok := s.deps.Users.Find(c.User); ok && user.Role() == auth.Admin {
 			return ""
 		}
 		principal = acl.UserPrefix + c.User

@@ -24,7 +24,7 @@ const longFrameMax = 100 << 20
 // refuseLong responds to a Produce request that is too large to buffer. It keeps only the topic
 // names and partition numbers.
 func (c *conn) refuseLong(a *api, route wire.Header, length int) error {
-	if err := c.waitTurn(a, 0); err != nil {
+	if err := c.waitForBudget(a, 0); err != nil {
 		return err
 	}
 	c.expect(length)
@@ -41,7 +41,7 @@ func (c *conn) refuseLong(a *api, route wire.Header, length int) error {
 		return tooLong
 	}
 	c.server.logRejected(c, "Kafka request refused", tooLong)
-	c.answerUnread(a, route, resp)
+	c.respondToUnread(a, route, resp)
 	return nil
 }
 

@@ -244,11 +244,11 @@ func BenchmarkProduceChecked(b *testing.B) {
 					b.Fatal(err)
 				}
 				frame := c.frame(9, produceRequest("t", 0, -1, records))
-				answer := make([]byte, 4096)
+				response := make([]byte, 4096)
 				b.ReportAllocs()
 				b.SetBytes(int64(len(frame)))
 				for b.Loop() {
-					roundTrip(b, c.conn, frame, answer)
+					roundTrip(b, c.conn, frame, response)
 				}
 			})
 		}

@@ -21,7 +21,7 @@ import (
 
 func (c *client) tryProduce(version int16, req *kmsg.ProduceRequest) kmsg.ProduceResponseTopicPartition {
 	c.t.Helper()
-	return ask(c, version, req, kmsg.NewPtrProduceResponse()).Topics[0].Partitions[0]
+	return query(c, version, req, kmsg.NewPtrProduceResponse()).Topics[0].Partitions[0]
 }
 
 // fixCRC makes a changed batch intact again.
@@ -105,7 +105,7 @@ func TestBehaviour18To21Validation(t *testing.T) {
 	}
 }
 
-// A box whose clock is known to be wrong refuses nobody's timestamps: it may have booted in 1970.
+// A node whose clock is known to be wrong refuses nobody's timestamps: it may have booted in 1970.
 func TestTimestampsUnderABadClock(t *testing.T) {
 	var good atomic.Bool
 	r := newRig(t, func(cfg *rigConfig) { cfg.deps.GoodClock = func(clock.Now) bool { return good.Load() } })
@@ -121,7 +121,7 @@ func TestTimestampsUnderABadClock(t *testing.T) {
 	}
 }
 
-// A box that hears no majority may lead no more: a batch that follows none of its own is no sign of
+// A node that hears no majority may lead no more: a batch that follows none of its own is no sign of
 // loss then.
 func TestOutOfOrderWhereNobodyIsHeard(t *testing.T) {
 	var serving atomic.Bool
@@ -133,10 +133,10 @@ func TestOutOfOrderWhereNobodyIsHeard(t *testing.T) {
 	if p := c.tryProduce(9, produceRequest("t", 0, -1, late)); p.ErrorCode != 0 {
 		t.Fatal(p.ErrorCode)
 	}
-	for heard, code := range map[bool]int16{false: kerr.NotLeaderForPartition.Code, true: kerr.OutOfOrderSequenceNumber.Code} {
-		serving.Store(heard)
+	for received, code := range map[bool]int16{false: kerr.NotLeaderForPartition.Code, true: kerr.OutOfOrderSequenceNumber.Code} {
+		serving.Store(received)
 		if p := c.tryProduce(9, produceRequest("t", 0, -1, gap)); p.ErrorCode != code {
-			t.Errorf("a majority is heard: %v, answered with code %d, want %d", heard, p.ErrorCode, code)
+			t.Errorf("a majority is heard: %v, answered with code %d, want %d", received, p.ErrorCode, code)
 		}
 	}
 }
@@ -199,9 +199,9 @@ func TestProduceRefusals(t *testing.T) {
 	if p := c.tryProduce(13, byID); p.ErrorCode != 100 {
 		t.Errorf("unknown id: %d", p.ErrorCode)
 	}
-	// Behaviour 25: another box leads; from version 10 on the answer says which one and where
+	// Behaviour 25: another node leads; from version 10 on the response says which one and where
 	// (KIP-951).
-	resp := ask(c, 10, produceRequest("away", 0, -1, b), kmsg.NewPtrProduceResponse())
+	resp := query(c, 10, produceRequest("away", 0, -1, b), kmsg.NewPtrProduceResponse())
 	p := resp.Topics[0].Partitions[0]
 	if p.ErrorCode != 6 || p.CurrentLeader.LeaderID != 2 || p.CurrentLeader.LeaderEpoch != 1 {
 		t.Errorf("wrong node: %+v", p)
@@ -271,7 +271,7 @@ func TestBehaviour26AdminClient(t *testing.T) {
 	}
 }
 
-// Behaviour 5: acks=0 has no answer, and an error closes the connection.
+// Behaviour 5: acks=0 has no response, and an error closes the connection.
 func TestBehaviour05AcksZero(t *testing.T) {
 	r := newRig(t)
 	r.topic("t", 1)
@@ -330,7 +330,7 @@ func TestProduceManyPartitions(t *testing.T) {
 		}
 		other := produceRequest("b", 1, -1, batchOf(nil, "w"))
 		req.Topics = append(req.Topics, other.Topics...)
-		resp := ask(c, 9, req, kmsg.NewPtrProduceResponse())
+		resp := query(c, 9, req, kmsg.NewPtrProduceResponse())
 		got := ""
 		for _, t := range resp.Topics {
 			for _, p := range t.Partitions {
@@ -352,23 +352,23 @@ func benchmarkProduce(b *testing.B, r *rig) {
 	c := r.dial()
 	_ = c.conn.SetDeadline(time.Time{})
 	frame := c.frame(9, produceRequest("t", 0, -1, batchOf(nil, string(make([]byte, 1024)))))
-	answer := make([]byte, 4096)
+	response := make([]byte, 4096)
 	b.ReportAllocs()
 	b.SetBytes(int64(len(frame)))
 	for b.Loop() {
-		roundTrip(b, c.conn, frame, answer)
+		roundTrip(b, c.conn, frame, response)
 	}
 }
 
-// roundTrip sends a frame and reads the answer without allocating.
-func roundTrip(b *testing.B, nc net.Conn, frame, answer []byte) {
+// roundTrip sends a frame and reads the response without allocating.
+func roundTrip(b *testing.B, nc net.Conn, frame, response []byte) {
 	if _, err := nc.Write(frame); err != nil {
 		b.Fatal(err)
 	}
-	if _, err := io.ReadFull(nc, answer[:4]); err != nil {
+	if _, err := io.ReadFull(nc, response[:4]); err != nil {
 		b.Fatal(err)
 	}
-	if _, err := io.ReadFull(nc, answer[:binary.BigEndian.Uint32(answer)]); err != nil {
+	if _, err := io.ReadFull(nc, response[:binary.BigEndian.Uint32(response)]); err != nil {
 		b.Fatal(err)
 	}
 }

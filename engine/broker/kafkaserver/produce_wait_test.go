@@ -56,7 +56,7 @@ func TestProduceWaitsForItsLeader(t *testing.T) {
 	if p := c.tryProduce(9, produceRequest("new", 1, -1, batchOf(nil, "c"))); p.ErrorCode != 0 || p.BaseOffset != 2 {
 		t.Errorf("code %d, offset %d", p.ErrorCode, p.BaseOffset)
 	}
-	// Where nothing comes of it the answer is what it was.
+	// Where nothing comes of it the response is what it was.
 	declare("closed", rigBroker)
 	declare("away", 2)
 	writing.Lock()
@@ -73,10 +73,10 @@ func TestProduceWaitsForItsLeader(t *testing.T) {
 // at the next: that one does not take the place of the first, which comes again.
 func TestABatchWaitsForTheRefusedOneInFront(t *testing.T) {
 	var r *rig
-	asked := 0
+	requested := 0
 	r = newRig(t, func(cfg *rigConfig) {
 		cfg.deps.AwaitLeader = func(_ context.Context, topic string, _ int32, done func()) {
-			if asked++; asked > 1 {
+			if requested++; requested > 1 {
 				r.lead(topic)
 			}
 			done()

@@ -34,7 +34,7 @@ func TestDescribeQuorum(t *testing.T) {
 		}
 	})
 	for version := range int16(3) {
-		resp := ask(c, version, quorumRequest("__cluster_metadata", "other", "__cluster_metadata"), kmsg.NewPtrDescribeQuorumResponse())
+		resp := query(c, version, quorumRequest("__cluster_metadata", "other", "__cluster_metadata"), kmsg.NewPtrDescribeQuorumResponse())
 		p := resp.Topics[0].Partitions[0]
 		if p.ErrorCode != 0 || p.LeaderID != 2 || p.LeaderEpoch != 7 || p.HighWatermark != 100 || len(p.CurrentVoters) != 3 || len(p.Observers) != 1 {
 			t.Fatalf("version %d: %+v", version, p)
@@ -53,7 +53,7 @@ func TestDescribeQuorum(t *testing.T) {
 		}
 	}
 	lost.Store(true)
-	if code := ask(c, 2, quorumRequest("__cluster_metadata"), kmsg.NewPtrDescribeQuorumResponse()).Topics[0].Partitions[0].ErrorCode; code != kerr.NotLeaderForPartition.Code {
+	if code := query(c, 2, quorumRequest("__cluster_metadata"), kmsg.NewPtrDescribeQuorumResponse()).Topics[0].Partitions[0].ErrorCode; code != kerr.NotLeaderForPartition.Code {
 		t.Errorf("without a leader: code %d", code)
 	}
 }
@@ -65,7 +65,7 @@ func TestUpdateFeatures(t *testing.T) {
 		for level, code := range map[int16]int16{0: 0, 1: kerr.InvalidUpdateVersion.Code} {
 			req := kmsg.NewPtrUpdateFeaturesRequest()
 			req.FeatureUpdates = []kmsg.UpdateFeaturesRequestFeatureUpdate{{Feature: "group.version", MaxVersionLevel: level, UpgradeType: 1}}
-			resp := ask(c, version, req, kmsg.NewPtrUpdateFeaturesResponse())
+			resp := query(c, version, req, kmsg.NewPtrUpdateFeaturesResponse())
 			got := resp.ErrorCode
 			if version < 2 {
 				got = resp.Results[0].ErrorCode

@@ -38,7 +38,7 @@ func (q *quotas) measure(m *observe.Metrics) {
 // allowance caches the quotas that apply to a connection's client.
 type allowance struct {
 	all    quota.Set
-	who    *access.Client // nil before authentication
+	who    *auth.Client // nil before authentication
 	client string
 	limits [4]quota.Limit
 }
@@ -117,7 +117,7 @@ var errConnectionRate = errors.New("the client's IP address has exceeded its con
 // address's quota, before any expensive work. A connection over the quota is delayed and then
 // closed, so that the client does not reconnect immediately
 // (ConnectionQuotas.recordIpConnectionMaybeThrottle).
-func (s *Server) limitConnectionRate(next door.Handshake) door.Handshake {
+func (s *Server) limitConnectionRate(next listen.Handshake) listen.Handshake {
 	return func(ctx context.Context, c net.Conn) (net.Conn, *x509.Certificate, error) {
 		if l := s.deps.Catalog.Current().Quotas.ForAddress(addrOf(c.RemoteAddr())); l.Rate != 0 {
 			now := s.deps.Clock.Now().Mono
@@ -257,54 +257,54 @@ func (r *request) chargeMutation(partitions int, strictFrom int16) *controller.E
 	return nil
 }
 
-func (r *request) createTopics(ask controller.CreateTopics, done func([]controller.CreatedTopic)) {
+func (r *request) createTopics(req controller.CreateTopics, done func([]controller.CreatedTopic)) {
 	partitions := 0
-	for _, t := range ask.Topics {
+	for _, t := range req.Topics {
 		partitions += max(int(t.Partitions), len(t.Assignments), 1)
 	}
-	if err := r.chargeMutation(partitions, createTopicsStrict); err != nil && !ask.ValidateOnly {
+	if err := r.chargeMutation(partitions, createTopicsStrict); err != nil && !req.ValidateOnly {
 		var refused []controller.CreatedTopic
-		for _, t := range ask.Topics {
+		for _, t := range req.Topics {
 			refused = append(refused, controller.CreatedTopic{Name: t.Name, Err: err})
 		}
 		done(refused)
 		return
 	}
-	r.conn.server.deps.Controller.CreateTopics(ask, done)
+	r.conn.server.deps.Controller.CreateTopics(req, done)
 }
 
-func (r *request) deleteTopics(ask controller.DeleteTopics, done func([]controller.DeletedTopic)) {
+func (r *request) deleteTopics(req controller.DeleteTopics, done func([]controller.DeletedTopic)) {
 	partitions, snap := 0, r.conn.server.deps.Catalog.Current()
-	for _, t := range ask.Topics {
+	for _, t := range req.Topics {
 		if found, _ := findTopic(snap, orEmpty(t.Name), t.ID, t.Name == nil); found != nil {
 			partitions += len(found.Partitions)
 		}
 	}
 	if err := r.chargeMutation(partitions, deleteTopicsStrict); err != nil {
 		var refused []controller.DeletedTopic
-		for _, t := range ask.Topics {
+		for _, t := range req.Topics {
 			refused = append(refused, controller.DeletedTopic{Name: t.Name, ID: t.ID, Err: err})
 		}
 		done(refused)
 		return
 	}
-	r.conn.server.deps.Controller.DeleteTopics(ask, done)
+	r.conn.server.deps.Controller.DeleteTopics(req, done)
 }
 
-func (r *request) createPartitions(ask controller.CreatePartitions, done func([]controller.TopicResult)) {
+func (r *request) createPartitions(req controller.CreatePartitions, done func([]controller.TopicResult)) {
 	partitions, snap := 0, r.conn.server.deps.Catalog.Current()
-	for _, t := range ask.Topics {
+	for _, t := range req.Topics {
 		if found := snap.Topic(t.Topic); found != nil {
 			partitions += max(int(t.Count)-len(found.Partitions), 0)
 		}
 	}
-	if err := r.chargeMutation(partitions, createPartitionsStrict); err != nil && !ask.ValidateOnly {
+	if err := r.chargeMutation(partitions, createPartitionsStrict); err != nil && !req.ValidateOnly {
 		var refused []controller.TopicResult
-		for _, t := range ask.Topics {
+		for _, t := range req.Topics {
 			refused = append(refused, controller.TopicResult{Topic: t.Topic, Err: err})
 		}
 		done(refused)
 		return
 	}
-	r.conn.server.deps.Controller.CreatePartitions(ask, done)
+	r.conn.server.deps.Controller.CreatePartitions(req, done)
 }

@@ -22,7 +22,7 @@ func TestQuotaOfWhoHasLoggedIn(t *testing.T) {
 	r.apply(catalog.Batch{Changes: []catalog.Change{{
 		Path: catalog.QuotaPath(quota.Entity{User: quota.Named("anna")}), Data: catalog.EncodeQuotas(quota.Rates{quota.Produce: 1000}),
 	}}})
-	cl, err := kgo.NewClient(kgo.SeedBrokers(r.Address("SASL_PLAINTEXT").String()), kgo.SASL(mechanisms("anna", password)[access.ScramSHA256]))
+	cl, err := kgo.NewClient(kgo.SeedBrokers(r.Address("SASL_PLAINTEXT").String()), kgo.SASL(mechanisms("anna", password)[auth.ScramSHA256]))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -71,8 +71,8 @@ func TestQuotaOfTheProcessorIsTold(t *testing.T) {
 	}}})
 	c := r.dial()
 	for i := range 2 {
-		resp := ask(c, 9, kmsg.NewPtrMetadataRequest(), kmsg.NewPtrMetadataResponse())
-		if told := resp.ThrottleMillis > 0; told != (i == 1) {
+		resp := query(c, 9, kmsg.NewPtrMetadataRequest(), kmsg.NewPtrMetadataResponse())
+		if reported := resp.ThrottleMillis > 0; reported != (i == 1) {
 			t.Errorf("answer %d tells the client to wait for %d ms", i+1, resp.ThrottleMillis)
 		}
 	}

@@ -36,7 +36,7 @@ type request struct {
 	cost      int64         // bytes charged to the server's memory budget for the frame and the decoded body
 	bulky     bool          // counts towards the limit on concurrent requests with large responses
 	throttle  time.Duration // the throttle time for the response
-	answered  atomic.Bool
+	responded atomic.Bool
 	abandoned atomic.Bool
 
 	// The fields from here on hold the response, and conn.mu protects them.
@@ -58,20 +58,20 @@ type request struct {
 // respond sends resp as the response, and sets its version. resp is encoded before the call
 // returns, so the caller may reuse it. A second response is a bug, and is logged and dropped.
 func (r *request) respond(resp kmsg.Response) {
-	if !r.answer() {
+	if !r.claimResponse() {
 		return
 	}
 	resp.SetVersion(r.version)
-	r.tellThrottle(resp)
+	r.setThrottle(resp)
 	r.encoded = r.conn.server.buffers.get()
 	*r.encoded = wire.AppendResponse((*r.encoded)[:0], r.correlation, resp)
 	r.conn.complete(r)
 }
 
-func (r *request) tellThrottle(resp kmsg.Response) {
-	if told, ok := resp.(kmsg.SetThrottleResponse); ok {
+func (r *request) setThrottle(resp kmsg.Response) {
+	if included, ok := resp.(kmsg.SetThrottleResponse); ok {
 		if wait := r.throttleMillis(); wait > 0 {
-			told.SetThrottle(wait)
+			included.SetThrottle(wait)
 		}
 	}
 }
@@ -80,11 +80,11 @@ func (r *request) tellThrottle(resp kmsg.Response) {
 // component's goroutine. It takes ownership of resp, which is encoded later on one of the
 // connection's goroutines. resp must not point into the request.
 func (r *request) respondOwned(resp kmsg.Response) {
-	if !r.answer() {
+	if !r.claimResponse() {
 		return
 	}
 	resp.SetVersion(r.version)
-	r.tellThrottle(resp)
+	r.setThrottle(resp)
 	r.message = resp
 	r.conn.complete(r)
 }
@@ -92,7 +92,7 @@ func (r *request) respondOwned(resp kmsg.Response) {
 // respondParts sends a complete frame made of byte slices and file ranges. The sent callback is
 // called once they have been sent or discarded.
 func (r *request) respondParts(parts []sockio.Part, sent func()) {
-	if !r.answer() {
+	if !r.claimResponse() {
 		sent()
 		return
 	}
@@ -102,7 +102,7 @@ func (r *request) respondParts(parts []sockio.Part, sent func()) {
 
 // respondNothing completes a request without a response. Only Produce with acks=0 uses it.
 func (r *request) respondNothing() {
-	if r.answer() {
+	if r.claimResponse() {
 		r.conn.complete(r)
 	}
 }
@@ -111,7 +111,7 @@ func (r *request) respondNothing() {
 // unsupported versions, and a failed Produce with acks=0. Responses to earlier requests are still
 // sent. The reason is logged, with a rate limit (clientlog.go).
 func (r *request) closeConn(reason string) {
-	if r.answer() {
+	if r.claimResponse() {
 		r.close = reason
 		r.conn.complete(r)
 	}
@@ -121,15 +121,15 @@ func (r *request) closeConn(reason string) {
 // returned to the pool, because the goroutine that is working on the request may still be reading
 // it. If that goroutine responds later, the response is dropped.
 func (r *request) abandon() {
-	if r.answered.CompareAndSwap(false, true) {
+	if r.responded.CompareAndSwap(false, true) {
 		r.abandoned.Store(true)
 		r.frame = nil
 		r.conn.complete(r)
 	}
 }
 
-func (r *request) answer() bool {
-	if r.answered.CompareAndSwap(false, true) {
+func (r *request) claimResponse() bool {
+	if r.responded.CompareAndSwap(false, true) {
 		return true
 	}
 	if !r.abandoned.Load() {

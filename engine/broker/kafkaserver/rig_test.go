@@ -219,7 +219,7 @@ func (r *rig) skeleton() []catalog.Change {
 		catalog.Change{Kind: catalog.Created, Path: catalog.BrokerPath(rigBroker), Data: catalog.EncodeBroker(broker), Czxid: rigEpoch})
 }
 
-// topic makes a topic whose partitions this box leads in epoch 1. Settings are given as name,
+// topic makes a topic whose partitions this node leads in epoch 1. Settings are given as name,
 // value, ….
 func (r *rig) topic(name string, partitions int, config ...string) catalog.UUID {
 	id := r.declare(name, partitions, rigBroker, config...)
@@ -366,7 +366,7 @@ func (c *client) readFrame() (int32, []byte, error) {
 	return int32(binary.BigEndian.Uint32(b)), b[4:], nil
 }
 
-// receive reads the answer to req and decodes it.
+// receive reads the response to req and decodes it.
 func receive[R kmsg.Response](c *client, version int16, resp R) R {
 	c.t.Helper()
 	_, b, err := c.readFrame()
@@ -389,8 +389,8 @@ func receive[R kmsg.Response](c *client, version int16, resp R) R {
 	return resp
 }
 
-// ask sends a request and reads its answer.
-func ask[R kmsg.Response](c *client, version int16, req kmsg.Request, resp R) R {
+// query sends a request and reads its response.
+func query[R kmsg.Response](c *client, version int16, req kmsg.Request, resp R) R {
 	c.t.Helper()
 	c.send(version, req)
 	return receive(c, version, resp)
@@ -444,7 +444,7 @@ func produceRequest(topic string, p int32, acks int16, records []byte) *kmsg.Pro
 // produce appends a batch and fails the test if it was refused.
 func (c *client) produce(topic string, p int32, values ...string) int64 {
 	c.t.Helper()
-	resp := ask(c, 9, produceRequest(topic, p, -1, batchOf(nil, values...)), kmsg.NewPtrProduceResponse())
+	resp := query(c, 9, produceRequest(topic, p, -1, batchOf(nil, values...)), kmsg.NewPtrProduceResponse())
 	out := resp.Topics[0].Partitions[0]
 	if out.ErrorCode != 0 {
 		c.t.Fatalf("produce to %s-%d: code %d", topic, p, out.ErrorCode)

@@ -52,7 +52,7 @@ func (who *principal) judge(acls *acl.Set, o acl.Operation, t acl.ResourceType, 
 			}
 		}
 	}
-	if v == acl.AllowedByDefault && who.role == access.Viewer && isChange(o, t) {
+	if v == acl.AllowedByDefault && who.role == auth.Viewer && isChange(o, t) {
 		return acl.DeniedByDefault
 	}
 	return v
@@ -77,7 +77,7 @@ func (r *request) permitsManaging(o acl.Operation, t acl.ResourceType) func(reso
 		case acl.AllowedByACL, acl.AllowedAsSuper:
 			return true
 		case acl.AllowedByDefault:
-			return who.role == access.Admin || open && !r.isPrivileged(user)
+			return who.role == auth.Admin || open && !r.isPrivileged(user)
 		}
 		return false
 	}
@@ -100,7 +100,7 @@ func (r *request) mayManage(o acl.Operation, t acl.ResourceType, resource, user 
 // isPrivileged reports whether the named user has a role or is a super user.
 func (r *request) isPrivileged(name string) bool {
 	u, _ := r.conn.server.findUser(name)
-	return u.Role() != access.NoRole || r.isSuperUser(name)
+	return u.Role() != auth.NoRole || r.isSuperUser(name)
 }
 
 // isSuperUser reports whether super.users lists the named user.
@@ -120,7 +120,7 @@ func (r *request) isUser(name string) bool {
 // this node that does not require authentication.
 func (c *conn) couldBeAnonymous() bool {
 	return c.login.who.Load() == nil || slices.ContainsFunc(c.server.listeners, func(l *listener) bool {
-		at, ok := l.door.Address().(*net.TCPAddr)
+		at, ok := l.acceptor.Address().(*net.TCPAddr)
 		return l.admitsAnonymous() && ok && (!at.IP.IsLoopback() || c.clientAddr.IsLoopback())
 	})
 }

@@ -41,14 +41,14 @@ func TestOnlyOpenClustersWithoutAnAdminLetAnyoneCreateUsers(t *testing.T) {
 	for _, c := range []struct {
 		name string
 		open bool
-		role access.Role // of anna, who sends the request
-		root access.Role
+		role auth.Role // of anna, who sends the request
+		root auth.Role
 		want error
 	}{
-		{"open, without an admin", true, access.NoRole, access.Viewer, nil},
-		{"open, without an admin, by a viewer", true, access.Viewer, access.NoRole, kerr.ClusterAuthorizationFailed},
-		{"open, with an admin", true, access.NoRole, access.Admin, kerr.ClusterAuthorizationFailed},
-		{"closed, without an admin", false, access.NoRole, access.NoRole, kerr.ClusterAuthorizationFailed},
+		{"open, without an admin", true, auth.NoRole, auth.Viewer, nil},
+		{"open, without an admin, by a viewer", true, auth.Viewer, auth.NoRole, kerr.ClusterAuthorizationFailed},
+		{"open, with an admin", true, auth.NoRole, auth.Admin, kerr.ClusterAuthorizationFailed},
+		{"closed, without an admin", false, auth.NoRole, auth.NoRole, kerr.ClusterAuthorizationFailed},
 	} {
 		r := withLogin(t, func(cfg *Config) {
 			if c.open {
@@ -57,10 +57,10 @@ func TestOnlyOpenClustersWithoutAnAdminLetAnyoneCreateUsers(t *testing.T) {
 		})
 		users := r.deps.Users
 		if err := errors.Join(users.Create(t.Context(), "root", password, c.root, false),
-			users.Alter(t.Context(), "anna", func(u access.User) (access.User, error) { return u.WithRole(c.role), nil })); err != nil {
+			users.Alter(t.Context(), "anna", func(u auth.User) (auth.User, error) { return u.WithRole(c.role), nil })); err != nil {
 			t.Fatal(err)
 		}
-		if err := setPassword(t, adminClient(t, r.address, mechanisms("anna", password)[access.Plain]), "bert"); !errors.Is(err, c.want) {
+		if err := setPassword(t, adminClient(t, r.address, mechanisms("anna", password)[auth.Plain]), "bert"); !errors.Is(err, c.want) {
 			t.Errorf("%s: %v, want %v", c.name, err, c.want)
 		}
 	}
@@ -71,8 +71,8 @@ func TestTokenCannotChangeItsOwnersPassword(t *testing.T) {
 	t.Parallel()
 	r := withLogin(t, nil)
 	users := r.deps.Users
-	users.Tokens = access.NewDelegations(new(access.Memory), access.DelegationRules{Key: "k", Last: time.Hour, Each: time.Hour})
-	token, err := users.Tokens.Create(t.Context(), access.Delegation{}.Of(users.Called("anna")), 0, time.Now())
+	users.Tokens = auth.NewDelegations(new(auth.Memory), auth.DelegationRules{Key: "k", Last: time.Hour, Each: time.Hour})
+	token, err := users.Tokens.Create(t.Context(), auth.Delegation{}.Of(users.Called("anna")), 0, time.Now())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -80,7 +80,7 @@ func TestTokenCannotChangeItsOwnersPassword(t *testing.T) {
 	if err := setPassword(t, adminClient(t, r.address, byToken.AsSha256Mechanism()), "anna"); !errors.Is(err, kerr.ClusterAuthorizationFailed) {
 		t.Errorf("by token: %v", err)
 	}
-	if err := setPassword(t, adminClient(t, r.address, mechanisms("anna", password)[access.Plain]), "anna"); err != nil {
+	if err := setPassword(t, adminClient(t, r.address, mechanisms("anna", password)[auth.Plain]), "anna"); err != nil {
 		t.Errorf("by password: %v", err)
 	}
 }
@@ -95,7 +95,7 @@ func TestTrustStoreIsNotReplacedByDefault(t *testing.T) {
 			cfg.deps.Controller, cfg.deps.ACLs, cfg.deps.Policy = obliging{}, obliging{}, new(policy.Live)
 			cfg.deps.Policy.Set(c.policy)
 		})
-		adm := adminClient(t, r.address, mechanisms("anna", password)[access.Plain])
+		adm := adminClient(t, r.address, mechanisms("anna", password)[auth.Plain])
 		for name, want := range map[string]error{"listener.name.ssl.ssl.truststore.location": kerr.ClusterAuthorizationFailed, "log.retention.ms": nil} {
 			got, err := adm.AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{{Name: name, Value: kadm.StringPtr("1")}})
 			for _, one := range got {

@@ -20,10 +20,10 @@ import (
 // A real client makes, lists and deletes users, who then log in or do not.
 func TestUsersThroughKafkasProtocol(t *testing.T) {
 	r := withLogin(t, nil)
-	if err := r.deps.Users.Alter(t.Context(), "anna", func(u access.User) (access.User, error) { return u.WithRole(access.Admin), nil }); err != nil {
+	if err := r.deps.Users.Alter(t.Context(), "anna", func(u auth.User) (auth.User, error) { return u.WithRole(auth.Admin), nil }); err != nil {
 		t.Fatal(err)
 	}
-	cl, err := kgo.NewClient(kgo.SeedBrokers(r.address), kgo.SASL(mechanisms("anna", password)[access.ScramSHA256]), kgo.RequestRetries(0))
+	cl, err := kgo.NewClient(kgo.SeedBrokers(r.address), kgo.SASL(mechanisms("anna", password)[auth.ScramSHA256]), kgo.RequestRetries(0))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -46,7 +46,7 @@ func TestUsersThroughKafkasProtocol(t *testing.T) {
 	alter("carl", nil, []kadm.UpsertSCRAM{up("carl", kadm.ScramSha256, 4096), up("carl", kadm.ScramSha512, 4096)}, kerr.DuplicateResource)
 	alter("carl", []kadm.DeleteSCRAM{{User: "carl", Mechanism: kadm.ScramSha256}}, nil, kerr.ResourceNotFound)
 	for name, m := range mechanisms("bert", "java secret") {
-		if err := askAs(t, r.address, m); err != nil {
+		if err := requestAs(t, r.address, m); err != nil {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
@@ -72,8 +72,8 @@ func TestUsersThroughKafkasProtocol(t *testing.T) {
 	}
 
 	alter("bert", []kadm.DeleteSCRAM{{User: "bert", Mechanism: kadm.ScramSha256}}, nil, nil)
-	for name, ok := range map[string]bool{access.ScramSHA256: false, access.ScramSHA512: true, access.Plain: true} {
-		if err := askAs(t, r.address, mechanisms("bert", "java secret")[name]); (err == nil) != ok {
+	for name, ok := range map[string]bool{auth.ScramSHA256: false, auth.ScramSHA512: true, auth.Plain: true} {
+		if err := requestAs(t, r.address, mechanisms("bert", "java secret")[name]); (err == nil) != ok {
 			t.Errorf("%s without its credential: %v", name, err)
 		}
 	}
@@ -86,16 +86,16 @@ func TestUsersThroughKafkasProtocol(t *testing.T) {
 // Whoever gives an admin another password can become that admin. So only admins do, whatever ACLs
 // allow, and where there are none. A token of somebody else is another way to the same.
 func TestOnlyAdminsPassForOthers(t *testing.T) {
-	users := access.New(new(access.Memory))
-	users.Tokens = access.NewDelegations(new(access.Memory), access.DelegationRules{Key: "k", Last: time.Hour, Each: time.Hour})
-	for name, role := range map[string]access.Role{"anna": access.NoRole, "bert": access.NoRole, "eve": access.Viewer, "root": access.Admin} {
+	users := auth.New(new(auth.Memory))
+	users.Tokens = auth.NewDelegations(new(auth.Memory), auth.DelegationRules{Key: "k", Last: time.Hour, Each: time.Hour})
+	for name, role := range map[string]auth.Role{"anna": auth.NoRole, "bert": auth.NoRole, "eve": auth.Viewer, "root": auth.Admin} {
 		if err := users.Create(t.Context(), name, password, role, false); err != nil {
 			t.Fatal(err)
 		}
 	}
 	open := newRig(t, func(c *rigConfig) {
 		c.deps.Users = users
-		c.config.Listeners = []ListenerConfig{{Name: "SASL_PLAINTEXT", Address: "127.0.0.1:0", Login: access.Mechanisms}}
+		c.config.Listeners = []ListenerConfig{{Name: "SASL_PLAINTEXT", Address: "127.0.0.1:0", Login: auth.Mechanisms}}
 	})
 	judged := newACLRig(t)
 	judged.only([]string{"alter cluster"}, "")
@@ -114,7 +114,7 @@ func TestOnlyAdminsPassForOthers(t *testing.T) {
 		"a viewer, by an admin":                   {open, "root", "eve", nil},
 		"an admin, by an admin who is judged":     {judged.rig, "root", "root", nil},
 	} {
-		cl, err := kgo.NewClient(kgo.SeedBrokers(c.r.address), kgo.SASL(mechanisms(c.who, password)[access.Plain]), kgo.RequestRetries(0))
+		cl, err := kgo.NewClient(kgo.SeedBrokers(c.r.address), kgo.SASL(mechanisms(c.who, password)[auth.Plain]), kgo.RequestRetries(0))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -134,7 +134,7 @@ func TestOnlyAdminsPassForOthers(t *testing.T) {
 	}
 
 	// An admin's token may be told to programs and to whoever may describe tokens.
-	token, err := users.Tokens.Create(t.Context(), access.Delegation{}.Of(users.Called("root")), 0, time.Now())
+	token, err := users.Tokens.Create(t.Context(), auth.Delegation{}.Of(users.Called("root")), 0, time.Now())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -175,7 +175,7 @@ func (s *Server) measure() {
 // node's cluster metadata is up to date.
 func (s *Server) Start() error {
 	for _, l := range s.listeners {
-		if err := l.door.Open(); err != nil {
+		if err := l.acceptor.Open(); err != nil {
 			s.closeListeners()
 			return fmt.Errorf("kafka listener %s on %s: %w", l.config.Name, l.config.Address, err)
 		}
@@ -189,7 +189,7 @@ func (s *Server) Start() error {
 		go s.principals.invalidateClients(s, s.deps.Users.Watch())
 	}
 	for _, l := range s.listeners {
-		l.door.Start()
+		l.acceptor.Start()
 	}
 	return nil
 }
@@ -232,10 +232,10 @@ func (s *Server) Stop(ctx context.Context) {
 // for it.
 var peerListener = &listener{config: ListenerConfig{Name: "BOX"}}
 
-// ServeBox serves a connection from another node, which the caller has authenticated as the given
-// broker. Its Fetch requests are follower fetches. ServeBox returns when the connection closes, at
+// ServeNode serves a connection from another node, which the caller has authenticated as the given
+// broker. Its Fetch requests are follower fetches. ServeNode returns when the connection closes, at
 // the latest when the server stops.
-func (s *Server) ServeBox(nc net.Conn, broker int32) {
+func (s *Server) ServeNode(nc net.Conn, broker int32) {
 	c := newConn(s, peerListener, nc)
 	c.broker, c.input.from = broker, sockio.Direct(nc)
 	s.serve(c)

@@ -33,7 +33,7 @@ type moments struct {
 // its per-partition appends. The request has finished a stage when its slowest append has.
 func (m *moments) of(appends []*produceAppend) {
 	for _, a := range appends {
-		m.taken, m.kept, m.ready = max(m.taken, a.Taken), max(m.kept, a.Kept), max(m.ready, a.Answered)
+		m.taken, m.kept, m.ready = max(m.taken, a.Taken), max(m.kept, a.Kept), max(m.ready, a.Responded)
 	}
 }
 

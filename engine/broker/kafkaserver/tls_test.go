@@ -38,7 +38,7 @@ func withTLS(t *testing.T, options ...rigOption) (r *rig, a *authority.Authority
 	login.Clients = tls.NoClientCert
 	r = withLogin(t, func(c *Config) {
 		c.Listeners = []ListenerConfig{
-			{Name: "SSL", Address: "127.0.0.1:0", TLS: &policy}, {Name: "SASL_SSL", Address: "127.0.0.1:0", Login: access.Stored, TLS: &login},
+			{Name: "SSL", Address: "127.0.0.1:0", TLS: &policy}, {Name: "SASL_SSL", Address: "127.0.0.1:0", Login: auth.Stored, TLS: &login},
 		}
 	}, options...)
 	policy.Users = r.deps.Users
@@ -170,7 +170,7 @@ type judgedThen struct {
 	then func()
 }
 
-func (j judgedThen) Client(s tls.ConnectionState) (*access.Client, error) {
+func (j judgedThen) Client(s tls.ConnectionState) (*auth.Client, error) {
 	who, err := j.TLS.Client(s)
 	j.then()
 	return who, err

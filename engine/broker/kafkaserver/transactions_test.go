@@ -20,13 +20,13 @@ type ledger struct {
 
 	mu      sync.Mutex // protects what follows
 	rules   *txn.Transactions
-	waiting map[txn.Ticket]func(txn.Answer)
+	waiting map[txn.Ticket]func(txn.Response)
 	last    txn.Ticket
 }
 
 func newLedger(r *rig) *ledger {
 	settings := txn.Settings{TimeoutMax: 15 * time.Minute, Expiration: time.Hour, Version: txn.BumpsEpoch, IDsMax: 100, PartitionsMax: 100}
-	return &ledger{r: r, waiting: map[txn.Ticket]func(txn.Answer){}, rules: txn.New(settings, func() (int64, bool) { return r.ids.Add(1) + 4000, true })}
+	return &ledger{r: r, waiting: map[txn.Ticket]func(txn.Response){}, rules: txn.New(settings, func() (int64, bool) { return r.ids.Add(1) + 4000, true })}
 }
 
 func (l *ledger) now() txn.Time {
@@ -34,7 +34,7 @@ func (l *ledger) now() txn.Time {
 	return txn.Time{Mono: now.Mono, Wall: now.UnixMilli()}
 }
 
-func (l *ledger) Ask(_ context.Context, q txn.Request, done func(txn.Answer)) {
+func (l *ledger) Submit(_ context.Context, q txn.Request, done func(txn.Response)) {
 	l.mu.Lock()
 	l.last++
 	l.waiting[l.last] = done
@@ -44,7 +44,9 @@ func (l *ledger) Ask(_ context.Context, q txn.Request, done func(txn.Answer)) {
 	l.settle()
 }
 
-func (l *ledger) Join(ctx context.Context, q *txn.Add, done func(txn.Answer)) { l.Ask(ctx, q, done) }
+func (l *ledger) Join(ctx context.Context, q *txn.Add, done func(txn.Response)) {
+	l.Submit(ctx, q, done)
+}
 
 func (l *ledger) settle() {
 	l.mu.Lock()
@@ -55,15 +57,15 @@ func (l *ledger) settle() {
 		}
 		l.rules.Committed(l.now(), number)
 	}
-	var answers []func()
+	var responses []func()
 	for _, r := range l.rules.TakeReplies() {
 		done := l.waiting[r.To]
 		delete(l.waiting, r.To)
-		answers = append(answers, func() { done(r.Answer) })
+		responses = append(responses, func() { done(r.Response) })
 	}
 	markers := l.rules.TakeMarkers()
 	l.mu.Unlock()
-	for _, f := range answers {
+	for _, f := range responses {
 		f()
 	}
 	for _, m := range markers {
@@ -122,7 +124,7 @@ func (r *rig) transactional(version int16, id string) *producer {
 	p := &producer{c: r.dial(), version: version}
 	req := kmsg.NewPtrInitProducerIDRequest()
 	req.TransactionalID, req.TransactionTimeoutMillis = &id, 60_000
-	resp := ask(p.c, 5, req, kmsg.NewPtrInitProducerIDResponse())
+	resp := query(p.c, 5, req, kmsg.NewPtrInitProducerIDResponse())
 	if resp.ErrorCode != 0 {
 		r.t.Fatalf("%+v", resp)
 	}
@@ -148,13 +150,13 @@ func (p *producer) add(topicName, id string) int16 {
 	req := kmsg.NewPtrAddPartitionsToTxnRequest()
 	req.TransactionalID, req.ProducerID, req.ProducerEpoch = id, p.id, p.epoch
 	req.Topics = []kmsg.AddPartitionsToTxnRequestTopic{{Topic: topicName, Partitions: []int32{0}}}
-	return ask(p.c, 3, req, kmsg.NewPtrAddPartitionsToTxnResponse()).Topics[0].Partitions[0].ErrorCode
+	return query(p.c, 3, req, kmsg.NewPtrAddPartitionsToTxnResponse()).Topics[0].Partitions[0].ErrorCode
 }
 
 func (p *producer) end(version int16, id string, commit bool) int16 {
 	req := kmsg.NewPtrEndTxnRequest()
 	req.TransactionalID, req.ProducerID, req.ProducerEpoch, req.Commit = id, p.id, p.epoch, commit
-	resp := ask(p.c, version, req, kmsg.NewPtrEndTxnResponse())
+	resp := query(p.c, version, req, kmsg.NewPtrEndTxnResponse())
 	if version >= 5 && resp.ErrorCode == 0 {
 		p.id, p.epoch, p.next = resp.ProducerID, resp.ProducerEpoch, 0
 	}
@@ -218,7 +220,7 @@ func TestToolsForTransactions(t *testing.T) {
 	list := func(edit func(*kmsg.ListTransactionsRequest)) (ids string, resp *kmsg.ListTransactionsResponse) {
 		req := kmsg.NewPtrListTransactionsRequest()
 		edit(req)
-		resp = ask(p.c, 2, req, kmsg.NewPtrListTransactionsResponse())
+		resp = query(p.c, 2, req, kmsg.NewPtrListTransactionsResponse())
 		for _, s := range resp.TransactionStates {
 			ids += s.TransactionalID + " " + s.TransactionState + ";"
 		}
@@ -243,7 +245,7 @@ func TestToolsForTransactions(t *testing.T) {
 	}
 	describe := kmsg.NewPtrDescribeTransactionsRequest()
 	describe.TransactionalIDs = []string{"a-1", "nobody"}
-	states := ask(p.c, 0, describe, kmsg.NewPtrDescribeTransactionsResponse()).TransactionStates
+	states := query(p.c, 0, describe, kmsg.NewPtrDescribeTransactionsResponse()).TransactionStates
 	if a := states[0]; a.State != "Ongoing" || a.ProducerID != p.id || a.TimeoutMillis != 60_000 || len(a.Topics) != 1 || a.Topics[0].Partitions[0] != 0 ||
 		states[1].ErrorCode != kerr.TransactionalIDNotFound.Code || states[1].TransactionalID != "nobody" {
 		t.Errorf("%+v", states)
@@ -257,7 +259,7 @@ func TestToolsForTransactions(t *testing.T) {
 	abort.Markers = []kmsg.WriteTxnMarkersRequestMarker{{ProducerID: p.id, ProducerEpoch: p.epoch, Topics: []kmsg.WriteTxnMarkersRequestMarkerTopic{
 		{Topic: "t", Partitions: []int32{0, 7}}, {Topic: "nowhere", Partitions: []int32{0}},
 	}}}
-	m := ask(p.c, 2, abort, kmsg.NewPtrWriteTxnMarkersResponse()).Markers[0]
+	m := query(p.c, 2, abort, kmsg.NewPtrWriteTxnMarkersResponse()).Markers[0]
 	if got := m.Topics; m.ProducerID != p.id || got[0].Partitions[0].ErrorCode != 0 || got[0].Partitions[1].ErrorCode != 3 || got[1].Partitions[0].ErrorCode != 3 {
 		t.Errorf("%+v", m)
 	}

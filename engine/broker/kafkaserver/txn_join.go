@@ -43,25 +43,25 @@ func (s *Server) join(ctx context.Context, q *txn.Add, all []*txnJoin, done func
 }
 
 func (s *Server) joinAtCoordinator(ctx context.Context, q *txn.Add, all []*txnJoin, done func()) {
-	asked := map[txn.Partition]*txnJoin{}
+	requested := map[txn.Partition]*txnJoin{}
 	for _, j := range all {
 		if j.err == nil && j.verified != 0 {
-			asked[j.partition] = j
+			requested[j.partition] = j
 			q.Partitions = append(q.Partitions, j.partition)
 		}
 	}
-	if len(asked) == 0 {
+	if len(requested) == 0 {
 		done()
 		return
 	}
-	s.deps.Transactions.Join(ctx, q, func(a txn.Answer) {
-		for _, j := range asked {
+	s.deps.Transactions.Join(ctx, q, func(a txn.Response) {
+		for _, j := range requested {
 			if a.Err != nil {
 				j.err = a.Err
 			}
 		}
 		for _, p := range a.Missing {
-			if j := asked[p]; j != nil {
+			if j := requested[p]; j != nil {
 				j.err = kerr.TransactionAbortable
 			}
 		}

@@ -58,7 +58,7 @@ func (s *Server) abort(reason error, match func(*conn) bool) {
 		}
 		c.cancel()  // ends its wait for memory
 		go func() { // closing a socket waits for a sendfile in progress
-			door.Abort(c.net)
+			listen.Abort(c.net)
 			c.shut(reason)
 		}()
 	}
@@ -102,13 +102,13 @@ type withdrawableGroups struct {
 	server *Server
 }
 
-// Ask implements Groups.
-func (g withdrawableGroups) Ask(ctx context.Context, q group.Request, done func(group.Answer)) {
+// Submit implements Groups.
+func (g withdrawableGroups) Submit(ctx context.Context, q group.Request, done func(group.Response)) {
 	if g.server.resigned() {
 		done(group.Refuse(q, kerr.NotCoordinator))
 		return
 	}
-	g.Groups.Ask(ctx, q, done)
+	g.Groups.Submit(ctx, q, done)
 }
 
 // List implements Groups.
@@ -126,13 +126,13 @@ type withdrawableTransactions struct {
 	server *Server
 }
 
-// Ask implements Transactions.
-func (t withdrawableTransactions) Ask(ctx context.Context, q txn.Request, done func(txn.Answer)) {
+// Submit implements Transactions.
+func (t withdrawableTransactions) Submit(ctx context.Context, q txn.Request, done func(txn.Response)) {
 	if t.server.resigned() {
 		done(txn.Refuse(kerr.NotCoordinator))
 		return
 	}
-	t.Transactions.Ask(ctx, q, done)
+	t.Transactions.Submit(ctx, q, done)
 }
 
 // List implements Transactions.

@@ -27,8 +27,8 @@ func TestAWithdrawnServerServesOnlyItsSoleReplicas(t *testing.T) {
 		t.Error("a partition with another in-sync replica is served")
 	}
 	var groupErr, txnErr *kerr.Error
-	r.Server.deps.Groups.Ask(t.Context(), &group.Delete{}, func(a group.Answer) { groupErr = a.Failure() })
-	r.Server.deps.Transactions.Ask(t.Context(), &txn.Describe{}, func(a txn.Answer) { txnErr = a.Err })
+	r.Server.deps.Groups.Submit(t.Context(), &group.Delete{}, func(a group.Response) { groupErr = a.Failure() })
+	r.Server.deps.Transactions.Submit(t.Context(), &txn.Describe{}, func(a txn.Response) { txnErr = a.Err })
 	if groupCode(groupErr) != kerr.NotCoordinator.Code || groupCode(txnErr) != kerr.NotCoordinator.Code {
 		t.Errorf("the coordinators respond with %v and %v", groupErr, txnErr)
 	}

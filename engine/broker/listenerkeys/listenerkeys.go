@@ -41,7 +41,7 @@ type opened struct {
 
 // Open reads the stores that the broker's settings name for a listener.
 func Open(l settings.Listener, all map[string]string) (*Stores, error) {
-	asked, err := l.TLSOf(all)
+	configured, err := l.TLSOf(all)
 	if err != nil {
 		return nil, err
 	}
@@ -50,8 +50,8 @@ func Open(l settings.Listener, all map[string]string) (*Stores, error) {
 		return nil, err
 	}
 	s := &Stores{
-		listener: l, warnings: asked.Warnings,
-		server: &tls.Config{MinVersion: max(asked.Versions[0], tls.VersionTLS12), MaxVersion: asked.Versions[1], CipherSuites: asked.Suites},
+		listener: l, warnings: configured.Warnings,
+		server: &tls.Config{MinVersion: max(configured.Versions[0], tls.VersionTLS12), MaxVersion: configured.Versions[1], CipherSuites: configured.Suites},
 	}
 	if !o.key.Named() && l.For(all)["ssl.keystore.certificate.chain"] != "" {
 		s.warnings = append(s.warnings, "ssl.keystore.certificate.chain is ignored, and the node presents a certificate from the cluster's CA: also set ssl.keystore.key")

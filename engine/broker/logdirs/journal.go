@@ -10,8 +10,8 @@ import (
 )
 
 // LifeTarget returns the target life of the devices that hold the log directories.
-func LifeTarget(s *settings.Broker) strain.Target {
-	return strain.Target{
+func LifeTarget(s *settings.Broker) pressure.Target {
+	return pressure.Target{
 		Years: int(s.Int("cairn.flash.life.years")), IntervalMax: s.Milliseconds("cairn.commit.interval.max.ms"),
 		Overridden: s.IsSet("cairn.commit.interval.ms"),
 	}

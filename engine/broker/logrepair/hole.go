@@ -176,14 +176,14 @@ func baseOffset(stated, offsets int64, in span) (int64, bool) {
 	case fits(stated):
 		return stated, true
 	}
-	var places []int64
+	var positions []int64
 	for bit := range 64 {
 		if base := stated ^ 1<<bit; fits(base) {
-			places = append(places, base)
+			positions = append(positions, base)
 		}
 	}
-	if len(places) != 1 {
+	if len(positions) != 1 {
 		return 0, false
 	}
-	return places[0], true
+	return positions[0], true
 }

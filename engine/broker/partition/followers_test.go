@@ -17,9 +17,9 @@ func TestAQuietTimeMakesNobodyLate(t *testing.T) {
 	if err := s.Lead(0, m, 0); err != nil {
 		t.Fatal(err)
 	}
-	vouch := func(m Member, offset int64, now time.Duration) {
+	reportDurable := func(m Member, offset int64, now time.Duration) {
 		t.Helper()
-		if _, err := s.Vouch(m, 0, offset, now); err != nil {
+		if _, err := s.SetDurableOffset(m, 0, offset, now); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -30,16 +30,16 @@ func TestAQuietTimeMakesNobodyLate(t *testing.T) {
 		}
 	}
 	s.Appended(10, time.Second)
-	vouch(a, 10, 2*time.Second)
-	vouch(b, 10, 2*time.Second)
+	reportDurable(a, 10, 2*time.Second)
+	reportDurable(b, 10, 2*time.Second)
 	inSync(time.Hour, "when nothing comes")
 	s.Appended(20, time.Hour)
 	inSync(time.Hour, "when the first records come after an hour")
 	s.Appended(30, time.Hour+time.Second)
-	vouch(a, 20, time.Hour+2*time.Second)
+	reportDurable(a, 20, time.Hour+2*time.Second)
 	inSync(time.Hour+2*time.Second, "when the first has some of them")
 	inSync(time.Hour+lagMax, "as long as they may lack them")
-	vouch(a, 30, time.Hour+lagMax)
+	reportDurable(a, 30, time.Hour+lagMax)
 	isr, ok := s.ProposeInSync(time.Hour+lagMax+time.Millisecond, lagMax)
 	if !ok || len(isr) != 1 || isr[0] != a {
 		t.Fatalf("%v are to stay in sync (%v), though the other one has said nothing for longer than it may", isr, ok)
@@ -65,11 +65,11 @@ func TestALeaderWaitsForWhoIsInSync(t *testing.T) {
 		t.Fatal(err)
 	}
 	waits(true, "before the first word")
-	if _, err := s.Vouch(a, 1, 9, 0); err != nil {
+	if _, err := s.SetDurableOffset(a, 1, 9, 0); err != nil {
 		t.Fatal(err)
 	}
 	waits(true, "as long as one record is missing")
-	if _, err := s.Vouch(a, 1, 10, 0); err != nil {
+	if _, err := s.SetDurableOffset(a, 1, 10, 0); err != nil {
 		t.Fatal(err)
 	}
 	waits(false, "for who is not in sync")

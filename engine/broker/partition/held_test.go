@@ -22,7 +22,7 @@ func leadWithout3(t *testing.T, m Membership) (*State, Membership) {
 func storeEverywhere(s *State, m Membership) {
 	s.FlushedTo(s.End())
 	for _, follower := range m.Replicas {
-		_, _ = s.Vouch(follower, 1, s.End(), 1)
+		_, _ = s.SetDurableOffset(follower, 1, s.End(), 1)
 	}
 }
 

@@ -159,7 +159,7 @@ func TestACutBelowTheStart(t *testing.T) {
 		s.Copied(3, 2)
 		s.FlushedTo(3)
 		s.Fetched(3)
-		if offset, ok := s.Vouches(); s.Start() != 0 || s.HighWatermark() != 3 || offset != 3 || !ok {
+		if offset, ok := s.DurableOffset(); s.Start() != 0 || s.HighWatermark() != 3 || offset != 3 || !ok {
 			t.Fatalf("start %d, high watermark %d, vouches for %d %v", s.Start(), s.HighWatermark(), offset, ok)
 		}
 	}

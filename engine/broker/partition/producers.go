@@ -333,8 +333,8 @@ func (s *Producers) AppendedAt(h *batch.Header, now time.Duration) {
 	}
 }
 
-// Heard resets the idle time of a known producer, for example when it retries a batch.
-func (s *Producers) Heard(id int64, now time.Duration) {
+// Touch resets the idle time of a known producer, for example when it retries a batch.
+func (s *Producers) Touch(id int64, now time.Duration) {
 	if known := s.Get(id); known != nil {
 		p, _ := s.take(id, known.Epoch, now)
 		s.put(p)

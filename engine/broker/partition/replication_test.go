@@ -16,7 +16,7 @@ var (
 
 // The model: three replicas with States as they are, logs as slices, a controller with the rules of
 // ISR and ELR, a network that delays, reorders across kinds and loses, power cuts that take what
-// was not flushed, and leases that end while a box lives. Whatever a leader has acknowledged must
+// was not flushed, and leases that end while a node lives. Whatever a leader has acknowledged must
 // be in the log of every later one.
 
 type record struct {
@@ -24,7 +24,7 @@ type record struct {
 	value int
 }
 
-type modelBox struct {
+type modelNode struct {
 	id          int32
 	up          bool
 	brokerEpoch int64
@@ -35,16 +35,16 @@ type modelBox struct {
 	seen        modelCatalog
 }
 
-func (b *modelBox) logEpoch() int32 {
+func (b *modelNode) logEpoch() int32 {
 	if len(b.log) == 0 {
 		return -1
 	}
 	return b.log[len(b.log)-1].epoch
 }
 
-// leaderEndOf is the answer of a leader's epoch cache, which has its own epoch from the moment at
+// leaderEndOf is the response of a leader's epoch cache, which has its own epoch from the moment at
 // which it leads.
-func (b *modelBox) leaderEndOf(epoch int32) EpochEnd {
+func (b *modelNode) leaderEndOf(epoch int32) EpochEnd {
 	_, own := b.state.Leader()
 	if last := b.logEpoch(); last < epoch && last >= 0 && epoch < own {
 		return EpochEnd{last, int64(len(b.log))}
@@ -109,7 +109,7 @@ type modelMessage struct {
 type model struct {
 	t       *testing.T
 	r       *rand.Rand
-	boxes   []*modelBox
+	nodes   []*modelNode
 	catalog modelCatalog
 	net     []modelMessage
 	acked   []int // value by offset
@@ -121,7 +121,7 @@ type model struct {
 	reached int // elections after something was acknowledged
 }
 
-func (m *model) say(format string, args ...any) {
+func (m *model) report(format string, args ...any) {
 	m.story = append(m.story, fmt.Sprintf(format, args...))
 }
 
@@ -138,34 +138,34 @@ func newModel(t *testing.T, seed uint64) *model {
 	m := &model{t: t, r: rand.New(rand.NewPCG(seed, 1)), min: 1 + int(seed%2)}
 	m.catalog = modelCatalog{leader: 1, leaderEpoch: 0, isr: []int32{1, 2, 3}, registered: map[int32]int64{}}
 	for id := int32(1); id <= 3; id++ {
-		b := &modelBox{id: id}
-		m.boxes = append(m.boxes, b)
+		b := &modelNode{id: id}
+		m.nodes = append(m.nodes, b)
 		m.start(b)
 	}
-	m.catalog.leaderBrokerEpoch = m.boxes[0].brokerEpoch
+	m.catalog.leaderBrokerEpoch = m.nodes[0].brokerEpoch
 	return m
 }
 
-func (m *model) box(id int32) *modelBox { return m.boxes[id-1] }
+func (m *model) node(id int32) *modelNode { return m.nodes[id-1] }
 
 // start opens the log and registers.
-func (m *model) start(b *modelBox) {
+func (m *model) start(b *modelNode) {
 	b.up = true
 	b.state = State{}
 	b.state.Open(0, int64(len(b.log)), b.logEpoch(), b.checkpoint)
 	m.register(b)
 }
 
-func (m *model) register(b *modelBox) {
+func (m *model) register(b *modelNode) {
 	m.epochs++
 	b.brokerEpoch = m.epochs
 	b.seen = modelCatalog{registered: map[int32]int64{}}
 	m.catalog.registered[b.id] = m.epochs
 }
 
-func (m *model) crash(b *modelBox) {
+func (m *model) crash(b *modelNode) {
 	kept := b.durable + m.r.IntN(len(b.log)-b.durable+1)
-	m.say("node %d crashes: %d of %d records kept, %d were flushed", b.id, kept, len(b.log), b.durable)
+	m.report("node %d crashes: %d of %d records kept, %d were flushed", b.id, kept, len(b.log), b.durable)
 	b.log, b.up = slices.Clone(b.log[:kept]), false
 	b.checkpoint = min(b.state.HighWatermark(), int64(b.durable)) - int64(m.r.IntN(3))
 	b.checkpoint = max(b.checkpoint, 0)
@@ -175,7 +175,7 @@ func (m *model) crash(b *modelBox) {
 func (m *model) fence(id int32) {
 	c := &m.catalog
 	delete(c.registered, id)
-	m.say("broker %d is fenced", id)
+	m.report("broker %d is fenced", id)
 	if slices.Contains(c.isr, id) && len(c.isr) > 1 {
 		c.isr = slices.DeleteFunc(slices.Clone(c.isr), func(x int32) bool { return x == id })
 		if len(c.isr) < m.min && !slices.Contains(c.elr, id) {
@@ -194,7 +194,7 @@ func (m *model) elect() {
 	var candidates []int32
 	for _, list := range [][]int32{c.isr, c.elr} {
 		for _, id := range list {
-			if c.registered[id] != 0 && m.box(id).up {
+			if c.registered[id] != 0 && m.node(id).up {
 				candidates = append(candidates, id)
 			}
 		}
@@ -211,17 +211,17 @@ func (m *model) elect() {
 		c.elr = slices.DeleteFunc(c.elr, func(x int32) bool { return x == id })
 	}
 	c.leader, c.leaderBrokerEpoch = id, c.registered[id]
-	c.leaderEpoch = max(c.leaderEpoch, m.box(id).logEpoch()) + 1
+	c.leaderEpoch = max(c.leaderEpoch, m.node(id).logEpoch()) + 1
 	c.partitionEpoch++
-	m.say("broker %d is elected in epoch %d, isr %v, elr %v", id, c.leaderEpoch, c.isr, c.elr)
-	m.check(m.box(id), "is elected")
+	m.report("broker %d is elected in epoch %d, isr %v, elr %v", id, c.leaderEpoch, c.isr, c.elr)
+	m.check(m.node(id), "is elected")
 	if len(m.acked) > 0 {
 		m.reached++
 	}
 }
 
 // check finds everything that was acknowledged in a log.
-func (m *model) check(b *modelBox, what string) {
+func (m *model) check(b *modelNode, what string) {
 	if len(b.log) < len(m.acked) {
 		m.fail("node %d %s with %d records, %d were acknowledged", b.id, what, len(b.log), len(m.acked))
 	}
@@ -232,8 +232,8 @@ func (m *model) check(b *modelBox, what string) {
 	}
 }
 
-// apply lets a box see the present catalog.
-func (m *model) apply(b *modelBox) {
+// apply lets a node see the present catalog.
+func (m *model) apply(b *modelNode) {
 	c := m.catalog.clone()
 	b.seen = c
 	if c.registered[b.id] != b.brokerEpoch {
@@ -255,8 +255,8 @@ func (m *model) apply(b *modelBox) {
 	m.moved(b)
 }
 
-// moved looks at what a box has acknowledged.
-func (m *model) moved(b *modelBox) {
+// moved looks at what a node has acknowledged.
+func (m *model) moved(b *modelNode) {
 	if err := b.state.CheckInvariants(); err != nil {
 		m.fail("node %d: %v", b.id, err)
 	}
@@ -288,7 +288,7 @@ func (m *model) send(msg modelMessage) {
 // step does one thing at random.
 func (m *model) step() {
 	m.now += 10 * time.Millisecond
-	b := m.boxes[m.r.IntN(3)]
+	b := m.nodes[m.r.IntN(3)]
 	leader, epoch := b.state.Leader()
 	switch n := m.r.IntN(100); {
 	case n < 30:
@@ -313,12 +313,12 @@ func (m *model) step() {
 	case n < 82:
 		m.fetch(b)
 	case n < 90:
-		if offset, ok := b.state.Vouches(); b.up && ok && b.seen.leader != 0 {
+		if offset, ok := b.state.DurableOffset(); b.up && ok && b.seen.leader != 0 {
 			m.send(modelMessage{kind: "vouch", from: b.id, to: b.seen.leader, epoch: epoch, offset: offset, member: Member{b.id, b.brokerEpoch}})
 		}
 	case n < 93:
 		if isr, ok := b.state.ProposeInSync(m.now, 300*time.Millisecond); ok && b.up {
-			m.say("leader %d proposes %v beside itself", b.id, isr)
+			m.report("leader %d proposes %v beside itself", b.id, isr)
 			m.net = append(m.net, modelMessage{kind: "alter", from: b.id, epoch: epoch, members: isr, partition: b.seen.partitionEpoch, member: Member{b.id, b.brokerEpoch}})
 		}
 	case n < 94:
@@ -328,10 +328,10 @@ func (m *model) step() {
 	case n < 96:
 		if !b.up {
 			m.start(b)
-			m.say("node %d starts with %d records, broker epoch %d", b.id, len(b.log), b.brokerEpoch)
+			m.report("node %d starts with %d records, broker epoch %d", b.id, len(b.log), b.brokerEpoch)
 		} else if m.catalog.registered[b.id] == 0 {
 			m.register(b)
-			m.say("node %d registers again, broker epoch %d", b.id, b.brokerEpoch)
+			m.report("node %d registers again, broker epoch %d", b.id, b.brokerEpoch)
 		}
 	case n < 97:
 		if m.catalog.registered[b.id] != 0 && (!b.up || m.r.IntN(2) == 0) {
@@ -343,7 +343,7 @@ func (m *model) step() {
 }
 
 // fetch asks the leader for what comes next.
-func (m *model) fetch(b *modelBox) {
+func (m *model) fetch(b *modelNode) {
 	leader, epoch := b.state.Leader()
 	if !b.up || leader || b.seen.leader == 0 || b.seen.leader == b.id || b.seen.registered[b.id] != b.brokerEpoch {
 		return
@@ -366,17 +366,17 @@ func (m *model) deliver() {
 		m.alter(msg)
 		return
 	}
-	b := m.box(msg.to)
+	b := m.node(msg.to)
 	if !b.up {
 		return
 	}
 	switch msg.kind {
 	case "fetch":
-		m.answerFetch(b, msg)
+		m.respondFetch(b, msg)
 	case "fetched":
 		m.takeFetched(b, msg)
 	case "vouch":
-		if _, err := b.state.Vouch(msg.member, msg.epoch, msg.offset, m.now); err == nil {
+		if _, err := b.state.SetDurableOffset(msg.member, msg.epoch, msg.offset, m.now); err == nil {
 			m.moved(b)
 		}
 	case "refused":
@@ -387,34 +387,34 @@ func (m *model) deliver() {
 	}
 }
 
-func (m *model) answerFetch(b *modelBox, msg modelMessage) {
+func (m *model) respondFetch(b *modelNode, msg modelMessage) {
 	if b.state.CheckEpoch(msg.epoch) != nil {
 		return
 	}
-	answer := modelMessage{kind: "fetched", from: b.id, to: msg.from, epoch: msg.epoch, offset: msg.offset, lastEpoch: msg.lastEpoch, hw: b.state.HighWatermark()}
+	response := modelMessage{kind: "fetched", from: b.id, to: msg.from, epoch: msg.epoch, offset: msg.offset, lastEpoch: msg.lastEpoch, hw: b.state.HighWatermark()}
 	if msg.offset > 0 {
 		if end := b.leaderEndOf(msg.lastEpoch); end.Epoch < msg.lastEpoch || end.End < msg.offset {
-			answer.diverging = &end
-			m.send(answer)
+			response.diverging = &end
+			m.send(response)
 			return
 		}
 	}
 	upTo := min(int64(len(b.log)), msg.offset+1+int64(m.r.IntN(3)))
-	answer.records = slices.Clone(b.log[msg.offset:upTo])
-	m.send(answer)
+	response.records = slices.Clone(b.log[msg.offset:upTo])
+	m.send(response)
 }
 
-func (m *model) takeFetched(b *modelBox, msg modelMessage) {
+func (m *model) takeFetched(b *modelNode, msg modelMessage) {
 	leader, epoch := b.state.Leader()
 	if leader || epoch != msg.epoch || msg.offset != b.state.End() || msg.lastEpoch != b.logEpoch() {
-		return // an answer to an earlier question
+		return // a response to an earlier question
 	}
 	if msg.diverging != nil {
 		to, err := TruncationPoint(*msg.diverging, func(e int32) EpochEnd { return endOf(b.log, e) }, b.state.End())
 		if err != nil {
 			m.fail("follower %d: %v", b.id, err)
 		}
-		m.say("follower %d cuts its log %v to %d, answered %+v by %d with %v", b.id, b.log, to, *msg.diverging, msg.from, m.box(msg.from).log)
+		m.report("follower %d cuts its log %v to %d, answered %+v by %d with %v", b.id, b.log, to, *msg.diverging, msg.from, m.node(msg.from).log)
 		b.log = b.log[:to:to]
 		b.durable = min(b.durable, len(b.log))
 		b.state.Truncated(to, b.logEpoch())
@@ -455,13 +455,13 @@ func (m *model) alter(msg modelMessage) {
 		c.elr = nil
 	}
 	c.partitionEpoch++
-	m.say("isr %v, elr %v", c.isr, c.elr)
+	m.report("isr %v, elr %v", c.isr, c.elr)
 }
 
 // settle lets everything come up again, and expects three equal logs, all of them acknowledged.
 func (m *model) settle() {
 	for round := 0; ; round++ {
-		for _, b := range m.boxes {
+		for _, b := range m.nodes {
 			if !b.up {
 				m.start(b)
 			} else if m.catalog.registered[b.id] != b.brokerEpoch {
@@ -469,7 +469,7 @@ func (m *model) settle() {
 			}
 		}
 		m.elect()
-		for _, b := range m.boxes {
+		for _, b := range m.nodes {
 			m.now += 50 * time.Millisecond
 			m.apply(b)
 			m.fetch(b)
@@ -477,7 +477,7 @@ func (m *model) settle() {
 			b.state.FlushedTo(int64(b.durable))
 			m.moved(b)
 			_, epoch := b.state.Leader()
-			if offset, ok := b.state.Vouches(); ok && b.seen.leader != 0 {
+			if offset, ok := b.state.DurableOffset(); ok && b.seen.leader != 0 {
 				m.send(modelMessage{kind: "vouch", from: b.id, to: b.seen.leader, epoch: epoch, offset: offset, member: Member{b.id, b.brokerEpoch}})
 			}
 			if isr, ok := b.state.ProposeInSync(m.now, time.Second); ok {
@@ -488,15 +488,15 @@ func (m *model) settle() {
 			m.deliver()
 		}
 		done := len(m.catalog.isr) == 3
-		for _, b := range m.boxes {
-			done = done && slices.Equal(b.log, m.boxes[0].log) && b.state.HighWatermark() == int64(len(b.log))
+		for _, b := range m.nodes {
+			done = done && slices.Equal(b.log, m.nodes[0].log) && b.state.HighWatermark() == int64(len(b.log))
 		}
 		if done {
 			return
 		}
 		if round > 1000 {
-			for _, b := range m.boxes {
-				m.say("node %d: %d records, state %+v", b.id, len(b.log), b.state)
+			for _, b := range m.nodes {
+				m.report("node %d: %d records, state %+v", b.id, len(b.log), b.state)
 			}
 			m.fail("the replicas do not agree: catalog %+v", m.catalog)
 		}

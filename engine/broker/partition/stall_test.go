@@ -16,7 +16,7 @@ func TestFollowersThatReplicateNothingStayOutOfTheISR(t *testing.T) {
 	}
 	report := func(m Member, offset int64, now time.Duration) {
 		t.Helper()
-		if _, err := s.Vouch(m, 0, offset, now); err != nil {
+		if _, err := s.SetDurableOffset(m, 0, offset, now); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -43,7 +43,7 @@ func TestOnlyAValidReportAdvancesTheHighWatermark(t *testing.T) {
 	} {
 		s := State{leader: true, epoch: 1, flushed: 10, end: 10}
 		s.followers = followers{inSync: 2, min: 2, list: []follower{{Member: c.known, inSync: true}, {Member: Member{3, 7}}}}
-		if moved, _ := s.Vouch(c.reporter, c.epoch, c.offset, 1); s.HighWatermark() != c.want || moved != (c.want > 0) {
+		if moved, _ := s.SetDurableOffset(c.reporter, c.epoch, c.offset, 1); s.HighWatermark() != c.want || moved != (c.want > 0) {
 			t.Errorf("%s: high watermark %d, moved %t", name, s.HighWatermark(), moved)
 		}
 	}
@@ -59,13 +59,13 @@ func TestSoleReplicaCommitsWithAnyMinimum(t *testing.T) {
 func TestTruncationForgetsWhatTheLeaderConfirmed(t *testing.T) {
 	s := State{flushed: 10, end: 10}
 	s.Fetched(20)
-	if offset, ok := s.Vouches(); offset != 10 || !ok || s.HighWatermark() != 10 {
+	if offset, ok := s.DurableOffset(); offset != 10 || !ok || s.HighWatermark() != 10 {
 		t.Fatalf("after a fetch: %+v", s)
 	}
 	s.Truncated(5, 0)
 	s.Copied(8, 1)
 	s.FlushedTo(8)
-	if _, ok := s.Vouches(); ok || s.HighWatermark() != 5 {
+	if _, ok := s.DurableOffset(); ok || s.HighWatermark() != 5 {
 		t.Errorf("after a truncation: %+v", s)
 	}
 }

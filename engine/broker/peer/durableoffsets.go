@@ -11,21 +11,21 @@ import (
 )
 
 // Followers tell leaders how far they have flushed in one-way messages. A message is a sequence of
-// reports (fetcher.Voucher) of 40 bytes each, big-endian: topic id (16), partition (4), leader
+// reports (fetcher.DurableOffset) of 40 bytes each, big-endian: topic id (16), partition (4), leader
 // epoch (4), offset (8), broker epoch (8). The sender's id is not included, because the inter-node
 // transport supplies it.
 const (
-	voucherBytes = 16 + 4 + 4 + 8 + 8
-	vouchersMax  = 8192
+	durableOffsetBytes = 16 + 4 + 4 + 8 + 8
+	durableOffsetsMax  = 8192
 )
 
-// Vouch tells a leader up to which offsets this follower has flushed its logs. It implements
+// ReportDurable tells a leader up to which offsets this follower has flushed its logs. It implements
 // fetcher.Leaders. Delivery is not guaranteed; the fetcher repeats its reports.
-func (p *Peers) Vouch(to int32, vouchers []fetcher.Voucher) {
-	for len(vouchers) > 0 {
-		n := min(len(vouchers), vouchersMax)
-		p.link.Send(uint64(to), appendVouchers(make([]byte, 0, n*voucherBytes), vouchers[:n]))
-		vouchers = vouchers[n:]
+func (p *Peers) ReportDurable(to int32, offsets []fetcher.DurableOffset) {
+	for len(offsets) > 0 {
+		n := min(len(offsets), durableOffsetsMax)
+		p.link.Send(uint64(to), appendDurableOffsets(make([]byte, 0, n*durableOffsetBytes), offsets[:n]))
+		offsets = offsets[n:]
 	}
 }
 
@@ -33,22 +33,22 @@ func (p *Peers) Vouch(to int32, vouchers []fetcher.Voucher) {
 // a report for the topic id 0, with nanoseconds as its offset. No topic has that id, so older releases
 // ignore it.
 func (p *Peers) SendPhase(to int32, elapsed time.Duration) {
-	p.Vouch(to, []fetcher.Voucher{{Partition: phasePartition, Offset: int64(elapsed)}})
+	p.ReportDurable(to, []fetcher.DurableOffset{{Partition: phasePartition, Offset: int64(elapsed)}})
 }
 
 const phasePartition = -1
 
 // receive dispatches one report.
-func (h *Handlers) receive(v fetcher.Voucher) {
+func (h *Handlers) receive(v fetcher.DurableOffset) {
 	if !v.Topic.IsZero() || v.Partition != phasePartition {
-		h.Vouch(v)
+		h.Durable(v)
 	} else if h.Phase != nil {
 		h.Phase(v.Member.Broker, time.Duration(v.Offset))
 	}
 }
 
-func appendVouchers(b []byte, vouchers []fetcher.Voucher) []byte {
-	for _, v := range vouchers {
+func appendDurableOffsets(b []byte, offsets []fetcher.DurableOffset) []byte {
+	for _, v := range offsets {
 		b = append(b, v.Topic[:]...)
 		b = binary.BigEndian.AppendUint32(b, uint32(v.Partition))
 		b = binary.BigEndian.AppendUint32(b, uint32(v.Epoch))
@@ -58,13 +58,13 @@ func appendVouchers(b []byte, vouchers []fetcher.Voucher) []byte {
 	return b
 }
 
-// eachVoucher decodes the durable offset reports in a message from a broker.
-func eachVoucher(from int32, b []byte, f func(fetcher.Voucher)) error {
-	if len(b)%voucherBytes != 0 {
+// eachDurableOffset decodes the durable offset reports in a message from a broker.
+func eachDurableOffset(from int32, b []byte, f func(fetcher.DurableOffset)) error {
+	if len(b)%durableOffsetBytes != 0 {
 		return fmt.Errorf("durable offset message has invalid size %d", len(b))
 	}
-	for ; len(b) > 0; b = b[voucherBytes:] {
-		f(fetcher.Voucher{
+	for ; len(b) > 0; b = b[durableOffsetBytes:] {
+		f(fetcher.DurableOffset{
 			Topic: seglog.ID(b[:16]), Partition: int32(binary.BigEndian.Uint32(b[16:])), Epoch: int32(binary.BigEndian.Uint32(b[20:])),
 			Offset: int64(binary.BigEndian.Uint64(b[24:])), Member: partition.Member{Broker: from, Epoch: int64(binary.BigEndian.Uint64(b[32:]))},
 		})
@@ -78,7 +78,7 @@ func (p *Peers) Message(from uint64, b []byte) {
 	if h == nil {
 		return // not serving yet; the message can be dropped, because the sender repeats its reports
 	}
-	if err := eachVoucher(int32(from), b, h.receive); err != nil {
+	if err := eachDurableOffset(int32(from), b, h.receive); err != nil {
 		p.log.Error("cannot decode a message from another broker", "broker", from, "error", err)
 	}
 }

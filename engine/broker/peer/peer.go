@@ -1,7 +1,7 @@
 // Package peer connects the brokers of a cluster. Over the link between the nodes it carries
 //
-//   - named requests with JSON bodies (called questions and answers in the exported names),
-//   - the durable offsets that followers report (fetcher.Voucher), and
+//   - named requests with JSON bodies,
+//   - the durable offsets that followers report (fetcher.DurableOffset), and
 //   - connections that speak the Kafka protocol.
 //
 // The package does not interpret requests: each part of the broker registers handlers for its own.
@@ -26,26 +26,26 @@ import (
 // Link is the transport between nodes: link.Link, restricted to the brokers' protocol.
 type Link interface {
 	Send(to uint64, message []byte)
-	Ask(to uint64, question []byte) ([]byte, error)
+	Request(to uint64, request []byte) ([]byte, error)
 	Open(to uint64) (net.Conn, error)
 }
 
 // Handlers process what other brokers send.
 type Handlers struct {
-	// Questions maps request names to their handlers. Use the function Answer to create a handler.
-	Questions map[string]Question
-	// Vouch receives a follower's report of the offset up to which it has flushed a partition. It
+	// Requests maps request names to their handlers. Use the function NewHandler to create a handler.
+	Requests map[string]Handler
+	// Durable receives a follower's report of the offset up to which it has flushed a partition. It
 	// must not block.
-	Vouch func(fetcher.Voucher)
+	Durable func(fetcher.DurableOffset)
 	// Phase receives what another broker has sent with SendPhase. It may be nil, and must not block.
 	Phase func(broker int32, elapsed time.Duration)
 	// Serve serves a connection in Kafka's protocol, and returns when the connection has ended.
 	Serve func(c net.Conn, broker int32)
 }
 
-// Question handles one kind of request. The request body and the response are JSON. The handler
+// Handler handles one kind of request. The request body and the response are JSON. The handler
 // calls the done callback once, from any goroutine.
-type Question func(from int32, body []byte, done func([]byte))
+type Handler func(from int32, body []byte, done func([]byte))
 
 // Peers sends requests to the other brokers, and serves their requests.
 type Peers struct {
@@ -110,11 +110,11 @@ func join(a, b any) ([]byte, error) {
 	return append(first, second[1:]...), nil
 }
 
-// Answer turns a function into a request handler. Q and R must be structs. f must call done once,
+// NewHandler turns a function into a request handler. Q and R must be structs. f must call done once,
 // from any goroutine. An error that is not a Kafka error becomes UNKNOWN_SERVER_ERROR.
-func Answer[Q, R any](f func(from int32, q Q, done func(R, error))) Question {
+func NewHandler[Q, R any](f func(from int32, q Q, done func(R, error))) Handler {
 	return func(from int32, body []byte, done func([]byte)) {
-		answer := func(r R, err error) {
+		respond := func(r R, err error) {
 			out, err := join(failure(err), r)
 			if err != nil {
 				out, _ = json.Marshal(failure(err)) // cannot fail: a number and a string
@@ -123,53 +123,53 @@ func Answer[Q, R any](f func(from int32, q Q, done func(R, error))) Question {
 		}
 		var q Q
 		if json.Unmarshal(body, &q) != nil {
-			answer(*new(R), &controller.Error{Kind: kerr.InvalidRequest})
+			respond(*new(R), &controller.Error{Kind: kerr.InvalidRequest})
 			return
 		}
-		f(from, q, answer)
+		f(from, q, respond)
 	}
 }
 
 // replyTime is how long a handler may take to respond. It is shorter than the sender's timeout.
 const replyTime = 4 * time.Second
 
-// Ask serves a request from another broker. It returns nil if the handler does not respond in time.
-func (p *Peers) Ask(from uint64, question []byte) []byte {
+// HandleRequest serves a request from another broker. It returns nil if the handler does not respond in time.
+func (p *Peers) HandleRequest(from uint64, request []byte) []byte {
 	var name requestHeader
 	h := p.serving.Load()
-	if h == nil || json.Unmarshal(question, &name) != nil {
+	if h == nil || json.Unmarshal(request, &name) != nil {
 		return nil
 	}
-	f := h.Questions[name.What]
+	f := h.Requests[name.What]
 	if f == nil {
 		b, _ := json.Marshal(responseError{kerr.UnsupportedVersion.Code, "this broker does not know the question " + name.What}) // cannot fail: a number and a string
 		return b
 	}
-	answers := make(chan []byte, 1)
-	f(int32(from), question, func(b []byte) { answers <- b })
+	responses := make(chan []byte, 1)
+	f(int32(from), request, func(b []byte) { responses <- b })
 	select {
-	case b := <-answers:
+	case b := <-responses:
 		return b
 	case <-time.After(replyTime):
 		return nil
 	}
 }
 
-// Ask sends a request to a broker. It calls done once, from any goroutine. Two errors have a
+// Request sends a request to a broker. It calls done once, from any goroutine. Two errors have a
 // special meaning:
 //
 //   - REQUEST_TIMED_OUT: no response arrived. The other broker may or may not have executed the
 //     request.
 //   - UNSUPPORTED_VERSION: the other broker runs an older release that does not support the
 //     request.
-func Ask[Q, R any](p *Peers, to int32, what string, q Q, done func(R, error)) {
+func Request[Q, R any](p *Peers, to int32, what string, q Q, done func(R, error)) {
 	p.running.Go(func() {
 		var r R
 		b, err := join(requestHeader{what}, q)
 		if err == nil {
 			// Send the request and wait for the response. This fails if, for example, the target
 			// broker is down but the cluster metadata still names it as the controller or leader.
-			if b, err = p.link.Ask(uint64(to), b); err != nil {
+			if b, err = p.link.Request(uint64(to), b); err != nil {
 				err = &controller.Error{Kind: kerr.RequestTimedOut, Message: err.Error()}
 			}
 		}

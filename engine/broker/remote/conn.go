@@ -67,21 +67,21 @@ func (l *fetchConn) read() {
 	defer close(l.over)
 	var failed error
 	for c := range l.sent {
-		var answers []fetcher.Answer
+		var responses []fetcher.Response
 		if failed == nil {
-			answers, failed = l.await(c.q)
+			responses, failed = l.await(c.q)
 		}
 		if failed != nil {
 			l.failed.Store(true)
 			_ = l.conn.Close()
 		}
 		l.inFlight.Add(-1)
-		c.done(answers, failed)
+		c.done(responses, failed)
 	}
 }
 
 // await reads the response to a request.
-func (l *fetchConn) await(q fetcher.Question) ([]fetcher.Answer, error) {
+func (l *fetchConn) await(q fetcher.Request) ([]fetcher.Response, error) {
 	_ = l.conn.SetReadDeadline(time.Now().Add(q.Wait + l.timeout()))
 	var length [4]byte
 	if _, err := io.ReadFull(l.reader, length[:]); err != nil {
@@ -95,20 +95,20 @@ func (l *fetchConn) await(q fetcher.Question) ([]fetcher.Answer, error) {
 	if err := frame.Fill(l.reader); err != nil {
 		return nil, err
 	}
-	answers, err := l.session.decode(q, frame.B)
+	responses, err := l.session.decode(q, frame.B)
 	if err == nil {
-		lend(answers, func() { frames.Put(frame) })
+		lend(responses, func() { frames.Put(frame) })
 	}
-	return answers, err
+	return responses, err
 }
 
 // frames holds the buffers of fetch responses. Without reuse, every replicated byte would become
 // garbage, and a busy follower's heap would outgrow the garbage collector's goal.
 var frames wire.FramePool
 
-// lend sets the Release function of the answers that have batches, which point into the response's
-// buffer. It arranges for free to be called once all of those answers are released.
-func lend(answers []fetcher.Answer, free func()) {
+// lend sets the Release function of the responses that have batches, which point into the response's
+// buffer. It arranges for free to be called once all of those responses are released.
+func lend(responses []fetcher.Response, free func()) {
 	borrowers := new(atomic.Int32)
 	release := func() {
 		if borrowers.Add(-1) == 0 {
@@ -116,10 +116,10 @@ func lend(answers []fetcher.Answer, free func()) {
 		}
 	}
 	borrowers.Add(1)
-	for i := range answers {
-		if len(answers[i].Batches) > 0 {
+	for i := range responses {
+		if len(responses[i].Batches) > 0 {
 			borrowers.Add(1)
-			answers[i].Release = release
+			responses[i].Release = release
 		}
 	}
 	release()

@@ -104,12 +104,12 @@ func (b *Brokers) process(broker int32) process {
 
 // call is a fetch request in flight.
 type call struct {
-	q    fetcher.Question
-	done func([]fetcher.Answer, error)
+	q    fetcher.Request
+	done func([]fetcher.Response, error)
 }
 
 // Fetch implements fetcher.Leaders.
-func (b *Brokers) Fetch(broker int32, q fetcher.Question, done func([]fetcher.Answer, error)) {
+func (b *Brokers) Fetch(broker int32, q fetcher.Request, done func([]fetcher.Response, error)) {
 	if err := b.put(to{broker, q.Behind}, call{q, done}); err != nil {
 		done(nil, err)
 	}

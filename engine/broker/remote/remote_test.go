@@ -21,18 +21,18 @@ type server struct {
 	t       *testing.T
 	listens net.Listener
 
-	mu     sync.Mutex
-	asked  []*kmsg.FetchRequest
-	conns  []net.Conn
-	answer func(n int, req *kmsg.FetchRequest) *kmsg.FetchResponse // nil: the connection ends
+	mu        sync.Mutex
+	requested []*kmsg.FetchRequest
+	conns     []net.Conn
+	respond   func(n int, req *kmsg.FetchRequest) *kmsg.FetchResponse // nil: the connection ends
 }
 
-func newServer(t *testing.T, answer func(n int, req *kmsg.FetchRequest) *kmsg.FetchResponse) *server {
+func newServer(t *testing.T, respond func(n int, req *kmsg.FetchRequest) *kmsg.FetchResponse) *server {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := &server{t: t, listens: l, answer: answer}
+	s := &server{t: t, listens: l, respond: respond}
 	go func() {
 		for {
 			c, err := l.Accept()
@@ -77,10 +77,10 @@ func (s *server) serve(c net.Conn) {
 			return
 		}
 		s.mu.Lock()
-		s.asked = append(s.asked, req)
-		n := len(s.asked)
+		s.requested = append(s.requested, req)
+		n := len(s.requested)
 		s.mu.Unlock()
-		resp := s.answer(n, req)
+		resp := s.respond(n, req)
 		if resp == nil {
 			return
 		}
@@ -100,29 +100,29 @@ func part(partition int32, offset int64) fetcher.Part {
 	return fetcher.Part{Topic: seglog.ID{7}, Partition: partition, Position: replica.Position{Epoch: 3, Offset: offset, LastEpoch: 2}}
 }
 
-func question(parts ...fetcher.Part) fetcher.Question {
-	return fetcher.Question{Whole: true, Parts: parts, Wait: time.Second, BytesMax: 1 << 20}
+func request(parts ...fetcher.Part) fetcher.Request {
+	return fetcher.Request{Whole: true, Parts: parts, Wait: time.Second, BytesMax: 1 << 20}
 }
 
 // change is a question that goes on from the one before.
-func change(parts ...fetcher.Part) fetcher.Question {
-	q := question(parts...)
+func change(parts ...fetcher.Part) fetcher.Request {
+	q := request(parts...)
 	q.Whole = false
 	return q
 }
 
-// ask puts a question and waits for its answer.
-func ask(t *testing.T, b *Brokers, q fetcher.Question) ([]fetcher.Answer, error) {
+// req puts a question and waits for its response.
+func req(t *testing.T, b *Brokers, q fetcher.Request) ([]fetcher.Response, error) {
 	t.Helper()
 	type result struct {
-		answers []fetcher.Answer
-		err     error
+		responses []fetcher.Response
+		err       error
 	}
 	c := make(chan result, 2)
-	b.Fetch(5, q, func(answers []fetcher.Answer, err error) { c <- result{answers, err} })
+	b.Fetch(5, q, func(responses []fetcher.Response, err error) { c <- result{responses, err} })
 	select {
 	case r := <-c:
-		return r.answers, r.err
+		return r.responses, r.err
 	case <-time.After(20 * time.Second):
 		t.Fatal("no answer")
 		return nil, nil
@@ -135,8 +135,8 @@ func newBrokers(t *testing.T, s *server) *Brokers {
 	return b
 }
 
-// answerWith is a response in session 9 about one partition.
-func answerWith(change func(*kmsg.FetchResponseTopicPartition)) *kmsg.FetchResponse {
+// respondWith is a response in session 9 about one partition.
+func respondWith(change func(*kmsg.FetchResponseTopicPartition)) *kmsg.FetchResponse {
 	resp := kmsg.NewPtrFetchResponse()
 	resp.SessionID = 9
 	t := kmsg.NewFetchResponseTopic()
@@ -151,20 +151,20 @@ func answerWith(change func(*kmsg.FetchResponseTopicPartition)) *kmsg.FetchRespo
 
 func TestASessionNamesWhatIsNew(t *testing.T) {
 	s := newServer(t, func(int, *kmsg.FetchRequest) *kmsg.FetchResponse {
-		return answerWith(func(p *kmsg.FetchResponseTopicPartition) { p.RecordBatches = []byte("batches") })
+		return respondWith(func(p *kmsg.FetchResponseTopicPartition) { p.RecordBatches = []byte("batches") })
 	})
 	b := newBrokers(t, s)
 	forgets := change()
 	forgets.Gone = []fetcher.Key{{Topic: seglog.ID{7}, Partition: 2}}
-	for i, q := range []fetcher.Question{question(part(1, 40), part(2, 0)), change(part(1, 41)), forgets, change(part(2, 0))} {
-		answers, err := ask(t, b, q)
+	for i, q := range []fetcher.Request{request(part(1, 40), part(2, 0)), change(part(1, 41)), forgets, change(part(2, 0))} {
+		responses, err := req(t, b, q)
 		want := part(1, 40+int64(min(i, 1)))
-		if err != nil || len(answers) != 1 || answers[0].Part != want || string(answers[0].Batches) != "batches" || answers[0].HighWatermark != 50 || answers[0].LogStart != 10 {
-			t.Fatalf("%+v, %v", answers, err)
+		if err != nil || len(responses) != 1 || responses[0].Part != want || string(responses[0].Batches) != "batches" || responses[0].HighWatermark != 50 || responses[0].LogStart != 10 {
+			t.Fatalf("%+v, %v", responses, err)
 		}
 	}
 	for i, want := range []struct{ session, epoch, named, forgotten int }{{0, 0, 2, 0}, {9, 1, 1, 0}, {9, 2, 0, 1}, {9, 3, 1, 0}} {
-		req := s.asked[i]
+		req := s.requested[i]
 		named := 0
 		for _, topic := range req.Topics {
 			named += len(topic.Partitions)
@@ -173,33 +173,33 @@ func TestASessionNamesWhatIsNew(t *testing.T) {
 			t.Errorf("question %d: session %d, epoch %d, %d named, %d forgotten, want %+v", i, req.SessionID, req.SessionEpoch, named, len(req.ForgottenTopics), want)
 		}
 	}
-	p := s.asked[1].Topics[0].Partitions[0]
-	if p.FetchOffset != 41 || p.CurrentLeaderEpoch != 3 || p.LastFetchedEpoch != 2 || s.asked[1].MinBytes != 1 || s.asked[1].MaxWaitMillis != 1000 {
+	p := s.requested[1].Topics[0].Partitions[0]
+	if p.FetchOffset != 41 || p.CurrentLeaderEpoch != 3 || p.LastFetchedEpoch != 2 || s.requested[1].MinBytes != 1 || s.requested[1].MaxWaitMillis != 1000 {
 		t.Errorf("%+v", p)
 	}
 }
 
 func TestWhatABrokerSaysOfAPartition(t *testing.T) {
 	var change func(*kmsg.FetchResponseTopicPartition)
-	s := newServer(t, func(int, *kmsg.FetchRequest) *kmsg.FetchResponse { return answerWith(change) })
+	s := newServer(t, func(int, *kmsg.FetchRequest) *kmsg.FetchResponse { return respondWith(change) })
 	b := newBrokers(t, s)
 	for name, c := range map[string]struct {
 		change func(*kmsg.FetchResponseTopicPartition)
 		part   fetcher.Part
-		check  func(fetcher.Answer) bool
+		check  func(fetcher.Response) bool
 	}{
-		"not the leader": {func(p *kmsg.FetchResponseTopicPartition) { p.ErrorCode = 6 }, part(1, 40), func(a fetcher.Answer) bool { return a.Err != nil && !a.Beyond }},
+		"not the leader": {func(p *kmsg.FetchResponseTopicPartition) { p.ErrorCode = 6 }, part(1, 40), func(a fetcher.Response) bool { return a.Err != nil && !a.Beyond }},
 		"diverging": {func(p *kmsg.FetchResponseTopicPartition) { p.DivergingEpoch.Epoch, p.DivergingEpoch.EndOffset = 1, 30 }, part(1, 40),
-			func(a fetcher.Answer) bool {
+			func(a fetcher.Response) bool {
 				return a.Err == nil && a.Diverging != nil && a.Diverging.Epoch == 1 && a.Diverging.End == 30
 			}},
-		"before the start": {func(p *kmsg.FetchResponseTopicPartition) { p.ErrorCode = 1 }, part(1, 5), func(a fetcher.Answer) bool { return a.Err == nil && a.Beyond && a.LogStart == 10 }},
-		"out of range":     {func(p *kmsg.FetchResponseTopicPartition) { p.ErrorCode = 1 }, part(1, 40), func(a fetcher.Answer) bool { return a.Err != nil && !a.Beyond }},
+		"before the start": {func(p *kmsg.FetchResponseTopicPartition) { p.ErrorCode = 1 }, part(1, 5), func(a fetcher.Response) bool { return a.Err == nil && a.Beyond && a.LogStart == 10 }},
+		"out of range":     {func(p *kmsg.FetchResponseTopicPartition) { p.ErrorCode = 1 }, part(1, 40), func(a fetcher.Response) bool { return a.Err != nil && !a.Beyond }},
 	} {
 		change = c.change
-		answers, err := ask(t, b, question(c.part))
-		if err != nil || len(answers) != 1 || !c.check(answers[0]) {
-			t.Errorf("%s: %+v, %v", name, answers, err)
+		responses, err := req(t, b, request(c.part))
+		if err != nil || len(responses) != 1 || !c.check(responses[0]) {
+			t.Errorf("%s: %+v, %v", name, responses, err)
 		}
 	}
 }
@@ -211,26 +211,26 @@ func TestTwoQuestionsAtATime(t *testing.T) {
 		if n == 1 {
 			<-hold
 		}
-		return answerWith(func(p *kmsg.FetchResponseTopicPartition) { p.HighWatermark = int64(n) })
+		return respondWith(func(p *kmsg.FetchResponseTopicPartition) { p.HighWatermark = int64(n) })
 	})
 	b := newBrokers(t, s)
-	answered := make(chan int64, 3)
-	done := func(answers []fetcher.Answer, err error) {
+	responded := make(chan int64, 3)
+	done := func(responses []fetcher.Response, err error) {
 		if err != nil {
-			answered <- -1
+			responded <- -1
 			return
 		}
-		answered <- answers[0].HighWatermark
+		responded <- responses[0].HighWatermark
 	}
-	b.Fetch(5, question(part(1, 40)), done)
+	b.Fetch(5, request(part(1, 40)), done)
 	b.Fetch(5, change(part(2, 0)), done)
 	close(hold)
 	for want := int64(1); want <= 2; want++ {
-		if got := <-answered; got != want {
+		if got := <-responded; got != want {
 			t.Fatalf("answer %d, want %d", got, want)
 		}
 	}
-	if _, err := ask(t, b, question(part(1, 40))); err != nil {
+	if _, err := req(t, b, request(part(1, 40))); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -243,25 +243,25 @@ func TestWhoIsBehindHasAConnectionOfItsOwn(t *testing.T) {
 		if req.Topics[0].Partitions[0].Partition == 2 {
 			<-hold
 		}
-		return answerWith(func(p *kmsg.FetchResponseTopicPartition) { p.Partition = req.Topics[0].Partitions[0].Partition })
+		return respondWith(func(p *kmsg.FetchResponseTopicPartition) { p.Partition = req.Topics[0].Partitions[0].Partition })
 	})
 	b := newBrokers(t, s)
-	behind := question(part(2, 0))
+	behind := request(part(2, 0))
 	behind.Behind = true
-	answered := make(chan error, 1)
-	b.Fetch(5, behind, func(_ []fetcher.Answer, err error) { answered <- err })
+	responded := make(chan error, 1)
+	b.Fetch(5, behind, func(_ []fetcher.Response, err error) { responded <- err })
 	for offset := int64(40); offset < 43; offset++ {
-		if answers, err := ask(t, b, question(part(1, offset))); err != nil || len(answers) != 1 {
-			t.Fatalf("%+v, %v", answers, err)
+		if responses, err := req(t, b, request(part(1, offset))); err != nil || len(responses) != 1 {
+			t.Fatalf("%+v, %v", responses, err)
 		}
 	}
 	select {
-	case err := <-answered:
+	case err := <-responded:
 		t.Fatalf("the held one is answered: %v", err)
 	default:
 	}
 	close(hold)
-	if err := <-answered; err != nil {
+	if err := <-responded; err != nil {
 		t.Fatal(err)
 	}
 }
@@ -292,7 +292,7 @@ func TestSessionsBegin(t *testing.T) {
 
 // Whatever goes wrong is said, once, and the next question begins anew.
 func TestWhatFailsIsSaid(t *testing.T) {
-	for name, answer := range map[string]func() *kmsg.FetchResponse{
+	for name, respond := range map[string]func() *kmsg.FetchResponse{
 		"the connection ends": func() *kmsg.FetchResponse { return nil },
 		"no session":          func() *kmsg.FetchResponse { return kmsg.NewPtrFetchResponse() },
 		"the session is gone": func() *kmsg.FetchResponse {
@@ -301,23 +301,23 @@ func TestWhatFailsIsSaid(t *testing.T) {
 			return resp
 		},
 		"too long": func() *kmsg.FetchResponse {
-			return answerWith(func(p *kmsg.FetchResponseTopicPartition) { p.RecordBatches = make([]byte, 9<<20) })
+			return respondWith(func(p *kmsg.FetchResponseTopicPartition) { p.RecordBatches = make([]byte, 9<<20) })
 		},
 	} {
 		s := newServer(t, func(n int, _ *kmsg.FetchRequest) *kmsg.FetchResponse {
 			if n == 2 {
-				return answer()
+				return respond()
 			}
-			return answerWith(func(*kmsg.FetchResponseTopicPartition) {})
+			return respondWith(func(*kmsg.FetchResponseTopicPartition) {})
 		})
 		b := newBrokers(t, s)
 		for n := 1; n <= 3; n++ {
-			if _, err := ask(t, b, question(part(1, 40))); (err != nil) != (n == 2) {
+			if _, err := req(t, b, request(part(1, 40))); (err != nil) != (n == 2) {
 				t.Errorf("%s: question %d: %v", name, n, err)
 			}
 		}
 		s.mu.Lock()
-		if last := s.asked[2]; last.SessionID != 0 || last.SessionEpoch != 0 || len(last.Topics) != 1 {
+		if last := s.requested[2]; last.SessionID != 0 || last.SessionEpoch != 0 || len(last.Topics) != 1 {
 			t.Errorf("%s: the next question is %+v", name, last)
 		}
 		s.mu.Unlock()
@@ -329,7 +329,7 @@ func TestCloseAnswersEverything(t *testing.T) {
 	b := newBrokers(t, s)
 	errs := make(chan error, 2)
 	for range 2 {
-		b.Fetch(5, question(part(1, 40)), func(_ []fetcher.Answer, err error) { errs <- err })
+		b.Fetch(5, request(part(1, 40)), func(_ []fetcher.Response, err error) { errs <- err })
 	}
 	b.Close()
 	for range 2 {
@@ -337,11 +337,11 @@ func TestCloseAnswersEverything(t *testing.T) {
 			t.Error("answered")
 		}
 	}
-	if _, err := ask(t, b, question(part(1, 40))); !errors.Is(err, ErrClosed) {
+	if _, err := req(t, b, request(part(1, 40))); !errors.Is(err, ErrClosed) {
 		t.Error(err)
 	}
 	unreachable := New(Config{FrameBytesMax: 1 << 20}, Deps{Open: func(int32) (net.Conn, error) { return nil, io.ErrUnexpectedEOF }})
-	if _, err := ask(t, unreachable, question(part(1, 40))); !errors.Is(err, io.ErrUnexpectedEOF) {
+	if _, err := req(t, unreachable, request(part(1, 40))); !errors.Is(err, io.ErrUnexpectedEOF) {
 		t.Error(err)
 	}
 	unreachable.Close()
@@ -350,12 +350,12 @@ func TestCloseAnswersEverything(t *testing.T) {
 // A connection on which nobody asks is closed, and opened again.
 func TestIdleConnectionsEnd(t *testing.T) {
 	s := newServer(t, func(int, *kmsg.FetchRequest) *kmsg.FetchResponse {
-		return answerWith(func(*kmsg.FetchResponseTopicPartition) {})
+		return respondWith(func(*kmsg.FetchResponseTopicPartition) {})
 	})
 	b := New(Config{FrameBytesMax: 1 << 20, Timeout: time.Minute, Idle: time.Millisecond}, Deps{Open: s.dial})
 	defer b.Close()
 	for range 3 {
-		if _, err := ask(t, b, question(part(1, 40))); err != nil {
+		if _, err := req(t, b, request(part(1, 40))); err != nil {
 			t.Fatal(err)
 		}
 		for deadline := time.Now().Add(10 * time.Second); ; time.Sleep(time.Millisecond) {

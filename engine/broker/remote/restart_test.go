@@ -21,9 +21,9 @@ func TestRestartEndsFetchesOfThatBroker(t *testing.T) {
 		defer b.Close()
 		ended := make(chan int32, 8)
 		fetch := func(broker int32, behind bool) {
-			q := question(part(0, 0))
+			q := request(part(0, 0))
 			q.Behind = behind
-			b.Fetch(broker, q, func([]fetcher.Answer, error) { ended <- broker })
+			b.Fetch(broker, q, func([]fetcher.Response, error) { ended <- broker })
 			synctest.Wait()
 		}
 		register := func(incarnation byte, wantEnded int) {

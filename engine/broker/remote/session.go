@@ -24,7 +24,7 @@ const fetchVersion = 13
 // requests so far.
 type table map[fetcher.Key]fetcher.Part
 
-func (t table) apply(q fetcher.Question) {
+func (t table) apply(q fetcher.Request) {
 	if q.Whole {
 		clear(t)
 	}
@@ -86,7 +86,7 @@ var errSession = errors.New("the broker has ended the fetch session")
 
 // request encodes a fetch request. A new session lists all partitions; an existing session lists
 // only the changes in q.
-func (s *session) request(q fetcher.Question) []byte {
+func (s *session) request(q fetcher.Request) []byte {
 	req := kmsg.NewPtrFetchRequest()
 	req.MaxWaitMillis, req.MinBytes, req.MaxBytes = int32(q.Wait.Milliseconds()), 1, int32(q.BytesMax)
 	req.SessionID, req.SessionEpoch = s.next(q.Whole)
@@ -130,7 +130,7 @@ func addPartition(req *kmsg.FetchRequest, p fetcher.Part) {
 }
 
 // decode decodes the response to a request. The returned batches point into frame.
-func (s *session) decode(q fetcher.Question, frame []byte) ([]fetcher.Answer, error) {
+func (s *session) decode(q fetcher.Request, frame []byte) ([]fetcher.Response, error) {
 	const header = 4 + 1 // correlation id, no tags
 	if len(frame) < header || frame[4] != 0 {
 		return nil, fmt.Errorf("fetch response of size %d has an invalid header", len(frame))
@@ -147,22 +147,22 @@ func (s *session) decode(q fetcher.Question, frame []byte) ([]fetcher.Answer, er
 		return nil, errSession // the retry starts a new session
 	}
 	s.acknowledged.apply(q)
-	var answers []fetcher.Answer
+	var responses []fetcher.Response
 	for i := range resp.Topics {
 		t := &resp.Topics[i]
 		for j := range t.Partitions {
 			k := fetcher.Key{Topic: t.TopicID, Partition: t.Partitions[j].Partition}
 			if p, ok := s.acknowledged[k]; ok {
-				answers = append(answers, answerOf(p, &t.Partitions[j]))
+				responses = append(responses, respondOf(p, &t.Partitions[j]))
 			}
 		}
 	}
-	return answers, nil
+	return responses, nil
 }
 
-// answerOf converts one partition of a Fetch response.
-func answerOf(p fetcher.Part, r *kmsg.FetchResponseTopicPartition) fetcher.Answer {
-	a := fetcher.Answer{Part: p, Batches: r.RecordBatches}
+// respondOf converts one partition of a Fetch response.
+func respondOf(p fetcher.Part, r *kmsg.FetchResponseTopicPartition) fetcher.Response {
+	a := fetcher.Response{Part: p, Batches: r.RecordBatches}
 	a.HighWatermark, a.LogStart = r.HighWatermark, r.LogStartOffset
 	r.UnknownTags.Each(func(tag uint32, value []byte) {
 		if x, ok := wire.ParseFetchPurges(value); ok && tag == wire.FetchPurgesTag {

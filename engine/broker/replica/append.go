@@ -196,7 +196,7 @@ func (s *shard) prepare(r *Replica, a *AppendRequest, at int64) (retry bool, err
 			if o.config.LogAppendTime {
 				a.LogAppendTime = known.Timestamp
 			}
-			o.state.Producers.Heard(h.ProducerID, s.now.Mono)
+			o.state.Producers.Touch(h.ProducerID, s.now.Mono)
 			return true, nil
 		} else if a.rejection != nil {
 			// An unknown producer may start at any sequence. Its batches in flight must fail as they
@@ -392,7 +392,7 @@ func (s *shard) park(r *Replica, a *AppendRequest) {
 		return
 	}
 	if a.Acks == 0 {
-		a.LogStart, a.Answered = o.state.Start(), s.now.Mono
+		a.LogStart, a.Responded = o.state.Start(), s.now.Mono
 		a.finish(nil)
 		return
 	}

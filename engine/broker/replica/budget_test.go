@@ -191,12 +191,12 @@ func TestAFollowerStaysBelowTheCeiling(t *testing.T) {
 		follower.r.Resign(5)
 		follower.sched.RunFor(1)
 		for scan := batch.Scan(leader.bytes()); scan.Next(); {
-			asked := follower.r.View().Position()
-			if err := follower.take(&CopyRequest{Asked: asked, Batches: scan.Bytes(), Behind: behind, Answer: Answer{HighWatermark: asked.Offset}}); err != nil {
+			requested := follower.r.View().Position()
+			if err := follower.take(&CopyRequest{From: requested, Batches: scan.Bytes(), Behind: behind, FetchResponse: FetchResponse{HighWatermark: requested.Offset}}); err != nil {
 				t.Fatal(err)
 			}
 			if used := b.Producers.Used(); used > b.Producers.Bytes(level)*115/100 {
-				t.Fatalf("behind %v: %d bytes at offset %d", behind, used, asked.Offset)
+				t.Fatalf("behind %v: %d bytes at offset %d", behind, used, requested.Offset)
 			}
 		}
 		if early := b.Producers.Usage(0).EvictedEarly; behind != (early == 0) {

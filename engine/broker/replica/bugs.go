@@ -5,9 +5,9 @@ type Bug uint8
 
 // The bugs that can be injected.
 const (
-	// VouchByPosition makes followers report their log end offset as durable, even if it is not
+	// ReportUnflushed makes followers report their log end offset as durable, even if it is not
 	// flushed.
-	VouchByPosition Bug = iota
+	ReportUnflushed Bug = iota
 	// LeadOldEpochs lets a node become leader in a leader epoch of which its log already has
 	// records.
 	LeadOldEpochs

@@ -29,14 +29,14 @@ func TestAStartIsVouchedForWhenItIsDurable(t *testing.T) {
 		t.Fatal(err)
 	}
 	g.r.Resign(3)
-	if err := g.take(&CopyRequest{Asked: Position{Epoch: 3, LastEpoch: -1}, Answer: Answer{Beyond: true, LogStart: 100}}); err != nil {
+	if err := g.take(&CopyRequest{From: Position{Epoch: 3, LastEpoch: -1}, FetchResponse: FetchResponse{Beyond: true, LogStart: 100}}); err != nil {
 		t.Fatal(err)
 	}
-	if err := g.take(&CopyRequest{Asked: g.r.View().Position(), Answer: Answer{HighWatermark: 100, LogStart: 100}}); err != nil {
+	if err := g.take(&CopyRequest{From: g.r.View().Position(), FetchResponse: FetchResponse{HighWatermark: 100, LogStart: 100}}); err != nil {
 		t.Fatal(err)
 	}
-	if !g.sched.RunUntil(time.Minute, func() bool { return g.r.View().Vouches >= 0 }) || g.r.View().Vouches != 100 {
-		t.Fatalf("vouches for %d", g.r.View().Vouches)
+	if !g.sched.RunUntil(time.Minute, func() bool { return g.r.View().DurableOffset >= 0 }) || g.r.View().DurableOffset != 100 {
+		t.Fatalf("vouches for %d", g.r.View().DurableOffset)
 	}
 	after := start(t, fs.CrashStrict(), 2, testConfig())
 	log, err = after.dir.Open(added, testConfig().Log)
@@ -46,21 +46,21 @@ func TestAStartIsVouchedForWhenItIsDurable(t *testing.T) {
 	g.close()
 }
 
-// follow asks a leader once, and takes its answer.
+// follow asks a leader once, and takes its response.
 func (g *rig) follow(leader *rig) error {
 	g.t.Helper()
-	asked := g.r.View().Position()
-	answer, err := leader.r.View().Answer(asked, 1<<20, true)
+	requested := g.r.View().Position()
+	response, err := leader.r.View().ServeFollower(requested, 1<<20, true)
 	if err != nil {
 		g.t.Fatal(err)
 	}
-	c := &CopyRequest{Asked: asked, Answer: answer}
-	if answer.Span.File != nil {
-		c.Batches = make([]byte, answer.Span.Length)
-		if _, err := answer.Span.File.ReadAt(c.Batches, answer.Span.Position); err != nil {
+	c := &CopyRequest{From: requested, FetchResponse: response}
+	if response.Span.File != nil {
+		c.Batches = make([]byte, response.Span.Length)
+		if _, err := response.Span.File.ReadAt(c.Batches, response.Span.Position); err != nil {
 			g.t.Fatal(err)
 		}
-		answer.Span.Release()
+		response.Span.Release()
 	}
 	return g.take(c)
 }
@@ -79,8 +79,8 @@ func TestALogThatBeginsInsideABatchIsCopied(t *testing.T) {
 		"a follower that begins, empty, there": func(f *rig) {
 			f.r.Resign(1)
 			f.sched.RunFor(time.Second)
-			asked := f.r.View().Position()
-			if err := f.take(&CopyRequest{Asked: asked, Answer: Answer{Beyond: true, LogStart: 5}}); err != nil {
+			requested := f.r.View().Position()
+			if err := f.take(&CopyRequest{From: requested, FetchResponse: FetchResponse{Beyond: true, LogStart: 5}}); err != nil {
 				t.Fatal(err)
 			}
 		},
@@ -100,8 +100,8 @@ func TestALogThatBeginsInsideABatchIsCopied(t *testing.T) {
 		}
 		fs := vfs.NewMem()
 		from, f, err := run(fs)
-		if v := f.r.View(); err != nil || v.Start != 5 || v.HighWatermark != 10 || v.End != 10 || v.Vouches != 10 {
-			t.Fatalf("%s: start %d, high watermark %d, end %d, vouches for %d: %v", name, v.Start, v.HighWatermark, v.End, v.Vouches, err)
+		if v := f.r.View(); err != nil || v.Start != 5 || v.HighWatermark != 10 || v.End != 10 || v.DurableOffset != 10 {
+			t.Fatalf("%s: start %d, high watermark %d, end %d, vouches for %d: %v", name, v.Start, v.HighWatermark, v.End, v.DurableOffset, err)
 		}
 		here, there := f.r.View(), l.r.View()
 		c := trio{t: t}
@@ -112,7 +112,7 @@ func TestALogThatBeginsInsideABatchIsCopied(t *testing.T) {
 			for seed := range uint64(5) {
 				cut := vfs.NewMem()
 				cut.CrashAtSync(n)
-				_, _, _ = run(cut) // a box without power takes nothing
+				_, _, _ = run(cut) // a node without power takes nothing
 				v := start(t, cut.Crash(rand.New(rand.NewPCG(seed, 1))), 3, testConfig()).r.View()
 				if v.End > 5 && v.Start != 5 {
 					t.Errorf("%s: power cut at sync %d of %d..%d: the log has %d..%d", name, n, from+1, fs.Syncs(), v.Start, v.End)
@@ -145,10 +145,10 @@ func TestADeletionIsToldAsSoonAsTheLogHasLetGo(t *testing.T) {
 		t.Fatal("nothing was published before the deletion was durable: the test shows nothing")
 	}
 	v := l.r.View()
-	if a, err := v.Answer(Position{Epoch: l.epoch, Offset: 32, LastEpoch: l.epoch - 2}, 1<<20, true); err != nil || !a.Beyond || a.LogStart != 35 {
+	if a, err := v.ServeFollower(Position{Epoch: l.epoch, Offset: 32, LastEpoch: l.epoch - 2}, 1<<20, true); err != nil || !a.Beyond || a.LogStart != 35 {
 		t.Errorf("a follower before the start: %+v, %v", a, err)
 	}
-	a, err := v.Answer(Position{Epoch: l.epoch, Offset: 35, LastEpoch: l.epoch - 2}, 1<<20, true)
+	a, err := v.ServeFollower(Position{Epoch: l.epoch, Offset: 35, LastEpoch: l.epoch - 2}, 1<<20, true)
 	if err != nil || a.LogStart != 35 {
 		t.Errorf("a follower at the start, in the middle of a batch: %+v, %v", a, err)
 	}
@@ -191,7 +191,7 @@ func TestWhoIsNotInSyncHasTheStartBeforeItVouches(t *testing.T) {
 		g := start(t, fs, 1, testConfig())
 		g.r.Resign(5)
 		g.sched.RunFor(time.Second)
-		answer := func(n int, logStart int64) {
+		respond := func(n int, logStart int64) {
 			t.Helper()
 			c := copied(t, g.r.View().Position(), 4, slices.Repeat([]int32{1}, n)...)
 			c.LogStart, c.Behind = logStart, behind
@@ -199,26 +199,26 @@ func TestWhoIsNotInSyncHasTheStartBeforeItVouches(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		answer(4, 0)
+		respond(4, 0)
 		g.sched.RunFor(time.Second)
-		if v := g.r.View(); v.Vouches != 4 {
-			t.Fatalf("vouches for %d", v.Vouches)
+		if v := g.r.View(); v.DurableOffset != 4 {
+			t.Fatalf("vouches for %d", v.DurableOffset)
 		}
-		told := g.vouched
+		reported := g.durable
 		fs.SetCapacity(1, 1)
-		answer(0, 3)
+		respond(0, 3)
 		g.sched.RunFor(20 * time.Second)
 		want := int64(4)
 		if behind {
 			want = -1
 		}
-		if v := g.r.View(); v.Start != 3 || v.Vouches != want {
-			t.Errorf("behind %v: from %d on, vouches for %d without room for the start", behind, v.Start, v.Vouches)
+		if v := g.r.View(); v.Start != 3 || v.DurableOffset != want {
+			t.Errorf("behind %v: from %d on, vouches for %d without room for the start", behind, v.Start, v.DurableOffset)
 		}
 		fs.SetCapacity(1, 1<<40)
 		g.sched.RunFor(2 * tickInterval)
-		if v := g.r.View(); v.Vouches != 4 || g.vouched != told+1 {
-			t.Errorf("behind %v: vouches for %d when there is room, told %d times", behind, v.Vouches, g.vouched-told)
+		if v := g.r.View(); v.DurableOffset != 4 || g.durable != reported+1 {
+			t.Errorf("behind %v: vouches for %d when there is room, told %d times", behind, v.DurableOffset, g.durable-reported)
 		}
 		g.sched.RunFor(time.Duration(idleTicks+2) * tickInterval)
 		if g.sched.Step() {
@@ -261,12 +261,12 @@ func TestWhoLetGoByItselfHasThatStartOnItsDisk(t *testing.T) {
 			t.Fatal(err)
 		}
 		g.sched.RunFor(3 * tickInterval)
-		if n := g.r.View().Vouches; n != -1 {
+		if n := g.r.View().DurableOffset; n != -1 {
 			t.Errorf("%s: vouches for %d without room for the start", by, n)
 		}
 		fs.SetCapacity(1, 1<<40)
 		g.sched.RunFor(2 * tickInterval)
-		if n := g.r.View().Vouches; n != v.End {
+		if n := g.r.View().DurableOffset; n != v.End {
 			t.Errorf("%s: vouches for %d of %d when there is room", by, n, v.End)
 		}
 		g.close()
@@ -291,8 +291,8 @@ func TestOtherDurabilityLetsAStartBeFollowed(t *testing.T) {
 	}
 	g.r.SetConfig(&cfg)
 	g.sched.RunFor(time.Second)
-	if v := g.r.View(); v.Start != 3 || v.Vouches != 4 {
-		t.Errorf("the log begins at %d, and it vouches for %d", v.Start, v.Vouches)
+	if v := g.r.View(); v.Start != 3 || v.DurableOffset != 4 {
+		t.Errorf("the log begins at %d, and it vouches for %d", v.Start, v.DurableOffset)
 	}
 	g.close()
 }

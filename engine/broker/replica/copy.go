@@ -29,8 +29,8 @@ func (v *View) Position() Position {
 	return p
 }
 
-// Answer is a leader's response to a follower's fetch of one partition.
-type Answer struct {
+// FetchResponse is a leader's response to a follower's fetch of one partition.
+type FetchResponse struct {
 	// LogStart is the leader's View.SharedStart, or its View.Start if Beyond is true.
 	HighWatermark, LogStart int64
 	// Gap is what the leader has deleted for local space.
@@ -48,10 +48,10 @@ type Answer struct {
 	Purges partition.Purges
 }
 
-// Answer serves a follower's fetch on the leader, returning at most bytesMax bytes. If atLeastOne
+// ServeFollower serves a follower's fetch on the leader, returning at most bytesMax bytes. If atLeastOne
 // is true, the first batch is returned even if it is larger (KIP-74). The error is
 // partition.ErrNotLeader, ErrFenced, ErrUnknownEpoch or ErrNoCommonEpoch, a seglog error, or v.Err.
-func (v *View) Answer(p Position, bytesMax int, atLeastOne bool) (a Answer, err error) {
+func (v *View) ServeFollower(p Position, bytesMax int, atLeastOne bool) (a FetchResponse, err error) {
 	if v.Err != nil {
 		return a, v.Err
 	}
@@ -85,10 +85,10 @@ func (v *View) Answer(p Position, bytesMax int, atLeastOne bool) (a Answer, err 
 // CopyRequest asks a follower to apply its leader's fetch response. The replica owns the request
 // from the call of Replica.Copy until it calls the Done callback.
 type CopyRequest struct {
-	// Asked is the position from which the follower fetched. If the log has changed since, the
+	// From is the position from which the follower fetched. If the log has changed since, the
 	// response is ignored.
-	Asked Position
-	Answer
+	From Position
+	FetchResponse
 	// Batches holds the fetched bytes. A partial batch at the end is ignored. The caller must not
 	// modify the bytes until Done is called.
 	Batches []byte
@@ -132,15 +132,15 @@ func (s *shard) takeCopy(r *Replica, c *CopyRequest) error {
 	switch {
 	case o.err != nil:
 		return o.err
-	case leader || c.Asked.Epoch != epoch:
-		return fmt.Errorf("%w: the fetch response is for epoch %d, the current epoch is %d", partition.ErrFenced, c.Asked.Epoch, epoch)
-	case c.Asked != s.position(r):
+	case leader || c.From.Epoch != epoch:
+		return fmt.Errorf("%w: the fetch response is for epoch %d, the current epoch is %d", partition.ErrFenced, c.From.Epoch, epoch)
+	case c.From != s.position(r):
 		c.Stale = true
 		return nil
 	case o.cutOff(c):
 		return s.reportCutOff(r, c)
 	case c.Beyond:
-		if c.Asked.Offset > c.LogStart { // this log is empty, and ends beyond the leader's
+		if c.From.Offset > c.LogStart { // this log is empty, and ends beyond the leader's
 			if err := s.checkTruncation(r, c, c.HighWatermark); err != nil {
 				return err
 			}
@@ -151,8 +151,8 @@ func (s *shard) takeCopy(r *Replica, c *CopyRequest) error {
 		return s.truncate(r, *c.Diverging, c)
 	case c.Behind && lastEpochRaised(o.log.View(), c):
 		s.deps.Observer.Log.Warn("fetching the last batch again because its leader epoch is corrupt",
-			"topic", r.tp.Topic, "partition", r.tp.Partition, "end", c.Asked.Offset, "epoch", c.Asked.LastEpoch)
-		return s.truncate(r, partition.EpochEnd{Epoch: c.Asked.LastEpoch - 1, End: c.Asked.Offset}, nil)
+			"topic", r.tp.Topic, "partition", r.tp.Partition, "end", c.From.Offset, "epoch", c.From.LastEpoch)
+		return s.truncate(r, partition.EpochEnd{Epoch: c.From.LastEpoch - 1, End: c.From.Offset}, nil)
 	}
 	if err := s.copyBatches(r, c); err != nil {
 		return err
@@ -179,13 +179,13 @@ func (s *shard) takeCopy(r *Replica, c *CopyRequest) error {
 // its log for this reason.
 func lastEpochRaised(log seglog.View, c *CopyRequest) bool {
 	next, err := batch.Parse(c.Batches)
-	if err != nil || next.BaseOffset < c.Asked.Offset || next.LeaderEpoch < 0 || next.LeaderEpoch >= c.Asked.LastEpoch {
+	if err != nil || next.BaseOffset < c.From.Offset || next.LeaderEpoch < 0 || next.LeaderEpoch >= c.From.LastEpoch {
 		return false
 	}
-	_, start := log.EpochEnd(c.Asked.LastEpoch - 1)
+	_, start := log.EpochEnd(c.From.LastEpoch - 1)
 	alone := false
 	err = log.Scan(start, start+1, func(h *batch.Header, _ []byte) error {
-		alone = h.NextOffset() == c.Asked.Offset
+		alone = h.NextOffset() == c.From.Offset
 		return nil
 	})
 	return err == nil && alone
@@ -203,7 +203,7 @@ func (s *shard) position(r *Replica) Position {
 // sent.
 func (s *shard) copyBatches(r *Replica, c *CopyRequest) error {
 	o := &r.own
-	at, last, size := o.state.End(), c.Asked.LastEpoch, 0
+	at, last, size := o.state.End(), c.From.LastEpoch, 0
 	inside := false // the leader's log begins in the middle of the first batch
 	scan := batch.Scan(c.Batches)
 	for scan.Next() {
@@ -214,9 +214,9 @@ func (s *shard) copyBatches(r *Replica, c *CopyRequest) error {
 		if size == 0 && h.BaseOffset < at && h.NextOffset() > at && (c.LogStart >= at || o.state.Start() == at) {
 			inside, at, last = true, h.BaseOffset, -1
 		}
-		if h.BaseOffset < at || h.LeaderEpoch < last || h.LeaderEpoch > c.Asked.Epoch {
+		if h.BaseOffset < at || h.LeaderEpoch < last || h.LeaderEpoch > c.From.Epoch {
 			return fmt.Errorf("replicate %s-%d at offset %d: %w: batch at offset %d with leader epoch %d is out of order (previous epoch %d, current epoch %d)",
-				r.tp.Topic, r.tp.Partition, at, batch.ErrCorrupt, h.BaseOffset, h.LeaderEpoch, last, c.Asked.Epoch)
+				r.tp.Topic, r.tp.Partition, at, batch.ErrCorrupt, h.BaseOffset, h.LeaderEpoch, last, c.From.Epoch)
 		}
 		if h.BaseOffset > at && !c.mayFollowGap(h, o.config.Compact) {
 			return fmt.Errorf("replicate %v at offset %d: %w: the next batch starts after a gap at offset %d, beyond the high watermark %d",
@@ -433,17 +433,17 @@ func (o *owned) startPending() bool {
 // in sync or online, so this follower may still have deleted records, and could serve them if it
 // became leader.
 func (s *shard) durableOffset(o *owned) (offset int64, ok bool) {
-	offset, ok = o.state.Vouches()
+	offset, ok = o.state.DurableOffset()
 	if o.behind && o.startPending() {
 		ok = false
 	}
-	if s.cfg.bugs[VouchByPosition] {
+	if s.cfg.bugs[ReportUnflushed] {
 		offset = o.state.End()
 	}
 	return offset, ok
 }
 
-// reportDurable calls the Deps.Vouched callback if the follower's durable offset or leader epoch
+// reportDurable calls the Deps.DurableChanged callback if the follower's durable offset or leader epoch
 // has changed since the last call.
 func (s *shard) reportDurable(r *Replica) {
 	o := &r.own
@@ -454,8 +454,8 @@ func (s *shard) reportDurable(r *Replica) {
 	}
 	o.reportedOffset, o.reportedEpoch, o.changed = offset, epoch, true
 	r.publish() // publish first, because the fetcher reads the view when it is notified
-	if s.deps.Vouched != nil {
-		s.deps.Vouched(r)
+	if s.deps.DurableChanged != nil {
+		s.deps.DurableChanged(r)
 	}
 }
 
@@ -465,7 +465,7 @@ func (s *shard) onDurableOffset(r *Replica, m partition.Member, epoch int32, off
 	if r.own.err != nil {
 		return
 	}
-	if moved, err := r.own.state.Vouch(m, epoch, offset, s.now.Mono); err == nil && moved {
+	if moved, err := r.own.state.SetDurableOffset(m, epoch, offset, s.now.Mono); err == nil && moved {
 		s.acknowledged(r)
 	}
 	r.counts.lag.Store(r.own.state.Lag())

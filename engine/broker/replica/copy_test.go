@@ -13,24 +13,24 @@ import (
 	"cairn/platform/vfs"
 )
 
-// copied builds an answer with batches of one record each, of the given epochs.
-func copied(t *testing.T, asked Position, highWatermark int64, epochs ...int32) *CopyRequest {
+// copied builds a response with batches of one record each, of the given epochs.
+func copied(t *testing.T, requested Position, highWatermark int64, epochs ...int32) *CopyRequest {
 	t.Helper()
-	c := &CopyRequest{Asked: asked, Answer: Answer{HighWatermark: highWatermark}}
+	c := &CopyRequest{From: requested, FetchResponse: FetchResponse{HighWatermark: highWatermark}}
 	for i, epoch := range epochs {
 		b := batch.NewBuilder(batch.NewOptions())
-		b.Append(1_700_000_000_000, nil, fmt.Appendf(nil, "1/%d", asked.Offset+int64(i)))
+		b.Append(1_700_000_000_000, nil, fmt.Appendf(nil, "1/%d", requested.Offset+int64(i)))
 		raw, err := b.Build(nil)
 		if err != nil {
 			t.Fatal(err)
 		}
-		batch.Stamp(raw, asked.Offset+int64(i), epoch)
+		batch.Stamp(raw, requested.Offset+int64(i), epoch)
 		c.Batches = append(c.Batches, raw...)
 	}
 	return c
 }
 
-// take hands a follower an answer, and waits until it is taken.
+// take hands a follower a response, and waits until it is taken.
 func (g *rig) take(c *CopyRequest) error {
 	g.t.Helper()
 	done := 0
@@ -70,32 +70,32 @@ func TestAnEmptyFollowerVouches(t *testing.T) {
 	}
 	g.r.Resign(0)
 	g.sched.RunFor(time.Second)
-	if err := g.take(copied(t, g.r.View().Position(), 0)); err != nil || g.r.View().Vouches != 0 {
-		t.Fatalf("%v, vouches for %d", err, g.r.View().Vouches)
+	if err := g.take(copied(t, g.r.View().Position(), 0)); err != nil || g.r.View().DurableOffset != 0 {
+		t.Fatalf("%v, vouches for %d", err, g.r.View().DurableOffset)
 	}
-	if g.vouched != 1 {
-		t.Fatalf("it has told so %d times", g.vouched)
+	if g.durable != 1 {
+		t.Fatalf("it has told so %d times", g.durable)
 	}
-	if err := g.take(copied(t, g.r.View().Position(), 0)); err != nil || g.vouched != 1 {
-		t.Fatalf("%v, and the same again: %d times", err, g.vouched)
+	if err := g.take(copied(t, g.r.View().Position(), 0)); err != nil || g.durable != 1 {
+		t.Fatalf("%v, and the same again: %d times", err, g.durable)
 	}
 }
 
 func TestAFollowerTakesWhatItAskedFor(t *testing.T) {
 	g := following(t)
-	asked := g.r.View().Position()
-	if asked != (Position{Epoch: 5, Offset: 3, LastEpoch: 3}) {
-		t.Fatalf("%+v", asked)
+	requested := g.r.View().Position()
+	if requested != (Position{Epoch: 5, Offset: 3, LastEpoch: 3}) {
+		t.Fatalf("%+v", requested)
 	}
-	if v := g.r.View(); v.HighWatermark != 2 || v.Vouches != 3 || v.Leader {
-		t.Fatalf("high watermark %d, vouches for %d, leads %v", v.HighWatermark, v.Vouches, v.Leader)
+	if v := g.r.View(); v.HighWatermark != 2 || v.DurableOffset != 3 || v.Leader {
+		t.Fatalf("high watermark %d, vouches for %d, leads %v", v.HighWatermark, v.DurableOffset, v.Leader)
 	}
-	half := copied(t, asked, 2, 3, 5)
+	half := copied(t, requested, 2, 3, 5)
 	half.Batches = half.Batches[:len(half.Batches)-1]
 	if err := g.take(half); err != nil || g.r.View().End != 4 {
 		t.Fatalf("%v, end %d", err, g.r.View().End)
 	}
-	if err := g.take(copied(t, asked, 9, 4)); err != nil || g.r.View().End != 4 || g.r.View().HighWatermark != 2 {
+	if err := g.take(copied(t, requested, 9, 4)); err != nil || g.r.View().End != 4 || g.r.View().HighWatermark != 2 {
 		t.Fatalf("an answer to an older question: %v, end %d, high watermark %d", err, g.r.View().End, g.r.View().HighWatermark)
 	}
 	g.close()
@@ -137,20 +137,20 @@ func TestAFollowerRefetchesALastBatchWithARaisedEpoch(t *testing.T) {
 // What a leader cannot have is refused, and nothing of it is in the log.
 func TestAFollowerTakesNothingDamaged(t *testing.T) {
 	g := following(t)
-	asked := g.r.View().Position()
-	flipped := copied(t, asked, 3, 3, 3)
+	requested := g.r.View().Position()
+	flipped := copied(t, requested, 3, 3, 3)
 	flipped.Batches[len(flipped.Batches)-1] ^= 1
-	old := asked
+	old := requested
 	old.Epoch = 4
 	for name, c := range map[string]struct {
 		req  *CopyRequest
 		want error
 	}{
 		"a bit that fell over":         {flipped, batch.ErrCorrupt},
-		"an epoch that goes back":      {copied(t, asked, 3, 3, 1), batch.ErrCorrupt},
-		"an epoch above the leader's":  {copied(t, asked, 3, 6), batch.ErrCorrupt},
+		"an epoch that goes back":      {copied(t, requested, 3, 3, 1), batch.ErrCorrupt},
+		"an epoch above the leader's":  {copied(t, requested, 3, 6), batch.ErrCorrupt},
 		"an answer of an older leader": {copied(t, old, 3, 3), partition.ErrFenced},
-		"no common epoch":              {&CopyRequest{Asked: asked, Answer: Answer{Diverging: &partition.EpochEnd{Epoch: -1, End: -1}}}, partition.ErrNoCommonEpoch},
+		"no common epoch":              {&CopyRequest{From: requested, FetchResponse: FetchResponse{Diverging: &partition.EpochEnd{Epoch: -1, End: -1}}}, partition.ErrNoCommonEpoch},
 	} {
 		if err := g.take(c.req); !errors.Is(err, c.want) {
 			t.Errorf("%s: %v", name, err)
@@ -159,7 +159,7 @@ func TestAFollowerTakesNothingDamaged(t *testing.T) {
 			t.Fatalf("%s: end %d, high watermark %d, %v", name, v.End, v.HighWatermark, v.Err)
 		}
 	}
-	if err := g.take(copied(t, asked, 3, 3)); err != nil || g.r.View().End != 4 {
+	if err := g.take(copied(t, requested, 3, 3)); err != nil || g.r.View().End != 4 {
 		t.Fatalf("%v, end %d", err, g.r.View().End)
 	}
 	g.close()
@@ -168,27 +168,27 @@ func TestAFollowerTakesNothingDamaged(t *testing.T) {
 // A flush that began before the log was cut says nothing about what was copied since.
 func TestAFlushOfBeforeATruncation(t *testing.T) {
 	g := following(t)
-	if err := g.take(&CopyRequest{Asked: g.r.View().Position(), Answer: Answer{Diverging: &partition.EpochEnd{Epoch: 1, End: 2}}}); err != nil {
+	if err := g.take(&CopyRequest{From: g.r.View().Position(), FetchResponse: FetchResponse{Diverging: &partition.EpochEnd{Epoch: 1, End: 2}}}); err != nil {
 		t.Fatal(err)
 	}
-	if v := g.r.View(); v.End != 2 || v.Vouches != -1 {
-		t.Fatalf("end %d, vouches for %d", v.End, v.Vouches)
+	if v := g.r.View(); v.End != 2 || v.DurableOffset != -1 {
+		t.Fatalf("end %d, vouches for %d", v.End, v.DurableOffset)
 	}
 	if err := g.take(copied(t, g.r.View().Position(), 2, 4, 4)); err != nil {
 		t.Fatal(err)
 	}
 	g.r.shard.onFlushed(g.r, 3, nil)
-	if v := g.r.View(); v.Vouches != 2 {
-		t.Fatalf("vouches for %d after a flush of what was cut", v.Vouches)
+	if v := g.r.View(); v.DurableOffset != 2 {
+		t.Fatalf("vouches for %d after a flush of what was cut", v.DurableOffset)
 	}
 	g.sched.RunFor(time.Second)
-	if v := g.r.View(); v.Vouches != 4 {
-		t.Fatalf("vouches for %d in the end", v.Vouches)
+	if v := g.r.View(); v.DurableOffset != 4 {
+		t.Fatalf("vouches for %d in the end", v.DurableOffset)
 	}
 	g.close()
 }
 
-// A box that led without a record, and follows now, may copy records of an older epoch than it led
+// A node that led without a record, and follows now, may copy records of an older epoch than it led
 // in.
 func TestAnEpochWithoutRecordsIsForgotten(t *testing.T) {
 	g := following(t)
@@ -207,10 +207,10 @@ func TestAnEpochWithoutRecordsIsForgotten(t *testing.T) {
 // copyAll hands a follower batches in one answer, one record each.
 func (g *rig) copyAll(raws ...[]byte) {
 	g.t.Helper()
-	asked := g.r.View().Position()
-	c := &CopyRequest{Asked: asked, Answer: Answer{HighWatermark: asked.Offset + int64(len(raws))}}
+	requested := g.r.View().Position()
+	c := &CopyRequest{From: requested, FetchResponse: FetchResponse{HighWatermark: requested.Offset + int64(len(raws))}}
 	for i, raw := range raws {
-		batch.Stamp(raw, asked.Offset+int64(i), 3)
+		batch.Stamp(raw, requested.Offset+int64(i), 3)
 		c.Batches = append(c.Batches, raw...)
 	}
 	if err := g.take(c); err != nil {
@@ -244,7 +244,7 @@ func TestAFollowerKeepsAProducersNewEpoch(t *testing.T) {
 	g.lead(6)
 	g.raw(txnBatchIn(t, 7, 1, 2))
 	zombie := &sent{}
-	zombie.AppendRequest = AppendRequest{Batch: txnBatch(t, 7, 1), Acks: -1, ExpectedEpoch: Any, Done: func(*AppendRequest) { zombie.answered++ }}
+	zombie.AppendRequest = AppendRequest{Batch: txnBatch(t, 7, 1), Acks: -1, ExpectedEpoch: Any, Done: func(*AppendRequest) { zombie.responded++ }}
 	g.r.Append(context.Background(), &zombie.AppendRequest)
 	if g.wait(zombie); !errors.Is(zombie.Err, partition.ErrInvalidProducerEpoch) {
 		t.Errorf("a batch of the old epoch: %v", zombie.Err)
@@ -256,7 +256,7 @@ func TestAFollowerKeepsAProducersNewEpoch(t *testing.T) {
 // its start later.
 func TestAFollowerThatIsTooFarBehindStartsAnew(t *testing.T) {
 	g := following(t)
-	if err := g.take(&CopyRequest{Asked: g.r.View().Position(), Answer: Answer{Beyond: true, LogStart: 100}}); err != nil {
+	if err := g.take(&CopyRequest{From: g.r.View().Position(), FetchResponse: FetchResponse{Beyond: true, LogStart: 100}}); err != nil {
 		t.Fatal(err)
 	}
 	p := g.r.View().Position()
@@ -269,7 +269,7 @@ func TestAFollowerThatIsTooFarBehindStartsAnew(t *testing.T) {
 		t.Fatal(err)
 	}
 	g.sched.RunFor(time.Second)
-	if err := g.take(&CopyRequest{Asked: g.r.View().Position(), Answer: Answer{HighWatermark: 102, LogStart: 101}}); err != nil {
+	if err := g.take(&CopyRequest{From: g.r.View().Position(), FetchResponse: FetchResponse{HighWatermark: 102, LogStart: 101}}); err != nil {
 		t.Fatal(err)
 	}
 	if v := g.r.View(); v.Start != 101 || v.End != 102 || v.HighWatermark != 102 {
@@ -290,7 +290,7 @@ func TestAFollowerIsCutBelowItsStart(t *testing.T) {
 		t.Fatal(err)
 	}
 	g.sched.RunFor(time.Second)
-	if err := g.take(&CopyRequest{Asked: g.r.View().Position(), Answer: Answer{HighWatermark: 6, LogStart: 4}}); err != nil {
+	if err := g.take(&CopyRequest{From: g.r.View().Position(), FetchResponse: FetchResponse{HighWatermark: 6, LogStart: 4}}); err != nil {
 		t.Fatal(err)
 	}
 	if v := g.r.View(); v.Start != 4 || v.End != 6 || v.HighWatermark != 6 {
@@ -298,7 +298,7 @@ func TestAFollowerIsCutBelowItsStart(t *testing.T) {
 	}
 	g.r.Resign(6) // the leader of epoch 6 has two records of epoch 1
 	g.sched.RunFor(time.Second)
-	cut := &CopyRequest{Asked: g.r.View().Position(), Answer: Answer{HighWatermark: 2, Diverging: &partition.EpochEnd{Epoch: 1, End: 2}}}
+	cut := &CopyRequest{From: g.r.View().Position(), FetchResponse: FetchResponse{HighWatermark: 2, Diverging: &partition.EpochEnd{Epoch: 1, End: 2}}}
 	if err := g.take(cut); err != nil {
 		t.Fatal(err)
 	}
@@ -313,8 +313,8 @@ func TestAFollowerIsCutBelowItsStart(t *testing.T) {
 		t.Fatal(err)
 	}
 	g.sched.RunFor(time.Second)
-	if begins(g.r.View(), 3); g.r.View().Vouches != 3 {
-		t.Fatalf("vouches for %d", g.r.View().Vouches)
+	if begins(g.r.View(), 3); g.r.View().DurableOffset != 3 {
+		t.Fatalf("vouches for %d", g.r.View().DurableOffset)
 	}
 	g.close()
 	g = start(t, fs, 2, testConfig())
@@ -347,7 +347,7 @@ func TestALeaderAnswersFollowers(t *testing.T) {
 		"beyond the end without a record":  {p: at(6, 9, -1), beyond: true},
 		"behind, with all epochs the same": {p: at(6, 1, 1), bytes: true},
 	} {
-		a, err := v.Answer(c.p, 1<<20, true)
+		a, err := v.ServeFollower(c.p, 1<<20, true)
 		if !errors.Is(err, c.want) || (a.Diverging == nil) != (c.diverge == nil) || a.Diverging != nil && *a.Diverging != *c.diverge ||
 			a.Beyond != c.beyond || (a.Span.Length > 0) != c.bytes {
 			t.Errorf("%s: %+v, %v", name, a, err)

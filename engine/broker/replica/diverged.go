@@ -95,12 +95,12 @@ func (r *Replica) Discard(d Divergence) { r.guard.allowed.Store(&d) }
 func (s *shard) checkTruncation(r *Replica, c *CopyRequest, from int64) error {
 	o, u := &r.own, r.guard.distrust.Load()
 	committed := from < o.state.HighWatermark()
-	distrusted := u != nil && c.Asked.LastEpoch < u.Epoch && (from >= u.Offset || c.Asked.LastEpoch > u.LastEpoch)
+	distrusted := u != nil && c.From.LastEpoch < u.Epoch && (from >= u.Offset || c.From.LastEpoch > u.LastEpoch)
 	acked := from < r.guard.acked.Load()
 	if !(committed || distrusted || acked) || from >= o.state.End() || s.deps.Diverged == nil {
 		return nil
 	}
-	if a := r.guard.allowed.Swap(nil); a != nil && a.Position == c.Asked && a.From <= from {
+	if a := r.guard.allowed.Swap(nil); a != nil && a.Position == c.From && a.From <= from {
 		r.guard.acked.Store(min(r.guard.acked.Load(), from))
 		return nil
 	}
@@ -108,7 +108,7 @@ func (s *shard) checkTruncation(r *Replica, c *CopyRequest, from int64) error {
 		return err
 	}
 	d := Divergence{
-		Position: c.Asked, From: from, LeaderHighWatermark: c.HighWatermark,
+		Position: c.From, From: from, LeaderHighWatermark: c.HighWatermark,
 		Unlikely: !committed && !acked && u.Unlikely, LeaderOnly: !committed && !distrusted,
 	}
 	if !o.startPending() {

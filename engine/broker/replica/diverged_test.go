@@ -20,7 +20,7 @@ func guarded(t *testing.T) (*rig, *[]Divergence) {
 
 func TestTruncationOfPossiblyCommittedRecordsIsReported(t *testing.T) {
 	g, reports := guarded(t)
-	response := &CopyRequest{Asked: g.r.View().Position(), Answer: Answer{HighWatermark: 9}}
+	response := &CopyRequest{From: g.r.View().Position(), FetchResponse: FetchResponse{HighWatermark: 9}}
 	for _, c := range []struct {
 		name               string
 		distrust           Distrust
@@ -40,7 +40,7 @@ func TestTruncationOfPossiblyCommittedRecordsIsReported(t *testing.T) {
 	} {
 		var want []Divergence
 		if c.reported {
-			want = []Divergence{{response.Asked, c.from, 9, c.unlikely, false, 0}}
+			want = []Divergence{{response.From, c.from, 9, c.unlikely, false, 0}}
 		}
 		*reports = nil
 		g.r.Distrust(c.distrust)
@@ -68,18 +68,18 @@ func TestADivergedFollowerIsElectableOnlyAfterTheLeadersDeletions(t *testing.T) 
 		{9, 4, 0}, // the follower keeps what the leader lacks
 	} {
 		*reports = nil
-		response := Answer{HighWatermark: max(4, c.leaderStart), LogStart: c.leaderStart, Diverging: &partition.EpochEnd{Epoch: 3, End: 4}}
-		err := g.take(&CopyRequest{Asked: g.r.View().Position(), Answer: response, Behind: true, BrokerEpoch: 77})
+		response := FetchResponse{HighWatermark: max(4, c.leaderStart), LogStart: c.leaderStart, Diverging: &partition.EpochEnd{Epoch: 3, End: 4}}
+		err := g.take(&CopyRequest{From: g.r.View().Position(), FetchResponse: response, Behind: true, BrokerEpoch: 77})
 		g.sched.RunFor(time.Second)
 		if !errors.Is(err, partition.ErrDiverged) || len(*reports) != 1 || (*reports)[0].BrokerEpoch != c.brokerEpoch {
 			t.Errorf("response %d: got %v and %+v", i, err, *reports)
 		}
-		if v := g.r.View(); v.Start != c.start || v.End != 5 || v.Vouches >= 0 {
-			t.Errorf("response %d: the log has offsets %d to %d, and reports the durable offset %d", i, v.Start, v.End, v.Vouches)
+		if v := g.r.View(); v.Start != c.start || v.End != 5 || v.DurableOffset >= 0 {
+			t.Errorf("response %d: the log has offsets %d to %d, and reports the durable offset %d", i, v.Start, v.End, v.DurableOffset)
 		}
 	}
 	g.r.Discard((*reports)[0])
-	err := g.take(&CopyRequest{Asked: g.r.View().Position(), Answer: Answer{Diverging: &partition.EpochEnd{Epoch: 3, End: 4}}})
+	err := g.take(&CopyRequest{From: g.r.View().Position(), FetchResponse: FetchResponse{Diverging: &partition.EpochEnd{Epoch: 3, End: 4}}})
 	if v := g.r.View(); err != nil || v.End != 4 || v.LeadStart != -1 {
 		t.Errorf("after the truncation: %v, end %d; the next fetch waits for a start other than %d", err, v.End, v.LeadStart)
 	}
@@ -104,7 +104,7 @@ func TestTruncationOfRecordsWithAcks1IsReported(t *testing.T) {
 		}
 		for range 2 { // the second time as after a restart
 			*reports = nil
-			_ = g.r.shard.checkTruncation(g.r, &CopyRequest{Asked: g.r.View().Position()}, 4)
+			_ = g.r.shard.checkTruncation(g.r, &CopyRequest{From: g.r.View().Position()}, 4)
 			if reported := len(*reports) == 1 && (*reports)[0].LeaderOnly && len(epochs) == 1; reported != (acks == 1) {
 				t.Errorf("acks=%d: %+v in the epochs %v", acks, *reports, epochs)
 			}
@@ -124,7 +124,7 @@ func TestAnAppendOfADisconnectedProducerIsNotAcknowledged(t *testing.T) {
 	g.r.Append(ctx, &AppendRequest{Batch: records(t, -1, 0, 2), Acks: 1, ExpectedEpoch: Any, Done: func(*AppendRequest) { acknowledged = true }})
 	cancel()
 	g.sched.RunFor(time.Second)
-	if err := g.r.shard.checkTruncation(g.r, &CopyRequest{Asked: g.r.View().Position()}, 4); err != nil || acknowledged || g.r.View().End != 5 {
+	if err := g.r.shard.checkTruncation(g.r, &CopyRequest{From: g.r.View().Position()}, 4); err != nil || acknowledged || g.r.View().End != 5 {
 		t.Errorf("acknowledged: %t; %v: %+v", acknowledged, err, *reports)
 	}
 }
@@ -147,7 +147,7 @@ func TestDiscardAllowsOnlyTheReportedTruncation(t *testing.T) {
 func TestResetBelowTheLogEndNeedsPermission(t *testing.T) {
 	for start, want := range map[int64]error{2: partition.ErrDiverged, 3: nil, 4: nil} {
 		g, _ := guarded(t)
-		err := g.take(&CopyRequest{Asked: g.r.View().Position(), Answer: Answer{Beyond: true, LogStart: start}})
+		err := g.take(&CopyRequest{From: g.r.View().Position(), FetchResponse: FetchResponse{Beyond: true, LogStart: start}})
 		if v := g.r.View(); !errors.Is(err, want) || (err == nil && (v.SharedStart() != start || v.LeadStart != start)) {
 			t.Errorf("a reset to %d: %v, start offset %d", start, err, v.SharedStart())
 		}

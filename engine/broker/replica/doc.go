@@ -22,7 +22,6 @@
 //  2. The leader's View returns the next records, or the point at which the two logs diverge.
 //  3. The follower appends the records or truncates its log, and flushes.
 //  4. It publishes its new durable offset in its View, and the offset is reported to the leader.
-//     Exported names call such a report "vouching".
 //
 // A follower rejects records if the leader has since purged tombstones or markers that the follower
 // never received (purge.go). Package topics then has the replica copied again from scratch.

@@ -20,16 +20,16 @@ func (g *rig) verified(raw []byte, bumps bool) (number uint64) {
 	if err != nil || !h.Attributes.Transactional() || h.Attributes.Control() {
 		return 0
 	}
-	asked := false
+	requested := false
 	g.r.Producers(context.Background(), func(p *partition.Producers, err error) {
 		if err == nil {
 			number, err = p.Verify(&h, bumps, 1)
 		}
-		if asked = true; err != nil {
+		if requested = true; err != nil {
 			g.t.Error(err)
 		}
 	})
-	g.sched.RunUntil(time.Minute, func() bool { return asked })
+	g.sched.RunUntil(time.Minute, func() bool { return requested })
 	return number
 }
 
@@ -37,7 +37,7 @@ func (g *rig) verified(raw []byte, bumps bool) (number uint64) {
 func (g *rig) raw(raw []byte) *sent {
 	s := &sent{}
 	s.AppendRequest = AppendRequest{
-		Batch: raw, Verified: g.verified(raw, false), Acks: -1, ExpectedEpoch: Any, Internal: true, Done: func(*AppendRequest) { s.answered++ },
+		Batch: raw, Verified: g.verified(raw, false), Acks: -1, ExpectedEpoch: Any, Internal: true, Done: func(*AppendRequest) { s.responded++ },
 	}
 	g.r.Append(context.Background(), &s.AppendRequest)
 	g.wait(s)
@@ -118,7 +118,7 @@ func TestTheRowOfHalfAnAppend(t *testing.T) {
 		g.raw(txnBatch(t, 7, 1))         // 2
 		fs.SetCapacity(1, 1)
 		m := &sent{}
-		m.AppendRequest = AppendRequest{Batch: marker(t, 7, batch.Abort), Acks: -1, ExpectedEpoch: Any, Internal: true, Done: func(*AppendRequest) { m.answered++ }}
+		m.AppendRequest = AppendRequest{Batch: marker(t, 7, batch.Abort), Acks: -1, ExpectedEpoch: Any, Internal: true, Done: func(*AppendRequest) { m.responded++ }}
 		g.r.Append(context.Background(), &m.AppendRequest) // 3
 		rest := g.send(1, 0, size, -1)
 		g.wait(m, rest)
@@ -282,7 +282,7 @@ func TestAMarkerBelowTheStartIsSeen(t *testing.T) {
 	}
 }
 
-// A producer goes on after retention has emptied the log, whatever stops the box then: a snapshot
+// A producer goes on after retention has emptied the log, whatever stops the node then: a snapshot
 // from before what is gone is not taken for its state. And its retries are known, for there is a
 // snapshot at the log's new beginning.
 func TestAProducerOutlivesItsRecords(t *testing.T) {
@@ -377,7 +377,7 @@ func TestAProducerOutlivesItsRecordsBeforeACut(t *testing.T) {
 	epoch := g.epoch
 	g.r.Resign(epoch + 1)
 	g.sched.RunFor(time.Second)
-	cut := &CopyRequest{Asked: g.r.View().Position(), Answer: Answer{Diverging: &partition.EpochEnd{Epoch: epoch, End: 20}}}
+	cut := &CopyRequest{From: g.r.View().Position(), FetchResponse: FetchResponse{Diverging: &partition.EpochEnd{Epoch: epoch, End: 20}}}
 	if err := g.take(cut); err != nil || g.r.View().End != 20 {
 		t.Fatal(err, g.r.View().End)
 	}

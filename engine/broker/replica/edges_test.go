@@ -16,22 +16,22 @@ import (
 // What a completion says can be read from the view at once.
 func TestTheViewIsPublishedBeforeTheAnswer(t *testing.T) {
 	g := start(t, vfs.NewMem(), 1, testConfig())
-	told := 0
+	reported := 0
 	g.r.Lead(g.epoch+1, partition.Membership{InSync: []int32{1}}, func(_ int32, err error) {
-		told++
+		reported++
 		if v := g.r.View(); err != nil || !v.Leader || v.LeaderEpoch != g.epoch+1 {
 			t.Errorf("led in %d: the view says %v %d, %v", g.epoch+1, v.Leader, v.LeaderEpoch, err)
 		}
 	})
 	g.wait(g.send(-1, 0, 10, -1))
 	g.r.DeleteRecords(context.Background(), 7, func(start int64, err error) {
-		told++
+		reported++
 		if v := g.r.View(); err != nil || start != 7 || v.Start != 7 {
 			t.Errorf("deleted up to %d: the view starts at %d, %v", start, v.Start, err)
 		}
 	})
-	if g.sched.RunUntil(time.Minute, func() bool { return told == 2 }); told != 2 {
-		t.Fatalf("%d of 2 answered", told)
+	if g.sched.RunUntil(time.Minute, func() bool { return reported == 2 }); reported != 2 {
+		t.Fatalf("%d of 2 answered", reported)
 	}
 	g.close()
 }
@@ -76,7 +76,7 @@ func TestAProducersBatchIsAloneInItsAppend(t *testing.T) {
 		return raw
 	}
 	s := &sent{}
-	s.AppendRequest = AppendRequest{Batch: append(build(0), build(9)...), Acks: -1, ExpectedEpoch: Any, Done: func(*AppendRequest) { s.answered++ }}
+	s.AppendRequest = AppendRequest{Batch: append(build(0), build(9)...), Acks: -1, ExpectedEpoch: Any, Done: func(*AppendRequest) { s.responded++ }}
 	g.r.Append(context.Background(), &s.AppendRequest)
 	g.wait(s)
 	if !errors.Is(s.Err, batch.ErrCorrupt) {
@@ -128,19 +128,19 @@ func TestADeletionThatEndsAfterACut(t *testing.T) {
 		g.wait(g.send(-1, i, 1, -1))
 	}
 	var deleted error
-	answered := 0
-	g.r.DeleteRecords(context.Background(), 4, func(_ int64, err error) { deleted, answered = err, answered+1 })
-	g.r.Resign(g.epoch + 1) // the checkpoint is under way, and another box leads that has two records
-	asked := Position{Epoch: g.epoch + 1, Offset: 6, LastEpoch: g.epoch}
-	if err := g.take(&CopyRequest{Asked: asked, Answer: Answer{Diverging: &partition.EpochEnd{Epoch: g.epoch, End: 2}}}); err != nil {
+	responded := 0
+	g.r.DeleteRecords(context.Background(), 4, func(_ int64, err error) { deleted, responded = err, responded+1 })
+	g.r.Resign(g.epoch + 1) // the checkpoint is under way, and another node leads that has two records
+	requested := Position{Epoch: g.epoch + 1, Offset: 6, LastEpoch: g.epoch}
+	if err := g.take(&CopyRequest{From: requested, FetchResponse: FetchResponse{Diverging: &partition.EpochEnd{Epoch: g.epoch, End: 2}}}); err != nil {
 		t.Fatal(err)
 	}
-	if answered > 0 {
+	if responded > 0 {
 		t.Fatal("the start was durable before the cut: the test does not test")
 	}
-	g.sched.RunUntil(time.Minute, func() bool { return answered > 0 })
-	if !errors.Is(deleted, partition.ErrNotLeader) || answered != 1 {
-		t.Fatalf("answered %d times: %v", answered, deleted)
+	g.sched.RunUntil(time.Minute, func() bool { return responded > 0 })
+	if !errors.Is(deleted, partition.ErrNotLeader) || responded != 1 {
+		t.Fatalf("answered %d times: %v", responded, deleted)
 	}
 	if v := g.r.View(); v.Err != nil || v.Start != 2 || v.End != 2 || v.Log.EndOffset() != 2 {
 		t.Fatalf("start %d, end %d, the log ends at %d, %v", v.Start, v.End, v.Log.EndOffset(), v.Err)
@@ -149,8 +149,8 @@ func TestADeletionThatEndsAfterACut(t *testing.T) {
 		t.Fatal(err)
 	}
 	g.sched.RunFor(time.Second)
-	if v := g.r.View(); v.Start != 2 || v.End != 3 || v.Vouches != 3 {
-		t.Fatalf("start %d, end %d, vouches for %d", v.Start, v.End, v.Vouches)
+	if v := g.r.View(); v.Start != 2 || v.End != 3 || v.DurableOffset != 3 {
+		t.Fatalf("start %d, end %d, vouches for %d", v.Start, v.End, v.DurableOffset)
 	}
 	g.close()
 }
@@ -173,7 +173,7 @@ func TestATornSnapshotAtOffsetZero(t *testing.T) {
 	g.close()
 }
 
-// An empty partition costs no flush, for a box may have thousands. All of its names are durable
+// An empty partition costs no flush, for a node may have thousands. All of its names are durable
 // with its first record.
 func TestTheFirstRecordMakesAPartitionDurable(t *testing.T) {
 	fs := vfs.NewMem()

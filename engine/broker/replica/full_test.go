@@ -23,11 +23,11 @@ func TestAFullFollowerCountsForMarkersOnly(t *testing.T) {
 	}
 	marker := &sent{}
 	marker.AppendRequest = AppendRequest{
-		Batch: markerIn(t, 7, 1, batch.Commit), Acks: -1, ExpectedEpoch: Any, Internal: true, Done: func(*AppendRequest) { marker.answered++ },
+		Batch: markerIn(t, 7, 1, batch.Commit), Acks: -1, ExpectedEpoch: Any, Internal: true, Done: func(*AppendRequest) { marker.responded++ },
 	}
 	g.r.Append(context.Background(), &marker.AppendRequest)
 	g.sched.RunFor(time.Second)
-	g.r.Vouch(full, g.epoch, 2)
+	g.r.SetDurableOffset(full, g.epoch, 2)
 	if g.wait(marker); marker.Err != nil || g.r.View().LastStable != 2 {
 		t.Errorf("the marker: %v; last stable offset %d", marker.Err, g.r.View().LastStable)
 	}

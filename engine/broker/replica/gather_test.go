@@ -39,7 +39,7 @@ func startGatherRig(t *testing.T, seed uint64) *gatherRig {
 		}
 		g.rounds++
 		g.sched.After(testRound, "flush", func() {
-			g.r.Vouch(follower, 1, end)
+			g.r.SetDurableOffset(follower, 1, end)
 			follow(end)
 		})
 	}
@@ -143,15 +143,15 @@ func (g *gatherRig) delayOne() {
 
 func TestDelayedAppendsAreAlwaysAnswered(t *testing.T) {
 	t.Run("no more requests arrive", func(t *testing.T) {
-		g, answered := startGatherRig(t, 1), 0
+		g, responded := startGatherRig(t, 1), 0
 		for range 8 {
 			g.produce(-1, func(error) {})
 		}
 		g.sched.RunUntil(time.Second, func() bool { return len(g.delays) == 8 })
-		g.produce(-1, func(error) { answered++ })
+		g.produce(-1, func(error) { responded++ })
 		g.delayOne()
-		if g.sched.RunFor(2 * testRound); answered != 1 || len(g.r.shard.gathering) != 0 {
-			t.Errorf("answered %d times, and %d partitions are listed as delayed", answered, len(g.r.shard.gathering))
+		if g.sched.RunFor(2 * testRound); responded != 1 || len(g.r.shard.gathering) != 0 {
+			t.Errorf("answered %d times, and %d partitions are listed as delayed", responded, len(g.r.shard.gathering))
 		}
 	})
 	t.Run("acks=1 follows", func(t *testing.T) {

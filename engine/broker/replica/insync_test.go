@@ -11,7 +11,7 @@ import (
 )
 
 // What a replica has vouched for counts in the leader epoch in which it did. So the controller
-// makes a new epoch where a replica begins anew on another disk of its box: nothing else tells the
+// makes a new epoch where a replica begins anew on another disk of its node: nothing else tells the
 // leader that it is not the old one, and what the old one still says is not heard.
 func TestWhatWasVouchedForEndsWithTheLeaderEpoch(t *testing.T) {
 	g := start(t, vfs.NewMem(), 4, testConfig())
@@ -35,25 +35,25 @@ func TestWhatWasVouchedForEndsWithTheLeaderEpoch(t *testing.T) {
 	lead(first, 1, 1, 2, 3)
 	s := g.send(-1, 0, 3, -1)
 	g.sched.RunFor(time.Second)
-	g.r.Vouch(two, first, 3)
-	g.r.Vouch(three, first, 3)
+	g.r.SetDurableOffset(two, first, 3)
+	g.r.SetDurableOffset(three, first, 3)
 	g.wait(s)
-	lead(first, 2, 1, 2) // the disk of box 3 has died; its box lives
-	g.r.Vouch(two, first, 3)
+	lead(first, 2, 1, 2) // the disk of node 3 has died; its node lives
+	g.r.SetDurableOffset(two, first, 3)
 	g.sched.RunFor(time.Minute)
 	if !slices.Contains(proposed, three) {
 		t.Fatalf("in the same epoch the leader proposes %v: it knows of no disks", proposed)
 	}
 	lead(first+1, 3, 1, 2) // its replica begins anew
 	proposed = nil
-	g.r.Vouch(two, first+1, 3)
-	g.r.Vouch(three, first, 3)
-	g.r.Vouch(three, first+1, 0)
+	g.r.SetDurableOffset(two, first+1, 3)
+	g.r.SetDurableOffset(three, first, 3)
+	g.r.SetDurableOffset(three, first+1, 0)
 	g.sched.RunFor(time.Minute)
 	if slices.Contains(proposed, three) {
 		t.Fatal("the leader proposes node 3, which has vouched for nothing on its new disk")
 	}
-	g.r.Vouch(three, first+1, 3)
+	g.r.SetDurableOffset(three, first+1, 3)
 	g.sched.RunFor(time.Minute)
 	if !slices.Contains(proposed, three) {
 		t.Fatalf("the leader proposes %v, and node 3 has everything", proposed)
@@ -61,7 +61,7 @@ func TestWhatWasVouchedForEndsWithTheLeaderEpoch(t *testing.T) {
 	g.close()
 }
 
-// acks=1 is answered when this box has flushed; acks=all when every replica in sync has said so, as
+// acks=1 is answered when this node has flushed; acks=all when every replica in sync has said so, as
 // many as must be.
 func TestAcksWithFollowers(t *testing.T) {
 	cfg := testConfig()
@@ -81,21 +81,21 @@ func TestAcksWithFollowers(t *testing.T) {
 	one, all := g.send(-1, 0, 1, 1), g.send(-1, 1, 1, -1)
 	g.wait(one)
 	g.sched.RunFor(time.Second)
-	if one.Err != nil || all.answered > 0 || g.r.View().HighWatermark != 0 {
-		t.Fatalf("acks=1: %v; acks=all answered %d times; high watermark %d", one.Err, all.answered, g.r.View().HighWatermark)
+	if one.Err != nil || all.responded > 0 || g.r.View().HighWatermark != 0 {
+		t.Fatalf("acks=1: %v; acks=all answered %d times; high watermark %d", one.Err, all.responded, g.r.View().HighWatermark)
 	}
 	for _, wrong := range []struct {
 		m      partition.Member
 		epoch  int32
 		offset int64
 	}{{partition.Member{Broker: 2, Epoch: 19}, 1, 2}, {second, 0, 2}, {second, 2, 2}, {second, 1, 3}, {third, 1, 2}, {second, 1, 1}} {
-		g.r.Vouch(wrong.m, wrong.epoch, wrong.offset)
+		g.r.SetDurableOffset(wrong.m, wrong.epoch, wrong.offset)
 	}
 	g.sched.RunFor(time.Second)
-	if all.answered > 0 || g.r.View().HighWatermark != 1 {
-		t.Fatalf("acks=all answered %d times, high watermark %d", all.answered, g.r.View().HighWatermark)
+	if all.responded > 0 || g.r.View().HighWatermark != 1 {
+		t.Fatalf("acks=all answered %d times, high watermark %d", all.responded, g.r.View().HighWatermark)
 	}
-	g.r.Vouch(second, 1, 2)
+	g.r.SetDurableOffset(second, 1, 2)
 	g.wait(all)
 	if all.Err != nil || g.r.View().HighWatermark != 2 {
 		t.Fatalf("%v, high watermark %d", all.Err, g.r.View().HighWatermark)
@@ -150,7 +150,7 @@ func TestASilentReplicaOfAnIdlePartitionLeaves(t *testing.T) {
 	g.sched.RunFor(time.Second)
 	late := g.send(-1, 3, 1, 1)
 	g.wait(late)
-	g.r.Vouch(other, g.epoch+1, 4)
+	g.r.SetDurableOffset(other, g.epoch+1, 4)
 	g.sched.RunFor(25 * time.Second)
 	if v := g.r.View(); proposed > 0 || v.HighWatermark != 3 {
 		t.Fatalf("%d proposals before it is late, high watermark %d", proposed, v.HighWatermark)
@@ -167,7 +167,7 @@ func TestASilentReplicaOfAnIdlePartitionLeaves(t *testing.T) {
 		t.Fatalf("high watermark %d", v.HighWatermark)
 	}
 	rests("when it has left")
-	g.r.Vouch(other, g.epoch+1, 4) // said once more
+	g.r.SetDurableOffset(other, g.epoch+1, 4) // said once more
 	g.sched.RunFor(time.Millisecond)
 	if g.sched.Step() {
 		t.Fatal("a voucher that says nothing new wakes the shard")
@@ -183,7 +183,7 @@ func TestANewLeaderOfAnIdlePartitionWaits(t *testing.T) {
 	g := start(t, vfs.NewMem(), 1, testConfig())
 	member := partition.Member{Broker: 2, Epoch: 20}
 	m := partition.Membership{Epoch: 1, Replicas: []partition.Member{member}, InSync: []int32{1, 2}}
-	for _, hears := range []bool{true, false} {
+	for _, receives := range []bool{true, false} {
 		proposed := 0
 		g.r.shard.deps.Propose = func(*Replica, int32, int32, []partition.Member, func(bool)) { proposed++ }
 		g.sched.RunFor(10 * time.Minute) // idle
@@ -194,15 +194,15 @@ func TestANewLeaderOfAnIdlePartitionWaits(t *testing.T) {
 			}
 		})
 		g.sched.RunFor(20 * time.Second)
-		if hears {
-			g.r.Vouch(member, g.epoch, 0)
+		if receives {
+			g.r.SetDurableOffset(member, g.epoch, 0)
 		}
 		g.sched.RunFor(time.Minute)
-		if hears != (proposed == 0) || proposed > 1 {
-			t.Fatalf("heard of %v: %d proposals", hears, proposed)
+		if receives != (proposed == 0) || proposed > 1 {
+			t.Fatalf("heard of %v: %d proposals", receives, proposed)
 		}
 		if g.sched.Step() {
-			t.Fatalf("heard of %v: an idle shard still wakes", hears)
+			t.Fatalf("heard of %v: an idle shard still wakes", receives)
 		}
 	}
 	g.close()

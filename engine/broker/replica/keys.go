@@ -28,8 +28,8 @@ type keyed struct {
 	index *keyindex.Index
 	// waiting holds the clients' appends that wait for the index, in order of arrival. While there is
 	// one, later appends wait too, so that a producer's batches keep their order.
-	waiting []*AppendRequest
-	asked   bool // Index.Await has been called, and has not woken the shard yet
+	waiting   []*AppendRequest
+	requested bool // Index.Await has been called, and has not woken the shard yet
 }
 
 // errSettings rejects an append that the server has validated under other settings than the replica
@@ -98,14 +98,14 @@ func (s *shard) checkConditions(r *Replica, a *AppendRequest, at int64) bool {
 // awaitKeys starts the disk work for the waiting appends.
 func (s *shard) awaitKeys(r *Replica) {
 	k := r.own.keys
-	if k.asked || len(k.waiting) == 0 {
+	if k.requested || len(k.waiting) == 0 {
 		return
 	}
 	batches := make([]*keyindex.Conditions, len(k.waiting))
 	for i, a := range k.waiting {
 		batches[i] = a.Conditions
 	}
-	k.asked = true
+	k.requested = true
 	k.index.Await(batches, r.own.state.End(), func() { s.inbox.Post(message{kind: msgKeys, replica: r}) })
 }
 
@@ -115,7 +115,7 @@ func (s *shard) onKeys(r *Replica) {
 	if o.keys == nil {
 		return
 	}
-	o.keys.asked = false
+	o.keys.requested = false
 	o.resumeWaiting()
 	s.write(r)
 	if len(o.keys.waiting) == 0 {

@@ -39,7 +39,7 @@ func conditional(t testing.TB, pid int64, sequence int32, records ...string) *se
 			batch.HeaderField{Key: "cairn-id", Value: []byte(f[1])}, batch.HeaderField{Key: "cairn-after", Value: []byte(f[2])})
 	}
 	s := &sent{}
-	s.AppendRequest = AppendRequest{Acks: -1, ExpectedEpoch: Any, Done: func(*AppendRequest) { s.answered++ }}
+	s.AppendRequest = AppendRequest{Acks: -1, ExpectedEpoch: Any, Done: func(*AppendRequest) { s.responded++ }}
 	var err error
 	if s.Batch, err = b.Build(nil); err != nil {
 		t.Fatal(err)
@@ -85,7 +85,7 @@ func TestOneOfRacingAppendsWins(t *testing.T) {
 		}
 		all := []*sent{conditional(t, -1, 0, "k 2 1", "k 3 2"), conditional(t, -1, 0, "j 1", "k 4 1"), conditional(t, -1, 0, "k 5 3"), conditional(t, -1, 0, "j 2")}
 		all[1].Done = func(*AppendRequest) {
-			if all[1].answered++; g.r.View().HighWatermark < all[0].BaseOffset+2 {
+			if all[1].responded++; g.r.View().HighWatermark < all[0].BaseOffset+2 {
 				t.Error("an append was rejected before the winner was committed")
 			}
 		}
@@ -233,7 +233,7 @@ func TestConditionalAppendsSurviveFailover(t *testing.T) {
 			// Follow a recent attempt that is not known to have failed. It may be truncated later.
 			key, after := fmt.Sprint("k", c.rng.IntN(4)), ""
 			for _, s := range c.sent {
-				if f := ids[s]; f[0] == key && (s.answered > 0 && s.Err == nil || !errors.Is(s.Err, keyindex.ErrRejected) && c.rng.IntN(3) == 0) {
+				if f := ids[s]; f[0] == key && (s.responded > 0 && s.Err == nil || !errors.Is(s.Err, keyindex.ErrRejected) && c.rng.IntN(3) == 0) {
 					after = f[1]
 				}
 			}
@@ -247,7 +247,7 @@ func TestConditionalAppendsSurviveFailover(t *testing.T) {
 		}
 		c.settle()
 		heads, offsets := map[string]string{}, map[string]int64{}
-		for scan := batch.Scan(c.bytes(c.boxes[1])); scan.Next(); {
+		for scan := batch.Scan(c.bytes(c.nodes[1])); scan.Next(); {
 			_ = batch.Walk(scan.Header(), scan.Bytes()[batch.HeaderSize:], func(r *batch.Record) error {
 				f := append(strings.Fields(string(r.Value)), "")
 				if f[2] != heads[f[0]] {
@@ -260,7 +260,7 @@ func TestConditionalAppendsSurviveFailover(t *testing.T) {
 		for _, s := range c.sent {
 			offset, stored := offsets[ids[s][1]]
 			switch {
-			case s.answered > 0 && s.Err == nil:
+			case s.responded > 0 && s.Err == nil:
 				if appended++; !stored || offset != s.BaseOffset {
 					t.Fatalf("seed %d: %v was acknowledged at %d, and is not there", seed, ids[s], s.BaseOffset)
 				}
@@ -274,8 +274,8 @@ func TestConditionalAppendsSurviveFailover(t *testing.T) {
 		for key, head := range heads {
 			s := conditional(t, -1, 0, key+" last "+head)
 			s.Acks = 1
-			c.boxes[c.leader].r.Append(context.Background(), &s.AppendRequest)
-			if c.sched.RunFor(time.Second); s.answered != 1 || s.Err != nil {
+			c.nodes[c.leader].r.Append(context.Background(), &s.AppendRequest)
+			if c.sched.RunFor(time.Second); s.responded != 1 || s.Err != nil {
 				t.Fatalf("seed %d: the successor of %s %s: %v", seed, key, head, s.Err)
 			}
 		}

@@ -10,18 +10,18 @@ import (
 func TestAnAppendTellsWhenItWasTakenKeptAndAnswered(t *testing.T) {
 	c := newTrio(t, 1)
 	defer c.end()
-	c.tell(c.boxes[c.leader])
+	c.report(c.nodes[c.leader])
 	c.sched.RunFor(time.Millisecond)
 	began := c.sched.Clock().Now().Mono
 	c.produce()
 	c.sched.RunFor(50 * time.Millisecond)
 	a := c.sent[0]
-	if a.Taken < began || a.Kept < a.Taken || a.Kept > began+50*time.Millisecond || a.answered != 0 {
-		t.Fatalf("before the followers have it: taken at %v, kept at %v, answered %d times; sent at %v", a.Taken, a.Kept, a.answered, began)
+	if a.Taken < began || a.Kept < a.Taken || a.Kept > began+50*time.Millisecond || a.responded != 0 {
+		t.Fatalf("before the followers have it: taken at %v, kept at %v, answered %d times; sent at %v", a.Taken, a.Kept, a.responded, began)
 	}
 	kept := a.Kept
 	c.settle()
-	if a.answered != 1 || a.Kept != kept || a.Answered < began+50*time.Millisecond {
-		t.Fatalf("after it: kept at %v, which was %v, answered at %v", a.Kept, kept, a.Answered)
+	if a.responded != 1 || a.Kept != kept || a.Responded < began+50*time.Millisecond {
+		t.Fatalf("after it: kept at %v, which was %v, answered at %v", a.Kept, kept, a.Responded)
 	}
 }

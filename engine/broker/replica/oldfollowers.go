@@ -19,7 +19,7 @@ type oldFollowers struct {
 // transaction markers that compaction has since removed. If so, it returns partition.ErrOutdated,
 // and the records in a.Span must not be sent to the follower. Such a follower keeps its log and
 // stays out of the ISR until it is upgraded.
-func (v *View) CheckOldFollower(broker int32, at Position, a *Answer) error {
+func (v *View) CheckOldFollower(broker int32, at Position, a *FetchResponse) error {
 	if !a.Purges.Known {
 		return nil
 	}

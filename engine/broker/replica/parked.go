@@ -36,7 +36,7 @@ func (p *parked) complete(offset, logStart int64, now time.Duration) {
 	list, n := *p, 0
 	for n < len(list) && list[n].end <= offset {
 		a := list[n]
-		a.LogStart, a.Answered = logStart, now
+		a.LogStart, a.Responded = logStart, now
 		a.finish(nil)
 		list[n] = nil
 		n++

@@ -42,8 +42,8 @@ func TestASegmentBeginsWithTheProducersState(t *testing.T) {
 			for scan, n := batch.Scan(raw), 1+rng.IntN(30); n > 0 && scan.Next(); n-- {
 				size += scan.Header().Size()
 			}
-			asked := follower.r.View().Position()
-			if err := follower.take(&CopyRequest{Asked: asked, Batches: raw[:size], Answer: Answer{HighWatermark: asked.Offset}}); err != nil {
+			requested := follower.r.View().Position()
+			if err := follower.take(&CopyRequest{From: requested, Batches: raw[:size], FetchResponse: FetchResponse{HighWatermark: requested.Offset}}); err != nil {
 				t.Fatal(err)
 			}
 			raw = raw[size:]

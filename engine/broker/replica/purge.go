@@ -100,7 +100,7 @@ func (s *shard) checkLineage(r *Replica, c *CopyRequest, batches []byte, replace
 	}
 	purged, err := o.lineage.Check(partition.Copy{
 		End: o.state.End(), Empty: replaces || o.state.Start() == o.state.End() && o.state.Producers.FirstUnstable() < 0,
-		Compacted: o.config.Compact, Batches: batches, Epoch: c.Asked.Epoch, Purges: c.Purges,
+		Compacted: o.config.Compact, Batches: batches, Epoch: c.From.Epoch, Purges: c.Purges,
 	})
 	if err != nil {
 		return s.outdated(r, err)

@@ -13,16 +13,16 @@ import (
 func TestOnlyCompactionExplainsAnOffsetGap(t *testing.T) {
 	known := partition.Purges{Known: true}
 	for _, c := range []struct {
-		response        Answer
+		response        FetchResponse
 		compacted, want bool
 	}{
-		{Answer{HighWatermark: 10, Purges: known}, true, true},
-		{Answer{HighWatermark: 9, Purges: known}, true, false},
-		{Answer{Purges: partition.Purges{Known: true, End: 10}}, true, true},
-		{Answer{}, true, true},
-		{Answer{}, false, false},
+		{FetchResponse{HighWatermark: 10, Purges: known}, true, true},
+		{FetchResponse{HighWatermark: 9, Purges: known}, true, false},
+		{FetchResponse{Purges: partition.Purges{Known: true, End: 10}}, true, true},
+		{FetchResponse{}, true, true},
+		{FetchResponse{}, false, false},
 	} {
-		if (&CopyRequest{Answer: c.response}).mayFollowGap(&batch.Header{BaseOffset: 10}, c.compacted) != c.want {
+		if (&CopyRequest{FetchResponse: c.response}).mayFollowGap(&batch.Header{BaseOffset: 10}, c.compacted) != c.want {
 			t.Errorf("want %+v", c)
 		}
 	}
@@ -38,7 +38,7 @@ func TestPurgedGapIsAcceptedOnlyDuringAFreshCopy(t *testing.T) {
 		g.sched.RunFor(time.Second)
 		fetch := func(offset, highWatermark, purged int64) error {
 			response := copied(t, Position{Offset: offset}, highWatermark, 1)
-			response.Asked, response.Purges = g.r.View().Position(), partition.Purges{Known: true, End: purged}
+			response.From, response.Purges = g.r.View().Position(), partition.Purges{Known: true, End: purged}
 			return g.take(response)
 		}
 		if err := fetch(2, c.highWatermark, c.purged); err != nil || g.r.purges.end.Load() != 3 {

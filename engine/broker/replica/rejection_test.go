@@ -17,7 +17,7 @@ func TestARejectionEndsWhenTheLogIsEmptied(t *testing.T) {
 	g.r.Resign(5)
 	before := g.sched.Clock().Now().Mono
 	g.sched.RunFor(time.Second)
-	if err := g.take(&CopyRequest{Asked: g.r.View().Position(), Answer: Answer{Beyond: true, LogStart: 9, HighWatermark: 9}}); err != nil {
+	if err := g.take(&CopyRequest{From: g.r.View().Position(), FetchResponse: FetchResponse{Beyond: true, LogStart: 9, HighWatermark: 9}}); err != nil {
 		t.Fatal(err)
 	}
 	g.lead(6)

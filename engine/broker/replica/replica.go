@@ -90,8 +90,8 @@ type AppendRequest struct {
 	//
 	//   - Taken: processing started.
 	//   - Kept: the append was as durable on this node as the topic requires.
-	//   - Answered: the append completed.
-	Taken, Kept, Answered time.Duration
+	//   - Responded: the append completed.
+	Taken, Kept, Responded time.Duration
 
 	end      int64 // offset after the last record; acks=all completes when the high watermark reaches it
 	deadline time.Duration
@@ -293,9 +293,9 @@ func (r *Replica) Copy(c *CopyRequest) {
 	r.shard.inbox.Post(message{kind: msgCopy, replica: r, copy: c})
 }
 
-// Vouch passes a follower's durable offset to this leader: in the given leader epoch, follower m
+// SetDurableOffset passes a follower's durable offset to this leader: in the given leader epoch, follower m
 // has flushed all records below offset.
-func (r *Replica) Vouch(m partition.Member, epoch int32, offset int64) {
+func (r *Replica) SetDurableOffset(m partition.Member, epoch int32, offset int64) {
 	r.shard.inbox.Post(message{kind: msgDurableOffset, replica: r, member: m, epoch: epoch, offset: offset})
 }
 

@@ -265,7 +265,7 @@ func powerCut(t *testing.T, seed uint64) {
 		g := start(t, fs, seed, testConfig())
 		var open []*sent
 		note := func(s *sent) {
-			if s.answered > 0 && s.Err == nil {
+			if s.responded > 0 && s.Err == nil {
 				for i := range s.n {
 					acked[fmt.Sprintf("%d/%d", s.pid, int(s.seq)+i)] = true
 				}
@@ -298,7 +298,7 @@ func powerCut(t *testing.T, seed uint64) {
 		}
 		for _, s := range open {
 			note(s)
-			if s.answered == 0 {
+			if s.responded == 0 {
 				unsure[s.pid] = append(unsure[s.pid], s)
 			} else if s.Err != nil {
 				t.Fatalf("seed %d: refused: %v", seed, s.Err)
@@ -330,7 +330,7 @@ func powerCut(t *testing.T, seed uint64) {
 func pending(open []*sent, pid int64) int {
 	n := 0
 	for _, s := range open {
-		if s.pid == pid && s.answered == 0 {
+		if s.pid == pid && s.responded == 0 {
 			n++
 		}
 	}

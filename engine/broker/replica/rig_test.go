@@ -29,7 +29,7 @@ type rig struct {
 	r      *Replica
 	epoch  int32
 
-	vouched int // calls of Deps.Vouched
+	durable int // calls of Deps.DurableChanged
 }
 
 var tp = seglog.TopicPartition{Topic: "t", Partition: 0}
@@ -41,7 +41,7 @@ func testConfig() *Config {
 	return &Config{Log: log, InSyncMin: 1, BatchBytesMax: 1 << 20, ProducersMax: 100, TimestampBefore: -1, TimestampAfter: -1}
 }
 
-// start opens the partition as a box that starts does, and leads it in an epoch above the log's.
+// start opens the partition as a node that starts does, and leads it in an epoch above the log's.
 func start(t testing.TB, fs *vfs.Mem, seed uint64, cfg *Config) *rig {
 	t.Helper()
 	return startOn(t, fs, fs, seed, cfg)
@@ -67,7 +67,7 @@ func startOn(t testing.TB, mem *vfs.Mem, fs vfs.FS, seed uint64, cfg *Config) *r
 		t.Fatal(err)
 	}
 	g.shards = NewShards(ShardsConfig{Count: 1, QueueMax: 1000, StageBytesMax: 2048, WaitersMax: 100, KeyIndex: tinyKeyIndex}, Deps{
-		Runtime: g.sched, Vouched: func(*Replica) { g.vouched++ },
+		Runtime: g.sched, DurableChanged: func(*Replica) { g.durable++ },
 	})
 	hw, _ := dir.HighWatermark(tp)
 	if g.r, err = g.shards.Open(log, hw, cfg); err != nil {
@@ -127,7 +127,7 @@ func value(pid int64, number int32) []byte { return fmt.Appendf(nil, "%d/%d", pi
 // send appends one batch of n records and returns the request, which is done some steps later.
 func (g *rig) send(pid int64, seq int32, n int, acks int16) *sent {
 	s := &sent{pid: pid, seq: seq, n: n}
-	s.AppendRequest = AppendRequest{Batch: records(g.t, pid, seq, n), Acks: acks, ExpectedEpoch: Any, Done: func(*AppendRequest) { s.answered++ }}
+	s.AppendRequest = AppendRequest{Batch: records(g.t, pid, seq, n), Acks: acks, ExpectedEpoch: Any, Done: func(*AppendRequest) { s.responded++ }}
 	g.r.Append(context.Background(), &s.AppendRequest)
 	return s
 }
@@ -135,10 +135,10 @@ func (g *rig) send(pid int64, seq int32, n int, acks int16) *sent {
 // sent is one append of a test.
 type sent struct {
 	AppendRequest
-	pid      int64
-	seq      int32
-	n        int
-	answered int
+	pid       int64
+	seq       int32
+	n         int
+	responded int
 }
 
 // wait runs until all of them are answered.
@@ -146,7 +146,7 @@ func (g *rig) wait(all ...*sent) {
 	g.t.Helper()
 	if !g.sched.RunUntil(2*time.Minute, func() bool {
 		for _, s := range all {
-			if s.answered == 0 {
+			if s.responded == 0 {
 				return false
 			}
 		}
@@ -155,8 +155,8 @@ func (g *rig) wait(all ...*sent) {
 		g.t.Fatal("an append was never answered")
 	}
 	for _, s := range all {
-		if s.answered != 1 {
-			g.t.Fatalf("an append was answered %d times", s.answered)
+		if s.responded != 1 {
+			g.t.Fatalf("an append was answered %d times", s.responded)
 		}
 	}
 }
@@ -260,5 +260,5 @@ func (g *rig) result(request func(done func(error))) error {
 
 // divergeAt gives a follower the response that the leader's epoch 1 ends at an offset.
 func (g *rig) divergeAt(end int64) error {
-	return g.take(&CopyRequest{Asked: g.r.View().Position(), Behind: g.r.own.behind, Answer: Answer{Diverging: &partition.EpochEnd{Epoch: 1, End: end}}})
+	return g.take(&CopyRequest{From: g.r.View().Position(), Behind: g.r.own.behind, FetchResponse: FetchResponse{Diverging: &partition.EpochEnd{Epoch: 1, End: end}}})
 }

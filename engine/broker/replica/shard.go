@@ -197,7 +197,7 @@ func (s *shard) handle(m *message) {
 	case msgShareStart:
 		r.own.shareStart(m.offset)
 	case msgContinueAt:
-		r.own.continuesAt = m.copy.Asked
+		r.own.continuesAt = m.copy.From
 	case msgSkipGap:
 		m.closed(s.onSkipGap(r, m.copy))
 	case msgReplace, msgCompacted:
@@ -273,11 +273,11 @@ func (r *Replica) publish() {
 	v := &View{
 		Err: o.err, Leader: leader && o.err == nil, LeaderEpoch: epoch, InSync: o.state.InSync(), PartitionEpoch: o.state.PartitionEpoch(),
 		Start: o.state.Start(), LastStable: o.state.LastStable(), HighWatermark: o.state.HighWatermark(), End: o.state.End(),
-		Log: o.log.View(), Config: o.config, Vouches: -1, LeadStart: o.leadStart, purges: &r.purges,
+		Log: o.log.View(), Config: o.config, DurableOffset: -1, LeadStart: o.leadStart, purges: &r.purges,
 		lacks: o.lacks(), lastTrimmedEpoch: o.lastTrimmedEpoch(),
 	}
 	if offset, ok := r.shard.durableOffset(o); ok {
-		v.Vouches = offset
+		v.DurableOffset = offset
 	}
 	if o.keys != nil {
 		v.Keys = o.keys.index

@@ -52,18 +52,18 @@ func TestFollowerOutsideTheISRFirstCheckpointsTheLeadersStart(t *testing.T) {
 
 func TestFollowerAdoptsTheLeadersOffsets(t *testing.T) {
 	g := following(t)
-	if err := g.take(&CopyRequest{Asked: g.r.View().Position(), Answer: Answer{HighWatermark: 3, LogStart: 1}}); err != nil {
+	if err := g.take(&CopyRequest{From: g.r.View().Position(), FetchResponse: FetchResponse{HighWatermark: 3, LogStart: 1}}); err != nil {
 		t.Fatal(err)
 	}
 	checkpoint(t, g)
 	if saved, _ := g.dir.HighWatermark(tp); saved != 3 || g.r.View().SharedStart() != 1 {
 		t.Errorf("saved high watermark %d, shared start %d", saved, g.r.View().SharedStart())
 	}
-	reports, stale := g.vouched, copied(t, g.r.View().Position(), 3, 3)
-	g.take(copied(t, stale.Asked, 3, 3))
+	reports, stale := g.durable, copied(t, g.r.View().Position(), 3, 3)
+	g.take(copied(t, stale.From, 3, 3))
 	g.sched.RunFor(time.Second)
-	if g.vouched == reports || g.take(stale) != nil || !stale.Stale {
-		t.Errorf("%d reports after a flush; the repeated response is stale: %t", g.vouched-reports, stale.Stale)
+	if g.durable == reports || g.take(stale) != nil || !stale.Stale {
+		t.Errorf("%d reports after a flush; the repeated response is stale: %t", g.durable-reports, stale.Stale)
 	}
 	g.lead(6)
 	if err := g.divergeAt(0); !errors.Is(err, partition.ErrFenced) {
@@ -75,7 +75,7 @@ func TestNothingIsDeletedAfterAFailure(t *testing.T) {
 	for name, remove := range map[string]func(*rig) error{
 		"truncation": func(g *rig) error { return g.divergeAt(2) },
 		"reset": func(g *rig) error {
-			return g.take(&CopyRequest{Asked: g.r.View().Position(), Answer: Answer{Beyond: true, LogStart: 9}})
+			return g.take(&CopyRequest{From: g.r.View().Position(), FetchResponse: FetchResponse{Beyond: true, LogStart: 9}})
 		},
 		"gap": func(g *rig) error {
 			return g.result(func(done func(error)) { g.r.SkipGap(g.r.View().Position(), Gap{To: 9}, done) })

@@ -21,7 +21,7 @@ func TestMarkerBesideTheNextTransaction(t *testing.T) {
 	for _, b := range [][]byte{end, next} {
 		s := &sent{}
 		s.AppendRequest = AppendRequest{
-			Batch: b, Verified: verified, Bumps: true, Acks: -1, ExpectedEpoch: Any, Internal: true, Done: func(*AppendRequest) { s.answered++ },
+			Batch: b, Verified: verified, Bumps: true, Acks: -1, ExpectedEpoch: Any, Internal: true, Done: func(*AppendRequest) { s.responded++ },
 		}
 		g.r.Append(context.Background(), &s.AppendRequest)
 		all = append(all, s)

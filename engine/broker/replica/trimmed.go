@@ -45,13 +45,13 @@ func (r *Replica) ShareStart(offset int64) {
 // if the follower has left the given position. The done callback is called once, on the goroutine
 // that owns the replica.
 func (r *Replica) SkipGap(at Position, gap Gap, done func(error)) {
-	r.shard.inbox.Post(message{kind: msgSkipGap, replica: r, copy: &CopyRequest{Asked: at, Answer: Answer{Gap: gap}}, closed: done})
+	r.shard.inbox.Post(message{kind: msgSkipGap, replica: r, copy: &CopyRequest{From: at, FetchResponse: FetchResponse{Gap: gap}}, closed: done})
 }
 
 // ContinueAt lets a follower whose log ends exactly where its leader's begins continue that log. The
 // caller must know that the follower has all committed records.
 func (r *Replica) ContinueAt(at Position) {
-	r.shard.inbox.Post(message{kind: msgContinueAt, replica: r, copy: &CopyRequest{Asked: at}})
+	r.shard.inbox.Post(message{kind: msgContinueAt, replica: r, copy: &CopyRequest{From: at}})
 }
 
 // trims is a replica's state for deletions that only it has made.
@@ -98,24 +98,24 @@ func (o *owned) cutOff(c *CopyRequest) bool {
 	if c.Gap == (Gap{}) {
 		return false
 	}
-	_, matched := o.state.Vouches()
-	verified := matched || !c.Behind || o.state.HighWatermark() >= c.Gap.To || c.Asked.LastEpoch == c.Gap.LastEpoch || c.Asked == o.continuesAt
-	return c.Beyond || (c.Asked.Offset == c.Gap.To && !verified)
+	_, matched := o.state.DurableOffset()
+	verified := matched || !c.Behind || o.state.HighWatermark() >= c.Gap.To || c.From.LastEpoch == c.Gap.LastEpoch || c.From == o.continuesAt
+	return c.Beyond || (c.From.Offset == c.Gap.To && !verified)
 }
 
 // reportCutOff leaves the log of a follower that is cut off unchanged. Package topics decides
 // whether the follower waits for a fuller leader, sets its log aside, or skips the gap.
 func (s *shard) reportCutOff(r *Replica, c *CopyRequest) error {
 	if s.deps.CutOff != nil {
-		s.deps.CutOff(r, c.Asked, c.Gap)
+		s.deps.CutOff(r, c.From, c.Gap)
 	}
 	return fmt.Errorf("replicate %v at offset %d: %w: the leader has deleted the offsets from %d to %d for lack of space",
-		r.tp, c.Asked.Offset, partition.ErrOutdated, c.Gap.From, c.Gap.To)
+		r.tp, c.From.Offset, partition.ErrOutdated, c.Gap.From, c.Gap.To)
 }
 
 func (s *shard) onSkipGap(r *Replica, c *CopyRequest) error {
 	o := &r.own
-	if leader, _ := o.state.Leader(); leader || o.err != nil || c.Asked != s.position(r) {
+	if leader, _ := o.state.Leader(); leader || o.err != nil || c.From != s.position(r) {
 		return o.err
 	}
 	shared := o.sharedStart

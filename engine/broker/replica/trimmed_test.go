@@ -17,17 +17,17 @@ func TestFollowerContinuesAtAGapOnlyWithProof(t *testing.T) {
 	}{
 		"no proof":         {func(*owned, *CopyRequest) {}, true},
 		"within the gap":   {func(_ *owned, c *CopyRequest) { c.Gap.To, c.Beyond = 4, true }, true},
-		"after the gap":    {func(_ *owned, c *CopyRequest) { c.Asked.Offset++ }, false},
+		"after the gap":    {func(_ *owned, c *CopyRequest) { c.From.Offset++ }, false},
 		"in the ISR":       {func(_ *owned, c *CopyRequest) { c.Behind = false }, false},
 		"the same epoch":   {func(_ *owned, c *CopyRequest) { c.Gap.LastEpoch = 3 }, false},
-		"all committed":    {func(_ *owned, c *CopyRequest) { c.Asked.Offset, c.Gap.To = 2, 2 }, false},
+		"all committed":    {func(_ *owned, c *CopyRequest) { c.From.Offset, c.Gap.To = 2, 2 }, false},
 		"matched before":   {func(o *owned, _ *CopyRequest) { o.state.Fetched(2) }, false},
-		"told to continue": {func(o *owned, c *CopyRequest) { o.continuesAt = c.Asked }, false},
+		"told to continue": {func(o *owned, c *CopyRequest) { o.continuesAt = c.From }, false},
 	} {
 		g := following(t)
 		g.r.Resign(6)
 		g.sched.RunFor(time.Second)
-		response := &CopyRequest{Asked: g.r.View().Position(), Behind: true, Answer: Answer{Gap: Gap{To: 3, LastEpoch: 4}}}
+		response := &CopyRequest{From: g.r.View().Position(), Behind: true, FetchResponse: FetchResponse{Gap: Gap{To: 3, LastEpoch: 4}}}
 		c.change(&g.r.own, response)
 		if g.r.own.cutOff(response) != c.cutOff || (c.cutOff && !errors.Is(g.take(response), partition.ErrOutdated)) {
 			t.Errorf("%s: want cut off %t", name, c.cutOff)
@@ -53,7 +53,7 @@ func TestOnlyAFollowerAtTheReportedPositionSkipsAGap(t *testing.T) {
 		t.Fatalf("the follower lacks %+v", got)
 	}
 	for _, step := range [][2]int64{{1, 2}, {5, 5}, {20, 9}} { // the leader's start, and the shared start
-		err := follower.take(&CopyRequest{Asked: follower.r.View().Position(), Answer: Answer{LogStart: step[0]}})
+		err := follower.take(&CopyRequest{From: follower.r.View().Position(), FetchResponse: FetchResponse{LogStart: step[0]}})
 		if got := follower.r.View().SharedStart(); err != nil || got != step[1] {
 			t.Errorf("%v: the shared start is %d: %v", step, got, err)
 		}

@@ -14,7 +14,7 @@ import (
 	"cairn/engine/storage/seglog"
 )
 
-// deletingTrio is a trio whose log loses its beginning: to DeleteRecords, to retention on each box
+// deletingTrio is a trio whose log loses its beginning: to DeleteRecords, to retention on each node
 // by itself, and to the device's budget. Its producers are idempotent and have one batch in flight,
 // which they send again until it is acknowledged.
 type deletingTrio struct {
@@ -50,7 +50,7 @@ func newDeletingTrio(t *testing.T, seed uint64) *deletingTrio {
 
 // send sends a producer's batch, a new one or the one that is not acknowledged yet.
 func (c *deletingTrio) send(id int) {
-	leader, p, pid := c.boxes[c.leader], &c.producers[id], int64(id)
+	leader, p, pid := c.nodes[c.leader], &c.producers[id], int64(id)
 	if leader == nil || p.at != nil && !p.at.failed {
 		return
 	}
@@ -64,7 +64,7 @@ func (c *deletingTrio) send(id int) {
 	req := &AppendRequest{Batch: slices.Clone(p.raw), Acks: -1, ExpectedEpoch: Any, Timeout: time.Second}
 	req.Done = func(a *AppendRequest) {
 		if leader.failed {
-			return // the answer does not leave a box without power
+			return // the response does not leave a node without power
 		}
 		p.at = nil
 		if errors.Is(a.Err, partition.ErrOutOfOrderSequence) || errors.Is(a.Err, partition.ErrInvalidProducerEpoch) {
@@ -83,20 +83,20 @@ func (c *deletingTrio) send(id int) {
 
 // trioDeletion is one that is not answered yet.
 type trioDeletion struct {
-	at   *holder // which has it made, and answers
-	to   int64
-	told map[int32]bool // who has it durably
+	at       *holder // which has it made, and answers
+	to       int64
+	reported map[int32]bool // who has it durably
 }
 
-// answerDeletions answers those that everybody has who is there or may lead, as the controller
+// respondDeletions answers those that everybody has who is there or may lead, as the controller
 // knows them.
-func (c *deletingTrio) answerDeletions() {
+func (c *deletingTrio) respondDeletions() {
 	c.waiting = slices.DeleteFunc(c.waiting, func(d *trioDeletion) bool {
-		if d.at.failed || !d.told[d.at.id] {
+		if d.at.failed || !d.reported[d.at.id] {
 			return d.at.failed
 		}
 		for id := int32(1); id <= 3; id++ {
-			if !d.told[id] && (c.registered[id] != 0 || slices.Contains(c.isr, id) || slices.Contains(c.elr, id)) {
+			if !d.reported[id] && (c.registered[id] != 0 || slices.Contains(c.isr, id) || slices.Contains(c.elr, id)) {
 				return false
 			}
 		}
@@ -104,7 +104,7 @@ func (c *deletingTrio) answerDeletions() {
 		c.deleted++
 		return true
 	})
-	if leader := c.boxes[c.leader]; leader != nil && c.registered[c.leader] == c.leaderBroker { // else it leads no more, and may not know it
+	if leader := c.nodes[c.leader]; leader != nil && c.registered[c.leader] == c.leaderBroker { // else it leads no more, and may not know it
 		if v := leader.r.View(); v.Leader && v.LeaderEpoch == c.leaderEpoch && v.Start < c.promised {
 			c.t.Errorf("node %d leads in epoch %d from offset %d on, and everything before %d is deleted", leader.id, v.LeaderEpoch, v.Start, c.promised)
 		}
@@ -114,7 +114,7 @@ func (c *deletingTrio) answerDeletions() {
 // deleteRecords raises the start as a client asks for, and is answered when the others say that
 // they have it.
 func (c *deletingTrio) deleteRecords() {
-	leader := c.boxes[c.leader]
+	leader := c.nodes[c.leader]
 	if leader == nil {
 		return
 	}
@@ -124,24 +124,24 @@ func (c *deletingTrio) deleteRecords() {
 	}
 	to := v.Start + 1 + c.rng.Int64N(v.HighWatermark-v.Start)
 	c.justified = max(c.justified, to)
-	d := &trioDeletion{at: leader, to: to, told: map[int32]bool{}}
+	d := &trioDeletion{at: leader, to: to, reported: map[int32]bool{}}
 	c.waiting = append(c.waiting, d)
-	hears := func(h *holder) func(error) {
+	receives := func(h *holder) func(error) {
 		return func(err error) {
 			if err == nil && !h.failed {
-				d.told[h.id] = true
+				d.reported[h.id] = true
 			}
 		}
 	}
-	leader.r.DeleteRecords(context.Background(), to, func(_ int64, err error) { hears(leader)(err) })
+	leader.r.DeleteRecords(context.Background(), to, func(_ int64, err error) { receives(leader)(err) })
 	for id := int32(1); id <= 3; id++ {
-		if h := c.boxes[id]; h != nil && h != leader {
-			h.r.AwaitStart(context.Background(), to, hears(h))
+		if h := c.nodes[id]; h != nil && h != leader {
+			h.r.AwaitStart(context.Background(), to, receives(h))
 		}
 	}
 }
 
-// remove has a box apply retention, or its budget.
+// remove has a node apply retention, or its budget.
 func (c *deletingTrio) remove(h *holder) {
 	done := func(removed seglog.Removed, err error) {
 		c.removed += removed.Segments
@@ -171,24 +171,24 @@ func (c *deletingTrio) step() {
 			c.deleteRecords()
 		}
 	case n == 9:
-		if h := c.boxes[1+c.rng.Int32N(3)]; h != nil {
+		if h := c.nodes[1+c.rng.Int32N(3)]; h != nil {
 			c.remove(h)
 		}
 	default:
 		c.trio.step()
 	}
-	c.answerDeletions()
-	for _, h := range c.boxes {
+	c.respondDeletions()
+	for _, h := range c.nodes {
 		if shared := h.r.View().SharedStart(); shared > c.justified {
 			c.t.Fatalf("node %d would make its followers delete up to offset %d, and only %d is justified", h.id, shared, c.justified)
 		}
 	}
 }
 
-// start is from where on all three boxes have records.
+// start is from where on all three nodes have records.
 func (c *deletingTrio) start() int64 {
 	var start int64
-	for _, h := range c.boxes {
+	for _, h := range c.nodes {
 		start = max(start, h.r.View().Start)
 	}
 	return start
@@ -205,7 +205,7 @@ func (c *deletingTrio) from(h *holder, start int64) []byte {
 	return nil
 }
 
-// Where a log's beginning goes on each box at its own time, what is left of it is the same
+// Where a log's beginning goes on each node at its own time, what is left of it is the same
 // everywhere; every acknowledged record that no deletion reached is there, at its offset, once; no
 // deletion that was acknowledged is undone; and no producer in order is refused.
 func TestReplicasAgreeWhereRecordsAreDeleted(t *testing.T) {
@@ -236,15 +236,15 @@ func TestReplicasAgreeWhereRecordsAreDeleted(t *testing.T) {
 func (c *deletingTrio) check(seed uint64) {
 	c.t.Helper()
 	start := c.start()
-	leaderStart := c.boxes[c.leader].r.View().SharedStart()
-	for id, h := range c.boxes {
+	leaderStart := c.nodes[c.leader].r.View().SharedStart()
+	for id, h := range c.nodes {
 		if s := h.r.View().Start; s < c.promised || s < leaderStart {
 			c.t.Fatalf("seed %d: node %d begins at %d, the leader at %d, and everything before %d is deleted", seed, id, s, leaderStart, c.promised)
 		}
 	}
-	first := c.from(c.boxes[1], start)
+	first := c.from(c.nodes[1], start)
 	for id := int32(1); id <= 3; id++ {
-		one, other := c.boxes[id], c.boxes[id%3+1]
+		one, other := c.nodes[id], c.nodes[id%3+1]
 		common := max(one.r.View().Start, other.r.View().Start)
 		if a, b := c.from(one, common), c.from(other, common); !bytes.Equal(a, b) {
 			c.t.Fatalf("seed %d: node %d has other bytes than node %d from %d on:\n%s\n%s", seed, id, other.id, common, listed(a), listed(b))

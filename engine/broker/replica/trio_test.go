@@ -25,13 +25,13 @@ var (
 	trioFrom  = flag.Uint64("replica.from", 1, "seed of the first of them")
 )
 
-// trio is one partition on three boxes, each with a memory file system, under one seeded scheduler,
+// trio is one partition on three nodes, each with a memory file system, under one seeded scheduler,
 // and what a controller decides about it. Answers, vouchers and proposals are carried by the test.
 type trio struct {
 	t     *testing.T
 	rng   *rand.Rand
 	sched *mailbox.Scheduler
-	boxes map[int32]*holder
+	nodes map[int32]*holder
 	fs    map[int32]*vfs.Mem
 
 	leader, leaderEpoch, partitionEpoch int32
@@ -39,8 +39,8 @@ type trio struct {
 	isr, elr                            []int32
 	registered                          map[int32]int64
 	brokerEpochs                        int64
-	vouched                             map[int32]int64 // by box: the most that it ever said
-	shared                              map[int32]Gap   // by box: its gap when it lost power, as package topics stores it
+	durable                             map[int32]int64 // by node: the most that it ever said
+	shared                              map[int32]Gap   // by node: its gap when it lost power, as package topics stores it
 
 	adjust func(*Config)        // the settings; nil leaves them
 	send   func(leader *holder) // replaces the plain producer, if set
@@ -49,7 +49,7 @@ type trio struct {
 	cuts   int // truncations
 }
 
-// holder is one box's side.
+// holder is one node's side.
 type holder struct {
 	id          int32
 	brokerEpoch int64
@@ -65,7 +65,7 @@ func newTrio(t *testing.T, seed uint64) *trio { return newTrioWith(t, seed, nil)
 func newTrioWith(t *testing.T, seed uint64, adjust func(*Config)) *trio {
 	c := &trio{
 		t: t, rng: rand.New(rand.NewPCG(seed, 5)), sched: mailbox.NewScheduler(seed, clock.NewVirtual(time.Unix(1_700_000_000, 0))),
-		boxes: map[int32]*holder{}, fs: map[int32]*vfs.Mem{}, registered: map[int32]int64{}, vouched: map[int32]int64{}, shared: map[int32]Gap{}, isr: []int32{1, 2, 3}, adjust: adjust,
+		nodes: map[int32]*holder{}, fs: map[int32]*vfs.Mem{}, registered: map[int32]int64{}, durable: map[int32]int64{}, shared: map[int32]Gap{}, isr: []int32{1, 2, 3}, adjust: adjust,
 	}
 	for id := int32(1); id <= 3; id++ {
 		c.fs[id] = vfs.NewMem()
@@ -75,7 +75,7 @@ func newTrioWith(t *testing.T, seed uint64, adjust func(*Config)) *trio {
 	return c
 }
 
-// open starts a box on what its disk holds, and registers it.
+// open starts a node on what its disk holds, and registers it.
 func (c *trio) open(id int32) {
 	c.t.Helper()
 	h := &holder{id: id}
@@ -95,10 +95,10 @@ func (c *trio) open(id int32) {
 		c.adjust(cfg)
 	}
 	log, err := dir.Open(tp, cfg.Log)
-	if errors.Is(err, seglog.ErrCorrupt) && c.vouched[id] == 0 {
+	if errors.Is(err, seglog.ErrCorrupt) && c.durable[id] == 0 {
 		err = errors.Join(dir.SetAside(tp), seglog.ErrNotExist) // as the topics room does: its creation was cut
 	}
-	if errors.Is(err, seglog.ErrNotExist) && c.vouched[id] == 0 {
+	if errors.Is(err, seglog.ErrNotExist) && c.durable[id] == 0 {
 		log, err = dir.Create(tp, seglog.ID{1}, cfg.Log)
 	}
 	if err != nil {
@@ -117,7 +117,7 @@ func (c *trio) open(id int32) {
 	if h.r, err = h.shards.OpenTrimmed(log, hw, c.shared[id], cfg); err != nil {
 		c.t.Fatal(err)
 	}
-	c.boxes[id] = h
+	c.nodes[id] = h
 	c.registered[id] = h.brokerEpoch
 }
 
@@ -141,12 +141,12 @@ func (c *trio) alter(h *holder, epoch, partitionEpoch int32, isr []partition.Mem
 	c.isr = next
 	c.elr = slices.DeleteFunc(c.elr, func(id int32) bool { return len(next) >= 2 || slices.Contains(next, id) })
 	c.partitionEpoch++
-	c.tell(c.boxes[h.id])
+	c.report(c.nodes[h.id])
 	return true
 }
 
-// tell lets a box see the catalog.
-func (c *trio) tell(h *holder) {
+// report lets a node see the catalog.
+func (c *trio) report(h *holder) {
 	if c.registered[h.id] != h.brokerEpoch || h.failed {
 		return
 	}
@@ -167,13 +167,13 @@ func (c *trio) tell(h *holder) {
 	})
 }
 
-// crash cuts a box's power.
+// crash cuts a node's power.
 func (c *trio) crash(id int32) {
-	h := c.boxes[id]
+	h := c.nodes[id]
 	h.failed, c.shared[id] = true, Gap{h.r.own.sharedStart, h.r.own.state.Start(), h.r.own.lastTrimmedEpoch()}
 	c.fs[id].PowerOff()
 	c.fs[id] = c.fs[id].Crash(c.rng)
-	delete(c.boxes, id)
+	delete(c.nodes, id)
 }
 
 // fence ends a registration.
@@ -195,7 +195,7 @@ func (c *trio) elect() {
 	}
 	for _, list := range [][]int32{c.isr, c.elr} {
 		for _, id := range list {
-			h := c.boxes[id]
+			h := c.nodes[id]
 			if h == nil || c.registered[id] != h.brokerEpoch {
 				continue
 			}
@@ -211,54 +211,54 @@ func (c *trio) elect() {
 	}
 }
 
-// fetch carries a follower's question to the leader and the answer back, whole or in part.
+// fetch carries a follower's question to the leader and the response back, whole or in part.
 func (c *trio) fetch(h *holder) {
-	leader := c.boxes[c.leader]
+	leader := c.nodes[c.leader]
 	if h == leader || leader == nil || h.copying || h.failed {
 		return
 	}
-	asked := h.r.View().Position()
-	answer, err := leader.r.View().Answer(asked, 1+c.rng.IntN(3000), true)
+	requested := h.r.View().Position()
+	response, err := leader.r.View().ServeFollower(requested, 1+c.rng.IntN(3000), true)
 	if err != nil {
 		if errors.Is(err, partition.ErrNoCommonEpoch) {
 			c.t.Errorf("node %d asks node %d: %v", h.id, leader.id, err)
 		}
 		return
 	}
-	req := &CopyRequest{Asked: asked, Answer: answer, Behind: !slices.Contains(c.isr, h.id)}
-	if answer.Diverging != nil {
+	req := &CopyRequest{From: requested, FetchResponse: response, Behind: !slices.Contains(c.isr, h.id)}
+	if response.Diverging != nil {
 		c.cuts++
 	}
-	if answer.Span.File != nil {
-		req.Batches = make([]byte, answer.Span.Length)
-		_, err = answer.Span.File.ReadAt(req.Batches, answer.Span.Position)
-		answer.Span.Release()
+	if response.Span.File != nil {
+		req.Batches = make([]byte, response.Span.Length)
+		_, err = response.Span.File.ReadAt(req.Batches, response.Span.Position)
+		response.Span.Release()
 		if err != nil {
-			return // cut meanwhile, or its box has no power
+			return // cut meanwhile, or its node has no power
 		}
 	}
 	h.copying = true
 	req.Done = func(r *CopyRequest) {
 		h.copying = false
-		if r.Err != nil && !errors.Is(r.Err, partition.ErrFenced) && !h.failed && (answer.Gap == Gap{} || !errors.Is(r.Err, partition.ErrOutdated)) {
+		if r.Err != nil && !errors.Is(r.Err, partition.ErrFenced) && !h.failed && (response.Gap == Gap{} || !errors.Is(r.Err, partition.ErrOutdated)) {
 			c.t.Errorf("node %d copies: %v", h.id, r.Err)
 		}
 	}
 	h.r.Copy(req)
 }
 
-// carryVoucher tells the leader how far a follower vouches.
-func (c *trio) carryVoucher(h *holder) {
+// carryDurableOffset tells the leader how far a follower vouches.
+func (c *trio) carryDurableOffset(h *holder) {
 	v := h.r.View()
-	if leader := c.boxes[c.leader]; v.Vouches >= 0 && leader != nil && leader != h {
-		c.vouched[h.id] = max(c.vouched[h.id], v.Vouches)
-		leader.r.Vouch(partition.Member{Broker: h.id, Epoch: h.brokerEpoch}, v.LeaderEpoch, v.Vouches)
+	if leader := c.nodes[c.leader]; v.DurableOffset >= 0 && leader != nil && leader != h {
+		c.durable[h.id] = max(c.durable[h.id], v.DurableOffset)
+		leader.r.SetDurableOffset(partition.Member{Broker: h.id, Epoch: h.brokerEpoch}, v.LeaderEpoch, v.DurableOffset)
 	}
 }
 
 // produce sends one batch of a few records to whoever leads.
 func (c *trio) produce() {
-	leader := c.boxes[c.leader]
+	leader := c.nodes[c.leader]
 	if leader == nil {
 		return
 	}
@@ -268,7 +268,7 @@ func (c *trio) produce() {
 	}
 	s := &sent{pid: -1, seq: c.next, n: 1 + c.rng.IntN(5)}
 	c.next += int32(s.n)
-	s.AppendRequest = AppendRequest{Batch: records(c.t, s.pid, s.seq, s.n), Acks: -1, ExpectedEpoch: Any, Timeout: time.Second, Done: func(*AppendRequest) { s.answered++ }}
+	s.AppendRequest = AppendRequest{Batch: records(c.t, s.pid, s.seq, s.n), Acks: -1, ExpectedEpoch: Any, Timeout: time.Second, Done: func(*AppendRequest) { s.responded++ }}
 	leader.r.Append(context.Background(), &s.AppendRequest)
 	c.sent = append(c.sent, s)
 }
@@ -276,7 +276,7 @@ func (c *trio) produce() {
 // step does one thing at random.
 func (c *trio) step() {
 	id := 1 + c.rng.Int32N(3)
-	h := c.boxes[id]
+	h := c.nodes[id]
 	switch n := c.rng.IntN(200); {
 	case h == nil:
 		switch {
@@ -292,9 +292,9 @@ func (c *trio) step() {
 	case n < 120:
 		c.fetch(h)
 	case n < 140:
-		c.carryVoucher(h)
+		c.carryDurableOffset(h)
 	case n < 170:
-		c.tell(h)
+		c.report(h)
 	case n == 170:
 		c.crash(id)
 	case n == 171 && c.rng.IntN(2) == 0:
@@ -340,11 +340,11 @@ func (c *trio) bytes(h *holder) []byte {
 func (c *trio) settle() {
 	c.t.Helper()
 	whole := func() bool {
-		if len(c.isr) != 3 || len(c.boxes) != 3 {
+		if len(c.isr) != 3 || len(c.nodes) != 3 {
 			return false
 		}
-		leader := c.boxes[c.leader].r.View()
-		for _, h := range c.boxes {
+		leader := c.nodes[c.leader].r.View()
+		for _, h := range c.nodes {
 			if v := h.r.View(); v.End != leader.End || v.HighWatermark != leader.End || v.Start < leader.SharedStart() {
 				return false
 			}
@@ -353,10 +353,10 @@ func (c *trio) settle() {
 	}
 	for round := 0; !whole(); round++ {
 		for id := int32(1); id <= 3; id++ {
-			h := c.boxes[id]
+			h := c.nodes[id]
 			if h == nil {
 				c.open(id)
-				h = c.boxes[id]
+				h = c.nodes[id]
 			}
 			if c.registered[id] != h.brokerEpoch {
 				c.brokerEpochs++
@@ -364,15 +364,15 @@ func (c *trio) settle() {
 				c.registered[id] = h.brokerEpoch
 			}
 			c.elect()
-			c.tell(h)
+			c.report(h)
 			c.sched.RunFor(time.Millisecond)
 			c.fetch(h)
 			c.sched.RunFor(time.Millisecond)
-			c.carryVoucher(h)
+			c.carryDurableOffset(h)
 		}
 		c.sched.RunFor(100 * time.Millisecond)
 		if round > 2000 {
-			for _, h := range c.boxes {
+			for _, h := range c.nodes {
 				c.t.Logf("node %d: %+v, position %+v", h.id, h.r.own.state, h.r.View().Position())
 			}
 			c.t.Fatalf("the replicas do not agree: leader %d in epoch %d, isr %v, elr %v", c.leader, c.leaderEpoch, c.isr, c.elr)
@@ -380,10 +380,10 @@ func (c *trio) settle() {
 	}
 }
 
-// end closes all boxes.
+// end closes all nodes.
 func (c *trio) end() {
 	c.t.Helper()
-	for _, h := range c.boxes {
+	for _, h := range c.nodes {
 		h.r.Close(false, func(error) {})
 		c.sched.RunFor(time.Second)
 		h.shards.Close()
@@ -404,9 +404,9 @@ func TestReplicasAgree(t *testing.T) {
 			c.step()
 		}
 		c.settle()
-		first := c.bytes(c.boxes[1])
+		first := c.bytes(c.nodes[1])
 		for id := int32(2); id <= 3; id++ {
-			if !bytes.Equal(first, c.bytes(c.boxes[id])) {
+			if !bytes.Equal(first, c.bytes(c.nodes[id])) {
 				t.Fatalf("seed %d: node %d has other bytes than node 1", seed, id)
 			}
 		}
@@ -423,7 +423,7 @@ func TestReplicasAgree(t *testing.T) {
 		}
 		last := -1
 		for _, s := range c.sent {
-			if s.answered == 0 || s.Err != nil {
+			if s.responded == 0 || s.Err != nil {
 				continue
 			}
 			for i := range s.n {

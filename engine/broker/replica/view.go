@@ -53,10 +53,10 @@ type View struct {
 	PartitionEpoch int32
 	// InSync is the number of replicas in sync, this one included.
 	InSync int
-	// Vouches is the offset that this follower reports to its leader as durable: it has replicated
-	// and flushed all of the current leader's records below that offset. Vouches is -1 on a leader,
+	// DurableOffset is the offset that this follower reports to its leader as durable: it has replicated
+	// and flushed all of the current leader's records below that offset. It is -1 on a leader,
 	// and on a follower whose log is not yet known to match the leader's.
-	Vouches int64
+	DurableOffset int64
 	// LeadStart is the leader's log start offset, as this follower last received it in LeaderEpoch,
 	// or -1 if unknown.
 	LeadStart int64
@@ -116,8 +116,8 @@ func (w *Waiter) shouldWake(v, old *View) bool {
 	if v.End != old.End || v.SharedStart() != old.SharedStart() || v.LeaderEpoch != old.LeaderEpoch || v.Leader != old.Leader || v.Err != old.Err {
 		return true
 	}
-	if w.heard != nil && !w.over.Load() && v.moved(old) {
-		w.heard()
+	if w.onHighWatermark != nil && !w.over.Load() && v.moved(old) {
+		w.onHighWatermark()
 	}
 	return false
 }
@@ -125,10 +125,10 @@ func (w *Waiter) shouldWake(v, old *View) bool {
 // Waiter is a long-polling fetch that waits on one or more partitions. It is woken once, by the
 // first partition that changes.
 type Waiter struct {
-	over     atomic.Bool
-	follower bool // waits for the log end offset instead of the high watermark
-	wake     func()
-	heard    func() // called when the high watermark moves; see NewFollowerWatcher
+	over            atomic.Bool
+	follower        bool // waits for the log end offset instead of the high watermark
+	wake            func()
+	onHighWatermark func() // called when the high watermark moves; see NewFollowerWatcher
 }
 
 // NewWaiter returns a waiter for a consumer's fetch. The wake callback is called at most once, from
@@ -140,10 +140,10 @@ func NewWaiter(wake func()) *Waiter { return &Waiter{wake: wake} }
 // request waits for the followers.
 func NewFollowerWaiter(wake func()) *Waiter { return &Waiter{wake: wake, follower: true} }
 
-// NewFollowerWatcher is like NewFollowerWaiter, but also calls the heard callback each time the
+// NewFollowerWatcher is like NewFollowerWaiter, but also calls onHighWatermark each time the
 // high watermark moves, without waking the waiter. Neither callback may block.
-func NewFollowerWatcher(wake, heard func()) *Waiter {
-	return &Waiter{wake: wake, heard: heard, follower: true}
+func NewFollowerWatcher(wake, onHighWatermark func()) *Waiter {
+	return &Waiter{wake: wake, onHighWatermark: onHighWatermark, follower: true}
 }
 
 // Cancel cancels the wait. It returns false if the waiter has already been woken or is being woken.

@@ -14,17 +14,17 @@ import (
 	"cairn/engine/storage/damage"
 )
 
-// Question is the name of the inter-broker request that starts a scrub or queries its status.
-const Question = "scrub"
+// RequestName is the name of the inter-broker request that starts a scrub or queries its status.
+const RequestName = "scrub"
 
 // peerRequest asks a node for its Status. If Start is set, the node also starts a scrub pass.
 type peerRequest struct {
 	Start *Request `json:"Start,omitempty"`
 }
 
-// Answer returns the handler for scrub requests from other brokers.
-func (s *Scrubber) Answer() peer.Question {
-	return peer.Answer(func(_ int32, q peerRequest, done func(Status, error)) { done(s.serve(q), nil) })
+// Handler returns the handler for scrub requests from other brokers.
+func (s *Scrubber) Handler() peer.Handler {
+	return peer.NewHandler(func(_ int32, q peerRequest, done func(Status, error)) { done(s.serve(q), nil) })
 }
 
 func (s *Scrubber) serve(q peerRequest) Status {
@@ -49,9 +49,9 @@ type Cluster struct {
 const responseTime = 3 * time.Second
 
 // ClusterStatus asks all nodes for their status.
-func (s *Scrubber) ClusterStatus() Cluster { return s.askAll(peerRequest{}) }
+func (s *Scrubber) ClusterStatus() Cluster { return s.requestAll(peerRequest{}) }
 
-func (s *Scrubber) askAll(q peerRequest) Cluster {
+func (s *Scrubber) requestAll(q peerRequest) Cluster {
 	all := map[int32]Status{}
 	var responses chan Status
 	if k := s.deps.Kafka; k != nil && k.Peers != nil {
@@ -63,7 +63,7 @@ func (s *Scrubber) askAll(q peerRequest) Cluster {
 				responses <- Status{Node: id, Error: "the node is offline"}
 				continue
 			}
-			peer.Ask(k.Peers, id, Question, q, func(status Status, err error) {
+			peer.Request(k.Peers, id, RequestName, q, func(status Status, err error) {
 				if errors.Is(err, kerr.UnsupportedVersion) {
 					err = errors.New("the node runs an older version of cairn, which has no scrub")
 				}
@@ -112,7 +112,7 @@ func (s *Scrubber) StartAll(request Request) (Cluster, error) {
 	if err := s.validate(request); err != nil {
 		return Cluster{}, err
 	}
-	return s.askAll(peerRequest{Start: &request}), nil
+	return s.requestAll(peerRequest{Start: &request}), nil
 }
 
 // reportsBytesMax limits the JSON size of a list of reports. A Status has two such lists, and must

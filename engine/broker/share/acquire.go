@@ -106,8 +106,8 @@ func (w *Window) firstAvailable() int64 {
 // allowance returns how many records a member may acquire from first on, and whether they may lie
 // after the window.
 func (w *Window) allowance(d Demand, first int64) (n int64, grows bool) {
-	if room := int64(w.Rules.LocksMax) - (w.end - w.start); room > 0 {
-		return min(d.RecordsMax, room), true
+	if space := int64(w.Rules.LocksMax) - (w.end - w.start); space > 0 {
+		return min(d.RecordsMax, space), true
 	}
 	return min(d.RecordsMax, w.end-first), false
 }

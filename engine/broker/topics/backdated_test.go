@@ -15,9 +15,9 @@ func leaderWithoutQuorum(t *testing.T, fs *vfs.Mem, epoch int32) *trimRig {
 	g := &trimRig{rig: openDirs(t, fs, files, 1, []string{"/data"}), znodes: map[string]catalog.Change{}, err: catalog.ErrNoQuorum}
 	files.written = g.sched.Clock().Now().Wall
 	g.topics.trimming.owner.deps.Tree = g
-	g.feed(g.registration(incarnation), otherBroker, g.held("t", id(1), 0, box, 2)[0])
+	g.feed(g.registration(incarnation), otherBroker, g.held("t", id(1), 0, node, 2)[0])
 	g.topics.Start()
-	g.lead(epoch, box)
+	g.lead(epoch, node)
 	return g
 }
 
@@ -56,9 +56,9 @@ func TestBackdatedRecordsAreCountedByNextLeader(t *testing.T) {
 	g := leaderWithoutQuorum(t, vfs.NewMem(), 1)
 	g.err = nil
 	g.writeBackdated()
-	g.follows(2, 2, box)
+	g.follows(2, 2, node)
 	g.wantBackdated(0, 0)
-	g.lead(3, box)
+	g.lead(3, node)
 	g.wantBackdated(1, 1)
 	g.close()
 }

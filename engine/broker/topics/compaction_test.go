@@ -139,7 +139,7 @@ func TestCompaction(t *testing.T) {
 	}
 	g.close()
 
-	g = openBox(t, mem, 32)
+	g = openNode(t, mem, 32)
 	g.feed(append(g.topic("t", id(1), 1), g.configured(map[string]string{"cleanup.policy": "compact"}), g.registration(incarnation))...)
 	g.feed(g.state("t", 1, catalog.UUID(g.dir.ID())))
 	g.topics.Start()
@@ -150,7 +150,7 @@ func TestCompaction(t *testing.T) {
 	g.close()
 }
 
-// A compaction keeps to its rate, and a box that stops does not wait for it.
+// A compaction keeps to its rate, and a node that stops does not wait for it.
 //
 // Settings: log.cleaner.io.max.bytes.per.second.
 func TestCompactionIsHeldBack(t *testing.T) {

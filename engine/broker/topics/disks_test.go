@@ -51,7 +51,7 @@ func (f diskFile) Sync() error {
 	return f.File.Sync()
 }
 
-// start starts a box on them with a topic of one partition, which the catalog says to be in a
+// start starts a node on them with a topic of one partition, which the catalog says to be in a
 // directory.
 func (d *disks) start(t *testing.T, seed uint64, leaderEpoch int32, where func(g *rig) catalog.UUID) *rig {
 	t.Helper()
@@ -62,7 +62,7 @@ func (d *disks) start(t *testing.T, seed uint64, leaderEpoch int32, where func(g
 	return g
 }
 
-// written is what a box leaves that has led the topic's partition on one of them, with three
+// written is what a node leaves that has led the topic's partition on one of them, with three
 // records.
 func (d *disks) written(t *testing.T, seed uint64, on int) {
 	t.Helper()
@@ -90,11 +90,11 @@ func (g *rig) partitionsOn(i int) (names []string) {
 	return names
 }
 
-// followed is the state of the topic's partition when another box leads it, and it is in a
+// followed is the state of the topic's partition when another node leads it, and it is in a
 // directory here.
 func (g *rig) followed(leaderEpoch, version int32, where catalog.UUID) catalog.Change {
 	return catalog.Change{Path: catalog.StatePath("t", 0), Version: version, Data: catalog.EncodeState(catalog.PartitionState{
-		Leader: 2, LeaderEpoch: leaderEpoch, LeaderBrokerEpoch: 7, ISR: []int32{2}, Directories: map[int32]catalog.UUID{box: where}})}
+		Leader: 2, LeaderEpoch: leaderEpoch, LeaderBrokerEpoch: 7, ISR: []int32{2}, Directories: map[int32]catalog.UUID{node: where}})}
 }
 
 // openedOn waits until the partition is open in a log directory.
@@ -110,7 +110,7 @@ func (g *rig) openedOn(i int) *replica.Replica {
 }
 
 // A replica that the catalog names no log directory of is found again at the next start, wherever
-// there is more room by then. The box says where it is, until the catalog does.
+// there is more room by then. The node says where it is, until the catalog does.
 func TestAReplicaThatNobodyHasPlacedIsFoundAgain(t *testing.T) {
 	d := &disks{Mem: vfs.NewMem(), fuller: "/b"}
 	g := d.start(t, 51, 0, unplaced)
@@ -166,16 +166,16 @@ func TestACountedReplicaIsNotMadeEmptyElsewhere(t *testing.T) {
 	d := &disks{Mem: vfs.NewMem()}
 	d.written(t, 57, 0)
 	g := d.start(t, 58, 1, func(g *rig) catalog.UUID { return g.diskID(1) })
-	g.until("told", told(g, map[catalog.UUID][]int32{id(1): {0}}))
+	g.until("told", reported(g, map[catalog.UUID][]int32{id(1): {0}}))
 	if _, err := g.topics.Lookup("t", 0); !errors.Is(err, ErrOffline) || !strings.Contains(err.Error(), "its log is in /a") {
 		t.Fatal(err)
 	}
 	g.feed(g.registration(incarnation), otherBroker, g.followed(2, 2, g.diskID(1)))
-	g.until("begun anew", told(g, map[catalog.UUID][]int32{}))
+	g.until("begun anew", reported(g, map[catalog.UUID][]int32{}))
 	g.close()
 }
 
-// What a move to another disk of the box has left behind is set aside at the next start, once
+// What a move to another disk of the node has left behind is set aside at the next start, once
 // nobody counts on it.
 func TestWhatAMoveLeftBehindIsSetAside(t *testing.T) {
 	d := &disks{Mem: vfs.NewMem()}
@@ -191,7 +191,7 @@ func TestWhatAMoveLeftBehindIsSetAside(t *testing.T) {
 	g.close()
 }
 
-// A replica whose disk dies while the box runs begins anew in the log directory that the catalog
+// A replica whose disk dies while the node runs begins anew in the log directory that the catalog
 // names after a while, in a leader epoch that the old one never hears of.
 func TestAReplicaBeginsAnewWhileTheBoxRuns(t *testing.T) {
 	for _, idle := range []bool{false, true} {
@@ -225,7 +225,7 @@ func TestAReplicaBeginsAnewWhileTheBoxRuns(t *testing.T) {
 	}
 }
 
-// One that is placed elsewhere than where this box has begun it moves there, at whatever moment
+// One that is placed elsewhere than where this node has begun it moves there, at whatever moment
 // that comes, and leaves nothing.
 func TestAReplicaThatIsPlacedElsewhereGoes(t *testing.T) {
 	for seed := range uint64(40) {

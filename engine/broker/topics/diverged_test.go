@@ -29,7 +29,7 @@ func aheadOfLeader(t *testing.T) (*rig, *[]int32) {
 		*contested = append(*contested, epoch)
 		return nil
 	}
-	g.feed(append(g.held("t", id(1), 0, box, 2), otherBroker)...)
+	g.feed(append(g.held("t", id(1), 0, node, 2), otherBroker)...)
 	g.write(g.leads("t", id(1)), 5)
 	g.write(g.leads("t", id(1)), 3)
 	g.feed(g.ledElsewhere("t", 2, []int32{2}, nil))
@@ -37,7 +37,7 @@ func aheadOfLeader(t *testing.T) (*rig, *[]int32) {
 }
 
 func (g *rig) brokerEpoch() int64 {
-	return g.topics.holding.owner.deps.Catalog.Current().Broker(box).Epoch
+	return g.topics.holding.owner.deps.Catalog.Current().Broker(node).Epoch
 }
 
 // divergeAt gives the follower two responses, in which the leader's epoch 0 ends at an offset.
@@ -46,7 +46,7 @@ func (g *rig) divergeAt(offset, highWatermark int64) {
 	g.topics.holding.owner.resolutions.start = func(work func()) { work() }
 	for range 2 {
 		r, done := g.replicaOf("t"), false
-		c := &replica.CopyRequest{Asked: r.View().Position(), Behind: true, BrokerEpoch: g.brokerEpoch(), Done: func(*replica.CopyRequest) { done = true }}
+		c := &replica.CopyRequest{From: r.View().Position(), Behind: true, BrokerEpoch: g.brokerEpoch(), Done: func(*replica.CopyRequest) { done = true }}
 		c.HighWatermark, c.Diverging = highWatermark, &partition.EpochEnd{End: offset}
 		r.Copy(c)
 		g.until("the response is applied", func() bool { return done })
@@ -86,14 +86,14 @@ func TestCommittedRecordsCauseAnElectionAndAreThenSetAside(t *testing.T) {
 	if err != nil || !bytes.Equal(kept, want) || !strings.Contains(report.Cause, "node 2 became leader without offsets 5 to 7") {
 		t.Fatalf("kept %d of %d bytes, %v; %+v", len(kept), len(want), err, report)
 	}
-	g = openBox(t, g.fs.CrashStrict(), 82)
+	g = openNode(t, g.fs.CrashStrict(), 82)
 	if got := g.topics.Damage(); len(got) != 1 || got[0] != report {
 		t.Fatalf("after a power cut: %+v", got)
 	}
 	if len(g.topics.AcceptDiverged("other")) != 0 || len(g.topics.AcceptDiverged("t")) != 1 {
 		t.Fatal("the loss is not accepted by its topic's name")
 	}
-	g = openBox(t, g.fs.CrashStrict(), 83)
+	g = openNode(t, g.fs.CrashStrict(), 83)
 	if len(g.topics.Damage()) != 0 || g.count("t", "-stray") != 1 {
 		t.Errorf("after the acknowledgement: %+v, directories %v", g.topics.Damage(), g.names())
 	}
@@ -105,7 +105,7 @@ func TestNoElectionIsRequestedBeforeTheLeadersDeletionsAreDurable(t *testing.T) 
 	r := g.replicaOf("t")
 	// The first response moves the start offset, and the second is from an earlier registration.
 	for i, age := range []int64{0, 1, 0} {
-		c := &replica.CopyRequest{Asked: r.View().Position(), Behind: true, BrokerEpoch: g.brokerEpoch() - age, Done: func(*replica.CopyRequest) {}}
+		c := &replica.CopyRequest{From: r.View().Position(), Behind: true, BrokerEpoch: g.brokerEpoch() - age, Done: func(*replica.CopyRequest) {}}
 		c.HighWatermark, c.LogStart, c.Diverging = 5, 5, &partition.EpochEnd{End: 5}
 		r.Copy(c)
 		g.sched.RunFor(time.Second)
@@ -145,9 +145,9 @@ func TestRecordsAboveTheHighWatermark(t *testing.T) {
 		{catalog.Unproven{Epoch: 2, Offset: 6, LastEpoch: -1}, []damage.State{damage.Lost}},
 		{catalog.Unproven{Epoch: 2, Offset: 5, Compared: true}, []damage.State{damage.Repaired}}} {
 		g, _ := aheadOfLeader(t)
-		g = openBox(t, g.fs.CrashStrict(), 84)
+		g = openNode(t, g.fs.CrashStrict(), 84)
 		state := catalog.PartitionState{Leader: 2, LeaderEpoch: 2, LeaderBrokerEpoch: 7, ISR: []int32{2}, Unproven: c.unproven}
-		g.feed(append(g.held("t", id(1), 0, box, 2), otherBroker, g.registration(incarnation), catalog.Change{Path: catalog.StatePath("t", 0), Data: catalog.EncodeState(state)})...)
+		g.feed(append(g.held("t", id(1), 0, node, 2), otherBroker, g.registration(incarnation), catalog.Change{Path: catalog.StatePath("t", 0), Data: catalog.EncodeState(state)})...)
 		g.topics.Start()
 		if v := g.replicaOf("t").View(); v.HighWatermark != 0 || v.End != 8 {
 			t.Fatalf("high watermark %d, log end offset %d", v.HighWatermark, v.End)
@@ -175,23 +175,23 @@ func TestARestartedBrokerIsToldWhatItHadFlushed(t *testing.T) {
 	for _, powerCut := range []bool{false, true} {
 		g := started(t, vfs.NewMem(), 85)
 		state := func(isr ...int32) catalog.Change {
-			s := catalog.PartitionState{Leader: box, LeaderBrokerEpoch: g.epoch, ISR: isr, Directories: map[int32]catalog.UUID{box: catalog.UUID(g.dir.ID())}}
+			s := catalog.PartitionState{Leader: node, LeaderBrokerEpoch: g.epoch, ISR: isr, Directories: map[int32]catalog.UUID{node: catalog.UUID(g.dir.ID())}}
 			return catalog.Change{Path: catalog.StatePath("t", 0), Data: catalog.EncodeState(s)}
 		}
 		step := func(c catalog.Change) {
 			g.feed(c)
 			g.sched.RunFor(time.Second)
 		}
-		g.feed(append(g.held("t", id(1), 0, box, 2), otherBroker)...)
+		g.feed(append(g.held("t", id(1), 0, node, 2), otherBroker)...)
 		g.write(g.leads("t", id(1)), 5)
-		step(state(box, 2))
-		step(state(box))
+		step(state(node, 2))
+		step(state(node))
 		g.write(g.leads("t", id(1)), 3)
 		step(catalog.Change{Kind: catalog.Deleted, Path: catalog.BrokerPath(2)})
 		if powerCut {
-			g = openBox(t, g.fs.CrashStrict(), 86)
-			g.feed(append(g.held("t", id(1), 0, box, 2), g.registration(incarnation))...)
-			g.feed(state(box))
+			g = openNode(t, g.fs.CrashStrict(), 86)
+			g.feed(append(g.held("t", id(1), 0, node, 2), g.registration(incarnation))...)
+			g.feed(state(node))
 			g.topics.Start()
 			g.until("everything is open", func() bool { return g.opened == 1 })
 		}
@@ -213,8 +213,8 @@ func TestARollbackIsReported(t *testing.T) {
 		want        string
 	}{{8, 8, ""}, {8, 9, "behind: at startup, it lacked 1 record"}, {10, 12, "rolled-back: at startup, it lacked 2 records"}} {
 		g, _ := aheadOfLeader(t)
-		g = openBox(t, g.fs.CrashStrict(), 86)
-		g.feed(append(g.held("t", id(1), 1, box, 2), otherBroker, g.registration(incarnation))...)
+		g = openNode(t, g.fs.CrashStrict(), 86)
+		g.feed(append(g.held("t", id(1), 1, node, 2), otherBroker, g.registration(incarnation))...)
 		g.topics.Start()
 		g.replicaOf("t")
 		g.topics.CheckFlushed([]Flushed{{id(1), 0, c.offset, c.end, catalog.UUID(g.dir.ID())}})
@@ -256,7 +256,7 @@ func TestDivergedRecordsGoOnlyIfTheyAreKeptSomewhere(t *testing.T) {
 			return got, c.read
 		}
 		v := p.replica.View()
-		w := resolution{deps: &o.deps, to: &o.reports.tails, view: v.Log, self: box, leader: 2}
+		w := resolution{deps: &o.deps, to: &o.reports.tails, view: v.Log, self: node, leader: 2}
 		w.Position, w.BrokerEpoch = v.Position(), g.brokerEpoch()
 		if got := w.run(); got != c.want || len(g.topics.Damage()) != c.reports {
 			t.Errorf("%s: outcome %d, with the reports %v", name, got, g.topics.Damage())

@@ -37,7 +37,7 @@ func (e *effect) run(t *testing.T, set bool) string {
 	case set:
 		topic[e.setting] = e.value
 	}
-	g := openBox(t, vfs.NewMem(), 41, func(c *Config) { c.RetentionInterval, c.CompactMapBytesMax = time.Minute, 4800 })
+	g := openNode(t, vfs.NewMem(), 41, func(c *Config) { c.RetentionInterval, c.CompactMapBytesMax = time.Minute, 4800 })
 	g.feed(g.registration(incarnation))
 	g.topics.Start()
 	g.feed(append(g.topic("t", id(1), 0), g.configured(topic),

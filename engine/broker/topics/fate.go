@@ -35,10 +35,10 @@ const (
 )
 
 // foreign is the fate of a directory that has a replica's name, but is not its log.
-var foreign = fate{}.decide(foundStray, standing{})
+var foreign = fate{}.decide(foundStray, expectation{})
 
-// standing is what the cluster expects of a replica.
-type standing struct {
+// expectation is what the cluster expects of a replica.
+type expectation struct {
 	// candidate means that the replica is in the ISR or the ELR.
 	inSync, candidate bool
 	// otherLeads means that this node is registered, and that another one leads the partition.
@@ -50,7 +50,7 @@ type standing struct {
 }
 
 // decide returns the fate that replaces f for a new reason. It is pure.
-func (f fate) decide(why reason, s standing) fate {
+func (f fate) decide(why reason, s expectation) fate {
 	if f.removes() {
 		if why == topicDeleted {
 			f.reason = why
@@ -72,7 +72,7 @@ func (f fate) decide(why reason, s standing) fate {
 
 // atOpen returns the fate with which a replica is opened. An election may have put it in the ISR since
 // it was closed, and it then keeps its log.
-func (f fate) atOpen(s standing) fate {
+func (f fate) atOpen(s expectation) fate {
 	if s.inSync && !f.removes() {
 		return fate{}
 	}

@@ -2,9 +2,9 @@ package topics
 
 import "testing"
 
-func allStandings() (all []standing) {
+func allStates() (all []expectation) {
 	for bits := range 1 << 5 {
-		if s := (standing{bits&1 != 0, bits&2 != 0, bits&4 != 0, bits&8 != 0, bits&16 != 0}); s.candidate || !s.inSync {
+		if s := (expectation{bits&1 != 0, bits&2 != 0, bits&4 != 0, bits&8 != 0, bits&16 != 0}); s.candidate || !s.inSync {
 			all = append(all, s)
 		}
 	}
@@ -16,7 +16,7 @@ func TestNoFateDestroysTheLastCopy(t *testing.T) {
 	seen, reasons := map[fate]bool{{}: true}, map[reason]bool{}
 	for queue := []fate{{}}; len(queue) > 0; queue = queue[1:] {
 		for why := logLost; why <= vanished; why++ {
-			for _, s := range allStandings() {
+			for _, s := range allStates() {
 				was := queue[0]
 				is := was.decide(why, s)
 				if broken := brokenRule(was, is, why, s); broken != "" {
@@ -33,7 +33,7 @@ func TestNoFateDestroysTheLastCopy(t *testing.T) {
 	}
 }
 
-func brokenRule(was, is fate, why reason, s standing) string {
+func brokenRule(was, is fate, why reason, s expectation) string {
 	ordered, empties := why == topicDeleted || why == reassigned, is.action != keep && !is.removes()
 	switch {
 	case (is.atOpen(s) != is) != (empties && s.inSync):

@@ -24,8 +24,8 @@ func (h *holding) compactsUnsent(dir *seglog.Dir, all []*compaction) bool {
 	if size == 0 {
 		return false
 	}
-	room, err := unsent.Room(dir)
-	return err == nil && size > room
+	space, err := unsent.SpaceLeft(dir)
+	return err == nil && size > space
 }
 
 // limitCompactions applies the holds to the possible compactions of a directory.

@@ -72,7 +72,7 @@ func position(offset, records int64) hold.Position {
 // held starts a node with the topic "t", which a pattern holds.
 func held(t *testing.T, fs *vfs.Mem, seed uint64, settings map[string]string) (*rig, *holdTree, *replica.Replica) {
 	tree := &holdTree{znodes: map[string][]byte{hold.SelectorPath("up"): hold.Selector{Patterns: []string{"t.*"}}.Encode()}}
-	g := openBox(t, fs, seed)
+	g := openNode(t, fs, seed)
 	return g, tree, g.startHeld(tree, 0, settings)
 }
 
@@ -151,7 +151,7 @@ func TestRetentionWaitsForAHold(t *testing.T) {
 		tree.keep(position(5, 5))
 		expect("in the third segment", 4, 4)
 		g.close()
-		g = openBox(t, mem, 2)
+		g = openNode(t, mem, 2)
 		r = g.startHeld(tree, 1, settings)
 		expect("after a restart", 4, 4)
 		all := r.View().Log.Size()
@@ -188,23 +188,23 @@ func TestTheBudgetTakesUnsentRecordsLast(t *testing.T) {
 	if start := r.View().Start; start != 6 || other.View().Start == 0 || tree.writes != 0 {
 		t.Fatalf("the logs start at %d and %d after %d writes of marks", start, other.View().Start, tree.writes)
 	}
-	room := g.topics.room()
-	if room < segment {
-		t.Fatalf("room for %d bytes", room)
+	space := g.topics.spaceLeft()
+	if space < segment {
+		t.Fatalf("room for %d bytes", space)
 	}
-	if fill(r, int(room)); r.View().Start != 6 {
-		t.Fatalf("unsent records were deleted within the room of %d bytes", room)
+	if fill(r, int(space)); r.View().Start != 6 {
+		t.Fatalf("unsent records were deleted within the room of %d bytes", space)
 	}
 	// Without a quorum, the disk must not fill up either, and the count is stored later.
 	tree.err = catalog.ErrNoQuorum
 	fill(r, device)
 	tree.err = nil
 	g.sched.RunFor(20 * time.Minute)
-	if g.topics.room() > segment || tree.writes != 1 || !strings.Contains(g.log.String(), "connector=up cause=\"the disk budget\"") {
-		t.Fatalf("room for %d bytes, %d writes of marks, and the log:\n%s", g.topics.room(), tree.writes, &g.log)
+	if g.topics.spaceLeft() > segment || tree.writes != 1 || !strings.Contains(g.log.String(), "connector=up cause=\"the disk budget\"") {
+		t.Fatalf("room for %d bytes, %d writes of marks, and the log:\n%s", g.topics.spaceLeft(), tree.writes, &g.log)
 	}
 	g.close()
-	g = openBox(t, fs, 2)
+	g = openNode(t, fs, 2)
 	start := g.startHeld(tree, 1, nil).View().Start
 	// The connector is ahead of the stored position.
 	if next, lost := g.resume(position(9, 9)); next != position(start, start) || lost != (hold.Loss{Records: start - 9, Exact: true}) || start < 20 {
@@ -330,7 +330,7 @@ func TestLossesAreCountedExactly(t *testing.T) {
 		g.sched.RunFor(6 * time.Minute)
 		writes := tree.writes
 		g.sched.RunFor(time.Hour)
-		if marks, _ := g.topics.Holds().MarksOf(box); len(marks) > 0 || tree.writes != writes {
+		if marks, _ := g.topics.Holds().MarksOf(node); len(marks) > 0 || tree.writes != writes {
 			t.Errorf("seed %d: an idle node wrote %d times, and keeps %v", seed, tree.writes-writes, marks)
 		}
 		g.close()

@@ -8,19 +8,19 @@ import (
 
 func TestOnlyTheLeaderOrAnISRMemberWithoutOneMayLead(t *testing.T) {
 	o, p := writtenLeader(t).part()
-	cp, self := p.topic.Partition(0), o.applied.Broker(box)
-	self.Features, cp.Unverified = catalog.Features(), []int32{box}
+	cp, self := p.topic.Partition(0), o.applied.Broker(node)
+	self.Features, cp.Unverified = catalog.Features(), []int32{node}
 	for _, c := range []struct {
 		leader      int32
 		brokerEpoch int64
 		isr         []int32
 		want        bool
 	}{
-		{box, self.Epoch, []int32{box}, true},
-		{2, otherBroker.Czxid, []int32{box, 2}, false},
-		{catalog.NoLeader, 0, []int32{box, 2}, true},
+		{node, self.Epoch, []int32{node}, true},
+		{2, otherBroker.Czxid, []int32{node, 2}, false},
+		{catalog.NoLeader, 0, []int32{node, 2}, true},
 		{catalog.NoLeader, 0, []int32{2}, false},
-		{catalog.NoLeader, 0, []int32{box, 3}, false}, // the log must be compared with an offline one
+		{catalog.NoLeader, 0, []int32{node, 3}, false}, // the log must be compared with an offline one
 	} {
 		cp.Leader, cp.LeaderBrokerEpoch, cp.ISR = c.leader, c.brokerEpoch, c.isr
 		if o.mayLead(p) != c.want {

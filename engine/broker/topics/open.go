@@ -37,7 +37,7 @@ func (o *owner) openNext() {
 		p.phase, p.held = phaseOpening, true
 		o.opening++
 		o.held++
-		p.fate = p.fate.atOpen(o.standingOf(p))
+		p.fate = p.fate.atOpen(o.expectationOf(p))
 		work := opening{dir: dir, shards: o.deps.Shards, tp: p.tp, topicID: seglog.ID(p.topicID), config: p.config, fate: p.fate}
 		o.trimming.prepareOpen(p, &work)
 		work.reports, work.stop = o.reports, o.repairs.stop

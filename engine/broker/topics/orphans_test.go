@@ -21,7 +21,7 @@ func TestATreeThatGoesBackDeletesNoLog(t *testing.T) {
 		}
 		if seed > 0 {
 			g.close()
-			g = openBox(t, fs, seed, func(c *Config) { c.OpensMax = 1 })
+			g = openNode(t, fs, seed, func(c *Config) { c.OpensMax = 1 })
 			g.feed(append(all, g.registration(incarnation))...)
 			g.topics.Start()
 			for range seed {
@@ -90,7 +90,7 @@ func TestDeletionSparesOrphansAndLogsOfAnotherTopicID(t *testing.T) {
 		orphan bool
 		suffix string
 	}{{seglog.ID{1}, false, "-delete"}, {seglog.ID{}, false, "-delete"}, {seglog.ID{2}, false, "-stray"}, {seglog.ID{1}, true, "-stray"}} {
-		g := openBox(t, vfs.NewMem(), 1)
+		g := openNode(t, vfs.NewMem(), 1)
 		w := opening{dir: g.dir, tp: seglog.TopicPartition{Topic: "t"}, topicID: seglog.ID{1}, fate: fate{deleteFiles, topicDeleted}, reports: g.topics.reports}
 		if c.orphan {
 			w.fate.action = setAside
@@ -111,10 +111,10 @@ func TestReplacedTreeOrphansOnlyLogsWithoutATraceOfAMove(t *testing.T) {
 		holder, epoch int32
 		orphan        bool
 	}{
-		"unchanged":                   {id(1), box, 0, false},
+		"unchanged":                   {id(1), node, 0, false},
 		"moved in a later epoch":      {id(1), 2, 1, false},
 		"elsewhere in the same epoch": {id(1), 2, 0, true},
-		"another topic ID":            {id(2), box, 1, true},
+		"another topic ID":            {id(2), node, 1, true},
 	} {
 		o, p := writtenLeader(t).part()
 		o.markOrphans(p.topic, &catalog.Topic{ID: c.id, Partitions: []*catalog.Partition{{Replicas: []int32{c.holder}, LeaderEpoch: c.epoch}}})

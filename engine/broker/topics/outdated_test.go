@@ -26,7 +26,7 @@ func (g *rig) copyAt(offset, generation int64) error {
 	g.t.Helper()
 	r, raw, done := g.replicaOf("t"), g.records(1), false
 	batch.Stamp(raw, offset, r.View().LeaderEpoch)
-	c := &replica.CopyRequest{Asked: r.View().Position(), Batches: raw, Behind: true, Done: func(*replica.CopyRequest) { done = true }}
+	c := &replica.CopyRequest{From: r.View().Position(), Batches: raw, Behind: true, Done: func(*replica.CopyRequest) { done = true }}
 	c.HighWatermark, c.Purges = 200, partition.Purges{Known: true, End: 100, Generation: generation}
 	r.Copy(c)
 	g.until("copied", func() bool { return done })
@@ -37,7 +37,7 @@ func (g *rig) copyAt(offset, generation int64) error {
 // behindAGap is a follower with 5 records whose leader has purged what came next.
 func behindAGap(t *testing.T, isr ...int32) *rig {
 	g := started(t, vfs.NewMem(), 71)
-	g.feed(append(g.held("t", id(1), 0, box, 2), otherBroker)...)
+	g.feed(append(g.held("t", id(1), 0, node, 2), otherBroker)...)
 	g.write(g.leads("t", id(1)), 5)
 	g.feed(g.ledElsewhere("t", 2, isr, nil))
 	if err := g.copyAt(50, 1); !errors.Is(err, partition.ErrOutdated) {
@@ -55,7 +55,7 @@ func (g *rig) wantLog(end int64, outdated int) {
 
 // The outdated log stays until its replacement is in sync, over restarts of the copy and the node.
 func TestAnOutdatedReplicaIsCopiedAgain(t *testing.T) {
-	g := behindAGap(t, 2, box)
+	g := behindAGap(t, 2, node)
 	g.wantLog(5, 0) // it is in the ISR
 	g.feed(g.ledElsewhere("t", 2, []int32{2}, nil))
 	_ = g.copyAt(50, 1)
@@ -67,14 +67,14 @@ func TestAnOutdatedReplicaIsCopiedAgain(t *testing.T) {
 	_ = g.copyAt(70, 2) // the leader has purged meanwhile
 	g.wantLog(0, 1)
 
-	g = openBox(t, g.fs.CrashStrict(), 72)
-	g.feed(append(g.held("t", id(1), 0, box, 2), otherBroker, g.registration(incarnation), g.ledElsewhere("t", 2, []int32{2}, nil))...)
+	g = openNode(t, g.fs.CrashStrict(), 72)
+	g.feed(append(g.held("t", id(1), 0, node, 2), otherBroker, g.registration(incarnation), g.ledElsewhere("t", 2, []int32{2}, nil))...)
 	g.topics.Start()
 	if err := g.copyAt(199, 2); err != nil {
 		t.Fatal(err)
 	}
 	g.wantLog(200, 1)
-	g.feed(g.ledElsewhere("t", 2, []int32{2, box}, nil))
+	g.feed(g.ledElsewhere("t", 2, []int32{2, node}, nil))
 	g.until("the outdated log is gone", func() bool { return g.count("t", "") == 1 })
 	g.wantLog(200, 0)
 	g.close()
@@ -84,7 +84,7 @@ func TestAnUncleanElectionKeepsTheOutdatedLog(t *testing.T) {
 	g := behindAGap(t, 2)
 	g.feed(g.state("t", 3, catalog.UUID(g.dir.ID())))
 	g.leads("t", id(1))
-	g.feed(g.ledElsewhere("t", 4, []int32{2, box}, nil))
+	g.feed(g.ledElsewhere("t", 4, []int32{2, node}, nil))
 	g.wantLog(0, 0)
 	if g.count("t", "-stray") != 1 {
 		t.Errorf("directories %v", g.names())
@@ -110,7 +110,7 @@ func TestPurgesWaitForACopyingFollower(t *testing.T) {
 	fetch := func(offset int64) partition.Purges {
 		t.Helper()
 		v := r.View()
-		a, err := v.Answer(replica.Position{Epoch: v.LeaderEpoch, Offset: offset, LastEpoch: -1}, 1000, true)
+		a, err := v.ServeFollower(replica.Position{Epoch: v.LeaderEpoch, Offset: offset, LastEpoch: -1}, 1000, true)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -85,25 +85,25 @@ const (
 
 // part is a partition that this node holds or is removing.
 type part struct {
-	tp       seglog.TopicPartition
-	topicID  catalog.UUID
-	phase    phase
-	fate     fate
-	replica  *replica.Replica
-	err      error
-	leading  bool                 // Replica.Lead was called for the current epoch and has not failed
-	led      bool                 // the Replica.Lead call has succeeded
-	lacks    vfs.Resource         // what the last attempt to open it lacked, if anything
-	broken   bool                 // the replica has failed and cannot lead
-	unserved bool                 // failed to open or failed later, and has not been reopened
-	held     bool                 // counted against Config.PartitionsMax
-	epoch    int32                // leader epoch last passed to Replica.Lead or Replica.Resign
-	members  partition.Membership // replicas and ISR last passed to Replica.Lead
-	follows  following
-	topic    *catalog.Topic
-	config   *replica.Config
-	placed   catalog.UUID // id of the log directory chosen for the replica; zero until one is chosen
-	settings any          // the topic settings from which config was derived
+	tp        seglog.TopicPartition
+	topicID   catalog.UUID
+	phase     phase
+	fate      fate
+	replica   *replica.Replica
+	err       error
+	leading   bool                 // Replica.Lead was called for the current epoch and has not failed
+	led       bool                 // the Replica.Lead call has succeeded
+	lacks     vfs.Resource         // what the last attempt to open it lacked, if anything
+	broken    bool                 // the replica has failed and cannot lead
+	unserved  bool                 // failed to open or failed later, and has not been reopened
+	held      bool                 // counted against Config.PartitionsMax
+	epoch     int32                // leader epoch last passed to Replica.Lead or Replica.Resign
+	members   partition.Membership // replicas and ISR last passed to Replica.Lead
+	follows   following
+	topic     *catalog.Topic
+	config    *replica.Config
+	chosenDir catalog.UUID // id of the log directory chosen for the replica; zero until one is chosen
+	settings  any          // the topic settings from which config was derived
 	// uncleanable is set when compaction of this partition has failed.
 	uncleanable bool
 	recopy      // see outdated.go
@@ -148,8 +148,8 @@ type owner struct {
 	stopping func(error)
 	stopErr  error
 
-	backdated      observe.Seldom  // rate-limits, per topic, the warnings about records deleted early
-	timestampScans []timestampScan // queued scans for retention; the first is running
+	backdated      observe.LogLimiter // rate-limits, per topic, the warnings about records deleted early
+	timestampScans []timestampScan    // queued scans for retention; the first is running
 	compactors     []*compactor
 	compacted      compactMetrics
 	repairs        repairs
@@ -327,7 +327,7 @@ func (o *owner) start() {
 				o.deps.Observer.Log.Warn("stray partition set aside: it is not assigned to this node or to this log directory",
 					"topic", f.Topic, "partition", f.Partition, "topic_id", f.TopicID.String(), "directory", dir.Path())
 			}
-			if err := o.reports.retire(dir, f.TopicPartition, fate{}.decide(why, standing{})); err != nil {
+			if err := o.reports.retire(dir, f.TopicPartition, fate{}.decide(why, expectation{})); err != nil {
 				o.deps.Observer.Log.Error("cannot set aside stray partition", "topic", f.Topic, "partition", f.Partition, "error", err)
 			}
 		}

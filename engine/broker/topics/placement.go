@@ -32,15 +32,15 @@ func (o *owner) find(s *catalog.Snapshot, f seglog.Found, dir *seglog.Dir) {
 //  3. the log directory with the most free space, among those that have not failed.
 func (o *owner) directoryOf(p *part) (*seglog.Dir, error) {
 	if id := p.topic.Partition(p.tp.Partition).Directory(o.cfg.BrokerID); !id.Reserved() {
-		p.placed = id
+		p.chosenDir = id
 	} else if found := o.found[p.tp]; found != nil {
-		p.placed = catalog.UUID(found.ID())
+		p.chosenDir = catalog.UUID(found.ID())
 	}
-	if !p.placed.Reserved() {
-		if d := o.directory(p.placed); d != nil {
+	if !p.chosenDir.Reserved() {
+		if d := o.directory(p.chosenDir); d != nil {
 			return d, d.Failed()
 		}
-		return nil, fmt.Errorf("the replica's log directory %s is missing from this node; restore the directory, or wait until the cluster copies the replica from another node, after cairn.rebalance.away.ms", p.placed)
+		return nil, fmt.Errorf("the replica's log directory %s is missing from this node; restore the directory, or wait until the cluster copies the replica from another node, after cairn.rebalance.away.ms", p.chosenDir)
 	}
 	var best *seglog.Dir
 	var free uint64
@@ -55,7 +55,7 @@ func (o *owner) directoryOf(p *part) (*seglog.Dir, error) {
 	if best == nil {
 		return nil, errors.New("all log directories of this node have failed")
 	}
-	p.placed = catalog.UUID(best.ID())
+	p.chosenDir = catalog.UUID(best.ID())
 	return best, nil
 }
 
@@ -89,7 +89,7 @@ func (o *owner) misplaced(p *part) bool {
 		return false
 	}
 	id := cp.Directory(o.cfg.BrokerID)
-	return !id.Reserved() && id != p.placed
+	return !id.Reserved() && id != p.chosenDir
 }
 
 // moveTo reopens a partition in the log directory that the cluster metadata now names.

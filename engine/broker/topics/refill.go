@@ -24,8 +24,8 @@ import (
 const (
 	// refillsMax limits the replicas that are out of their ISRs for a refill at the same time.
 	refillsMax = 16
-	// refillAskTimeout limits the wait for step 2.
-	refillAskTimeout = 30 * time.Second
+	// refillRequestTimeout limits the wait for step 2.
+	refillRequestTimeout = 30 * time.Second
 	// A refill starts refillDelayMin after the node's last early deletion. The delay grows by
 	// refillBackoff each time the disk fills up again within refillDelayMax of a refill.
 	refillDelayMin = trimsQuiet
@@ -40,16 +40,16 @@ const (
 type refillPhase uint8
 
 const (
-	refillNone    refillPhase = iota
-	refillAsked               // step 2
-	refillCopying             // step 3
+	refillNone      refillPhase = iota
+	refillRequested             // step 2
+	refillCopying               // step 3
 )
 
 // refill is the progress of one replica's refill.
 type refill struct {
-	phase   refillPhase
-	askedAt time.Duration
-	old     *replica.Replica // the closed replica, in step 3
+	phase       refillPhase
+	requestedAt time.Duration
+	old         *replica.Replica // the closed replica, in step 3
 }
 
 // refills holds what all refills of a node share.
@@ -58,9 +58,9 @@ type refills struct {
 	notBefore time.Duration
 	startedAt time.Duration // the latest refill since the last early deletion; 0 if there was none
 
-	sizes   map[catalog.PartitionID]int64 // of the leaders' logs
-	sizesAt time.Duration
-	asking  int // requests for sizes in flight
+	sizes    map[catalog.PartitionID]int64 // of the leaders' logs
+	sizesAt  time.Duration
+	inFlight int // requests for sizes in flight
 }
 
 // onTrim postpones refills after an early deletion.
@@ -90,7 +90,7 @@ func (t *trimming) stepRefills(usage map[*seglog.Dir]seglog.Usage) {
 			lacking = append(lacking, p)
 		}
 	}
-	if !busy && len(lacking) > 0 && o.now.Mono >= t.refills.notBefore && t.refills.asking == 0 {
+	if !busy && len(lacking) > 0 && o.now.Mono >= t.refills.notBefore && t.refills.inFlight == 0 {
 		t.startRefills(lacking, usage)
 	}
 }
@@ -106,13 +106,13 @@ func (t *trimming) advanceRefill(p *part, f *refill) {
 	o := t.owner
 	if f.phase == refillCopying {
 		old, v := f.old.View(), p.replica.View()
-		if v.Vouches >= old.End || v.LeaderEpoch > old.LeaderEpoch {
+		if v.DurableOffset >= old.End || v.LeaderEpoch > old.LeaderEpoch {
 			*f = refill{}
 		}
 		return
 	}
 	switch {
-	case !t.canSpare(p) || o.now.Mono-f.askedAt > refillAskTimeout || o.now.Mono < t.refills.notBefore:
+	case !t.canSpare(p) || o.now.Mono-f.requestedAt > refillRequestTimeout || o.now.Mono < t.refills.notBefore:
 		*f = refill{}
 	case o.review(p, logTrimmed):
 		o.deps.Observer.Log.Info("there is space again for the records that this replica has deleted early; copying it from the leader",
@@ -149,23 +149,23 @@ func (t *trimming) startRefills(lacking []*part, usage map[*seglog.Dir]seglog.Us
 	switch {
 	case known && age < sizesFresh:
 		for _, p := range chosen[:min(len(chosen), refillsMax)] {
-			t.replicas[p.id()].refill = refill{phase: refillAsked, askedAt: o.now.Mono}
+			t.replicas[p.id()].refill = refill{phase: refillRequested, requestedAt: o.now.Mono}
 		}
 	case age >= sizesAgeMax || (age >= sizesFresh && (!known || len(chosen) > 0)) || f.sizes == nil:
-		t.askSizes(lacking)
+		t.requestSizes(lacking)
 	}
 }
 
-func (t *trimming) askSizes(lacking []*part) {
+func (t *trimming) requestSizes(lacking []*part) {
 	f, led := &t.refills, map[int32][]catalog.PartitionID{}
 	for _, p := range lacking {
 		led[p.follows.leader] = append(led[p.follows.leader], p.id())
 	}
-	f.sizes, f.sizesAt, f.asking = map[catalog.PartitionID]int64{}, t.owner.now.Mono, len(led)
+	f.sizes, f.sizesAt, f.inFlight = map[catalog.PartitionID]int64{}, t.owner.now.Mono, len(led)
 	for _, leader := range slices.Sorted(maps.Keys(led)) {
 		t.owner.deps.LogSizes(leader, func(sizes map[catalog.PartitionID]int64, err error) {
 			t.post(func() {
-				f.asking--
+				f.inFlight--
 				if err != nil {
 					return // the sizes stay unknown, and are requested again
 				}

@@ -246,7 +246,7 @@ func (r *repairs) closed(p *part) {
 
 func (r *repairs) start(p *part, x *incident) {
 	o := r.owner
-	dir := o.directory(p.placed)
+	dir := o.directory(p.chosenDir)
 	if x.due = false; dir == nil {
 		return
 	}

@@ -8,14 +8,14 @@ import (
 	"cairn/engine/storage/seglog"
 )
 
-// standingOf returns the input of fate.decide.
-func (o *owner) standingOf(p *part) standing {
+// expectationOf returns the input of fate.decide.
+func (o *owner) expectationOf(p *part) expectation {
 	self, cp := o.cfg.BrokerID, p.topic.Partition(p.tp.Partition)
 	if cp == nil {
-		return standing{}
+		return expectation{}
 	}
 	leader := o.applied.LeaderOf(cp)
-	s := standing{
+	s := expectation{
 		inSync: slices.Contains(cp.ISR, self), candidate: cp.CountsOn(self),
 		otherLeads: o.registered() && leader != catalog.NoLeader && leader != self,
 		barred:     !o.applied.ReplicaOnline(cp, self),
@@ -30,7 +30,7 @@ func (o *owner) standingOf(p *part) standing {
 // review decides a replica's fate for a reason, and reports whether the replica gives up its log for
 // that reason.
 func (o *owner) review(p *part, why reason) bool {
-	p.fate = p.fate.decide(why, o.standingOf(p))
+	p.fate = p.fate.decide(why, o.expectationOf(p))
 	if p.fate.reason != why {
 		return false
 	}

@@ -22,7 +22,7 @@ import (
 	"cairn/platform/vfs"
 )
 
-// rig is one box's topics on a memory file system under a seeded scheduler, with a catalog that the
+// rig is one node's topics on a memory file system under a seeded scheduler, with a catalog that the
 // test feeds. Most tests have one log directory, dir.
 type rig struct {
 	t       *testing.T
@@ -42,7 +42,7 @@ type rig struct {
 	log           strings.Builder   // of the topics
 
 	zxid   int64
-	epoch  int64    // of this box's registration, 0 without one
+	epoch  int64    // of this node's registration, 0 without one
 	led    []string // what Led was told
 	follow []string // what Follow was told
 	opened int
@@ -50,26 +50,26 @@ type rig struct {
 	offline map[catalog.UUID][]int32
 }
 
-const box = 1
+const node = 1
 
 var incarnation = catalog.UUID{0xaa, 1}
 
 func id(n byte) catalog.UUID { return catalog.UUID{0xbb, n} }
 
-// openBox starts a box on what is on fs. Nothing is acted on before start.
-func openBox(t *testing.T, fs *vfs.Mem, seed uint64, change ...func(*Config)) *rig {
+// openNode starts a node on what is on fs. Nothing is acted on before start.
+func openNode(t *testing.T, fs *vfs.Mem, seed uint64, change ...func(*Config)) *rig {
 	t.Helper()
 	return openDirs(t, fs, fs, seed, []string{"/data"}, change...)
 }
 
-// openDirs is a box with those log directories, which it sees by files.
+// openDirs is a node with those log directories, which it sees by files.
 func openDirs(t *testing.T, fs *vfs.Mem, files vfs.FS, seed uint64, paths []string, change ...func(*Config)) *rig {
 	t.Helper()
 	g := &rig{t: t, fs: fs, sched: mailbox.NewScheduler(seed, clock.NewVirtual(time.Unix(1_700_000_000, 0)))}
 	g.syncer, g.files = syncer.New(g.sched, syncer.Config{Name: "d"}), observe.Discard()
 	for i, p := range paths {
 		dir, err := seglog.OpenDir(
-			seglog.DirConfig{Path: p, ClusterID: "c", NodeID: box, Limits: limits.Derive(0).Storage, OnSweep: func() { g.topics.SweepDue() }},
+			seglog.DirConfig{Path: p, ClusterID: "c", NodeID: node, Limits: limits.Derive(0).Storage, OnSweep: func() { g.topics.SweepDue() }},
 			seglog.Deps{FS: files, Syncer: g.syncer, Random: rand.NewChaCha8([32]byte{byte(seed), 9, byte(i)}), Observer: g.files})
 		if err != nil {
 			t.Fatal(err)
@@ -83,8 +83,8 @@ func openDirs(t *testing.T, fs *vfs.Mem, files vfs.FS, seed uint64, paths []stri
 			CutOff:   func(r *replica.Replica, at replica.Position, gap replica.Gap) { g.topics.CutOff(r, at, gap) },
 			Outdated: func(r *replica.Replica) { g.topics.Outdated(r) },
 			Diverged: func(r *replica.Replica, d replica.Divergence) { g.topics.Diverged(r, d) }})
-	g.catalog = catalog.New(catalog.Base{BrokerID: box, Static: settings.NewStatic(nil, nil)}, func(p catalog.Problem) { t.Error(p.Path, p.Err) })
-	g.cfg = Config{BrokerID: box, Incarnation: incarnation, Log: seglog.DefaultConfig(), ProducersMax: 10, OpensMax: 2}
+	g.catalog = catalog.New(catalog.Base{BrokerID: node, Static: settings.NewStatic(nil, nil)}, func(p catalog.Problem) { t.Error(p.Path, p.Err) })
+	g.cfg = Config{BrokerID: node, Incarnation: incarnation, Log: seglog.DefaultConfig(), ProducersMax: 10, OpensMax: 2}
 	for _, f := range change {
 		f(&g.cfg)
 	}
@@ -105,10 +105,10 @@ func openDirs(t *testing.T, fs *vfs.Mem, files vfs.FS, seed uint64, paths []stri
 	return g
 }
 
-// started is a box that has registered and opened what the catalog gives it.
+// started is a node that has registered and opened what the catalog gives it.
 func started(t *testing.T, fs *vfs.Mem, seed uint64, changes ...catalog.Change) *rig {
 	t.Helper()
-	g := openBox(t, fs, seed)
+	g := openNode(t, fs, seed)
 	g.feed(append([]catalog.Change{g.registration(incarnation)}, changes...)...)
 	g.topics.Start()
 	g.until("everything is open", func() bool { return g.opened == 1 })
@@ -123,28 +123,28 @@ func (g *rig) feed(changes ...catalog.Change) {
 
 func (g *rig) registration(incarnation catalog.UUID) catalog.Change {
 	g.epoch = g.zxid + 100
-	b := &catalog.Broker{ID: box, Incarnation: incarnation, Offline: g.offline}
+	b := &catalog.Broker{ID: node, Incarnation: incarnation, Offline: g.offline}
 	for _, d := range g.dirs {
 		b.LogDirs = append(b.LogDirs, catalog.LogDir{ID: catalog.UUID(d.ID()), Path: d.Path()})
 	}
-	return catalog.Change{Path: catalog.BrokerPath(box), Data: catalog.EncodeBroker(b), Czxid: g.epoch}
+	return catalog.Change{Path: catalog.BrokerPath(node), Data: catalog.EncodeBroker(b), Czxid: g.epoch}
 }
 
-// topic is a topic of one partition on this box and its state.
+// topic is a topic of one partition on this node and its state.
 func (g *rig) topic(name string, id catalog.UUID, leaderEpoch int32) []catalog.Change {
 	return g.topicIn(name, id, leaderEpoch, catalog.UUID(g.dir.ID()))
 }
 
 func (g *rig) topicIn(name string, id catalog.UUID, leaderEpoch int32, dir catalog.UUID) []catalog.Change {
 	return []catalog.Change{
-		{Path: catalog.TopicPath(name), Data: catalog.EncodeTopic(catalog.TopicAssignment{ID: id, Partitions: [][]int32{{box}}})},
+		{Path: catalog.TopicPath(name), Data: catalog.EncodeTopic(catalog.TopicAssignment{ID: id, Partitions: [][]int32{{node}}})},
 		g.state(name, leaderEpoch, dir),
 	}
 }
 
 func (g *rig) state(name string, leaderEpoch int32, dir catalog.UUID) catalog.Change {
 	return catalog.Change{Path: catalog.StatePath(name, 0), Data: catalog.EncodeState(catalog.PartitionState{
-		Leader: box, LeaderEpoch: leaderEpoch, LeaderBrokerEpoch: g.epoch, ISR: []int32{box}, Directories: map[int32]catalog.UUID{box: dir},
+		Leader: node, LeaderEpoch: leaderEpoch, LeaderBrokerEpoch: g.epoch, ISR: []int32{node}, Directories: map[int32]catalog.UUID{node: dir},
 	})}
 }
 
@@ -229,7 +229,7 @@ func (g *rig) count(topic, suffix string) (n int) {
 	return n
 }
 
-// close stops the box cleanly.
+// close stops the node cleanly.
 func (g *rig) close() {
 	g.t.Helper()
 	var result error
@@ -259,7 +259,7 @@ func (g *rig) part() (*owner, *part) {
 // writtenLeader leads t-0 with five records. Broker 2 is registered, and is a replica outside the ISR.
 func writtenLeader(t *testing.T) *rig {
 	g := started(t, vfs.NewMem(), 1)
-	g.feed(append(g.held("t", id(1), 0, box, 2), otherBroker)...)
+	g.feed(append(g.held("t", id(1), 0, node, 2), otherBroker)...)
 	g.write(g.leads("t", id(1)), 5)
 	return g
 }

@@ -17,18 +17,18 @@ func TestWhatAStartingReplicaKnowsOfItsPeers(t *testing.T) {
 		end    int64 // 0 if nothing is noted
 	}{
 		"a follower":            {func(*catalog.Topic, *catalog.Partition) {}, end},
-		"the leader":            {func(_ *catalog.Topic, p *catalog.Partition) { p.Leader = box }, committed},
+		"the leader":            {func(_ *catalog.Topic, p *catalog.Partition) { p.Leader = node }, committed},
 		"outside the ISR":       {func(_ *catalog.Topic, p *catalog.Partition) { p.ISR = []int32{2} }, committed},
 		"not yet flushed":       {func(_ *catalog.Topic, p *catalog.Partition) { p.Unflushed = true }, 0},
 		"only replicated":       {func(t *catalog.Topic, _ *catalog.Partition) { t.Settings = &settings.Topic{} }, 0},
 		"no longer a partition": {func(t *catalog.Topic, _ *catalog.Partition) { t.Partitions = nil }, 0},
 	} {
 		g := trimRig{rig: writtenLeader(t)}
-		g.follows(1, 2, box)
+		g.follows(1, 2, node)
 		o, p := g.part()
 		uncommitted := g.records(end - committed)
 		batch.Stamp(uncommitted, committed, 1)
-		if err := g.respond(replica.Answer{}, uncommitted); err != nil {
+		if err := g.respond(replica.FetchResponse{}, uncommitted); err != nil {
 			t.Fatal(err)
 		}
 		c.change(p.topic, p.topic.Partition(0))

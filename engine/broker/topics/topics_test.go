@@ -16,7 +16,7 @@ import (
 )
 
 func TestNothingIsDoneBeforeStart(t *testing.T) {
-	g := openBox(t, vfs.NewMem(), 1)
+	g := openNode(t, vfs.NewMem(), 1)
 	g.feed(g.registration(incarnation))
 	g.feed(g.topic("t", id(1), 0)...)
 	dropped := false
@@ -51,7 +51,7 @@ func TestCreatedLedAndKeptAcrossARestart(t *testing.T) {
 		t.Fatalf("after the stop: %v, told %v", v.Err, g.led)
 	}
 
-	g = openBox(t, fs, 3)
+	g = openNode(t, fs, 3)
 	g.feed(append(g.topic("t", id(1), 1), g.registration(catalog.UUID{7}))...)
 	g.topics.Start()
 	g.until("open", func() bool { return g.opened == 1 })
@@ -70,7 +70,7 @@ func TestCreatedLedAndKeptAcrossARestart(t *testing.T) {
 	g.close()
 }
 
-// An answer to an earlier message about leadership must not be taken for that to the newest.
+// A response to an earlier message about leadership must not be taken for that to the newest.
 func TestOnlyTheNewestElectionCounts(t *testing.T) {
 	fs := vfs.NewMem()
 	g := started(t, fs, 4)
@@ -78,7 +78,7 @@ func TestOnlyTheNewestElectionCounts(t *testing.T) {
 	g.write(g.leads("t", id(1)), 1)
 	g.close()
 	for seed := range uint64(150) {
-		g := openBox(t, fs.CrashAll(), seed)
+		g := openNode(t, fs.CrashAll(), seed)
 		g.feed(append([]catalog.Change{g.registration(incarnation)}, g.topic("t", id(1), 5)...)...)
 		g.topics.Start()
 		settled := false
@@ -146,7 +146,7 @@ func TestDeletionWhileOthersAreOpened(t *testing.T) {
 	}
 	g.close()
 	for seed := range uint64(20) {
-		g := openBox(t, fs.CrashAll(), seed, func(c *Config) { c.OpensMax = 1 })
+		g := openNode(t, fs.CrashAll(), seed, func(c *Config) { c.OpensMax = 1 })
 		g.feed(append(slices.Clone(all), g.registration(incarnation))...)
 		g.topics.Start()
 		for range seed {
@@ -171,7 +171,7 @@ func TestADeletionGoesOnAfterARestart(t *testing.T) {
 	g.write(g.leads("t", id(1)), 3)
 	g.close()
 
-	g = openBox(t, fs, 6)
+	g = openNode(t, fs, 6)
 	g.feed(append(g.topic("t", id(1), 1), g.registration(incarnation), mark("t", id(1)))...)
 	dropped := false
 	g.topics.Dropped(id(1), func() { dropped = true })
@@ -254,7 +254,7 @@ func TestAMissingDirectoryIsOffline(t *testing.T) {
 	if !errors.Is(err, ErrOffline) || !strings.Contains(err.Error(), "although the checkpoint lists it") || len(g.names()) != 0 {
 		t.Fatalf("%v %v", err, g.names())
 	}
-	g.feed(g.topicIn("u", id(2), 0, id(77))...) // a log directory that is not on this box
+	g.feed(g.topicIn("u", id(2), 0, id(77))...) // a log directory that is not on this node
 	g.until("offline", func() bool { _, err := g.topics.Lookup("u", 0); return errors.Is(err, ErrOffline) })
 	if _, err := g.topics.Lookup("u", 0); !strings.Contains(err.Error(), "restore the directory") || len(g.names()) != 0 {
 		t.Fatalf("%v %v", err, g.names())
@@ -304,14 +304,14 @@ func TestACreationThatACrashHasCut(t *testing.T) {
 			}
 			_ = f.Close()
 		}
-		g := openBox(t, fs, 13)
+		g := openNode(t, fs, 13)
 		g.feed(append([]catalog.Change{g.registration(incarnation)}, g.topic("t", id(1), 0)...)...)
 		g.topics.Start()
 		g.write(g.leads("t", id(1)), 1)
 		after := fs.CrashStrict()
 		g.close()
 
-		g = openBox(t, after, 14)
+		g = openNode(t, after, 14)
 		found, err := g.dir.Partitions()
 		if err != nil || len(found) != 1 || found[0].TopicID != seglog.ID(id(1)) {
 			t.Errorf("file left %v: with the first acknowledged record the power goes, and the directory is %v, %v", left, found, err)
@@ -336,7 +336,7 @@ func TestSettingsReachTheReplica(t *testing.T) {
 
 func TestStopWhileOpening(t *testing.T) {
 	for seed := range uint64(40) {
-		g := openBox(t, vfs.NewMem(), seed)
+		g := openNode(t, vfs.NewMem(), seed)
 		changes := []catalog.Change{g.registration(incarnation)}
 		for i := range byte(6) {
 			changes = append(changes, g.topic(fmt.Sprint("t", i), id(i+1), 0)...)
@@ -355,7 +355,7 @@ func TestStopWhileOpening(t *testing.T) {
 }
 
 func TestRetentionRunsByItself(t *testing.T) {
-	g := openBox(t, vfs.NewMem(), 15, func(c *Config) { c.RetentionInterval = time.Minute })
+	g := openNode(t, vfs.NewMem(), 15, func(c *Config) { c.RetentionInterval = time.Minute })
 	g.feed(append(g.topic("t", id(1), 0), catalog.Change{
 		Path: catalog.TopicConfigPath("t"), Data: catalog.EncodeConfig(map[string]string{"retention.ms": "1000"}),
 	})...)
@@ -395,7 +395,7 @@ func TestAnIdleBoxDoesNotWake(t *testing.T) {
 
 // Only what is beyond the maximum is refused.
 func TestPartitionsMax(t *testing.T) {
-	g := openBox(t, vfs.NewMem(), 17, func(c *Config) { c.PartitionsMax = 2 })
+	g := openNode(t, vfs.NewMem(), 17, func(c *Config) { c.PartitionsMax = 2 })
 	changes := []catalog.Change{g.registration(incarnation)}
 	for i := range byte(3) {
 		changes = append(changes, g.topic(fmt.Sprint("t", i), id(i+1), 0)...)
@@ -431,7 +431,7 @@ func TestAFullDeviceIsTriedAgain(t *testing.T) {
 	g.close()
 }
 
-// A partition that has failed does not keep the box from being ready.
+// A partition that has failed does not keep the node from being ready.
 func TestAFailedPartitionIsNotWaitedFor(t *testing.T) {
 	fs := vfs.NewMem()
 	g := started(t, fs, 19)

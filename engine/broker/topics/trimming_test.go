@@ -35,16 +35,16 @@ type trimRig struct {
 
 func openTrimRig(t *testing.T, fs *vfs.Mem, znodes map[string]catalog.Change) *trimRig {
 	fs.SetCapacity(1, trimDevice)
-	g := &trimRig{rig: openBox(t, fs, 5, func(c *Config) { c.RetentionInterval = time.Second }), znodes: znodes, leaderSize: trimRecords << 18}
+	g := &trimRig{rig: openNode(t, fs, 5, func(c *Config) { c.RetentionInterval = time.Second }), znodes: znodes, leaderSize: trimRecords << 18}
 	deps := &g.topics.trimming.owner.deps
 	deps.Tree = g
-	deps.Features = func() feature.Nodes { return feature.Nodes{{ID: box, Online: true, Running: feature.All()}} }
+	deps.Features = func() feature.Nodes { return feature.Nodes{{ID: node, Online: true, Running: feature.All()}} }
 	deps.LogSizes = func(_ int32, done func(map[catalog.PartitionID]int64, error)) {
 		done(map[catalog.PartitionID]int64{{Topic: id(1)}: g.leaderSize}, nil)
 	}
 	third := catalog.Change{Path: catalog.BrokerPath(3), Data: catalog.EncodeBroker(&catalog.Broker{ID: 3}), Czxid: 8}
 	g.feed(g.registration(incarnation), otherBroker, third)
-	g.feed(g.held("t", id(1), 0, box, 2, 3)[0], g.configured(map[string]string{"segment.bytes": "1048576", "retention.ms": "-1"}))
+	g.feed(g.held("t", id(1), 0, node, 2, 3)[0], g.configured(map[string]string{"segment.bytes": "1048576", "retention.ms": "-1"}))
 	for _, c := range znodes {
 		g.feed(c)
 	}
@@ -55,7 +55,7 @@ func openTrimRig(t *testing.T, fs *vfs.Mem, znodes map[string]catalog.Change) *t
 // filledFollower is an in-sync follower with all records.
 func filledFollower(t *testing.T) *trimRig {
 	g := openTrimRig(t, vfs.NewMem(), map[string]catalog.Change{})
-	g.follows(1, 2, 3, box)
+	g.follows(1, 2, 3, node)
 	g.copyUpTo(trimRecords)
 	return g
 }
@@ -88,7 +88,7 @@ func (g *trimRig) follows(epoch int32, isr ...int32) { g.feed(g.ledElsewhere("t"
 
 func (g *trimRig) lead(epoch int32, isr ...int32) {
 	g.feed(catalog.Change{Path: catalog.StatePath("t", 0), Data: catalog.EncodeState(catalog.PartitionState{
-		Leader: box, LeaderEpoch: epoch, LeaderBrokerEpoch: g.epoch, ISR: isr, Directories: map[int32]catalog.UUID{box: catalog.UUID(g.dir.ID())},
+		Leader: node, LeaderEpoch: epoch, LeaderBrokerEpoch: g.epoch, ISR: isr, Directories: map[int32]catalog.UUID{node: catalog.UUID(g.dir.ID())},
 	})})
 	g.leads("t", id(1))
 }
@@ -100,9 +100,9 @@ func (g *trimRig) replica() (r *replica.Replica) {
 
 func (g *trimRig) view() *replica.View { return g.replica().View() }
 
-func (g *trimRig) respond(a replica.Answer, batches []byte) error {
+func (g *trimRig) respond(a replica.FetchResponse, batches []byte) error {
 	done := false
-	c := &replica.CopyRequest{Asked: g.view().Position(), Answer: a, Batches: batches, Behind: true, Done: func(*replica.CopyRequest) { done = true }}
+	c := &replica.CopyRequest{From: g.view().Position(), FetchResponse: a, Batches: batches, Behind: true, Done: func(*replica.CopyRequest) { done = true }}
 	g.replica().Copy(c)
 	g.until("copied", func() bool { return done })
 	return c.Err
@@ -115,7 +115,7 @@ func (g *trimRig) copyUpTo(end int64) {
 		b.Append(g.sched.Clock().Now().UnixMilli(), nil, make([]byte, 256<<10))
 		raw, err := b.Build(nil)
 		batch.Stamp(raw, at, 1)
-		if err = errors.Join(err, g.respond(replica.Answer{HighWatermark: end}, raw)); err != nil {
+		if err = errors.Join(err, g.respond(replica.FetchResponse{HighWatermark: end}, raw)); err != nil {
 			g.t.Fatal(err)
 		}
 	}
@@ -152,10 +152,10 @@ func (g *trimRig) trim() int64 {
 
 func (g *trimRig) entry() (catalog.Trimmed, bool) {
 	s := g.catalog.Current()
-	return s.Trimmed(s.Topic("t").Partition(0), box)
+	return s.Trimmed(s.Topic("t").Partition(0), node)
 }
 
-func (g *trimRig) deleted() catalog.EarlyDeletions { return g.catalog.Current().TrimsOf(box).Deleted }
+func (g *trimRig) deleted() catalog.EarlyDeletions { return g.catalog.Current().TrimsOf(node).Deleted }
 
 func (g *trimRig) list(broker int32, entry catalog.Trimmed) {
 	g.feed(catalog.Change{Path: catalog.BrokerTrimsPath(broker), Data: catalog.EncodeTrims(&catalog.Trims{
@@ -163,10 +163,10 @@ func (g *trimRig) list(broker int32, entry catalog.Trimmed) {
 	})})
 }
 
-// told returns the log start offset that a caught-up follower receives.
-func (g *trimRig) told() int64 {
+// reported returns the log start offset that a caught-up follower receives.
+func (g *trimRig) reported() int64 {
 	v := g.view()
-	a, err := v.Answer(v.Position(), 1, false)
+	a, err := v.ServeFollower(v.Position(), 1, false)
 	if err != nil {
 		g.t.Fatal(err)
 	}
@@ -176,7 +176,7 @@ func (g *trimRig) told() int64 {
 
 func TestALeaderIsListedAndReplacedBeforeItTrims(t *testing.T) {
 	g := filledFollower(t)
-	g.lead(2, box, 2, 3)
+	g.lead(2, node, 2, 3)
 	g.err = catalog.ErrNoQuorum
 	g.fill()
 	g.sched.RunFor(time.Minute)
@@ -189,7 +189,7 @@ func TestALeaderIsListedAndReplacedBeforeItTrims(t *testing.T) {
 	if start := g.view().Start; start != 0 {
 		t.Fatalf("trimmed to %d as the leader", start)
 	}
-	g.follows(3, 2, 3, box)
+	g.follows(3, 2, 3, node)
 	if !g.sched.RunUntil(time.Second, func() bool { return g.view().Start > 0 }) {
 		t.Fatal("the follower does not trim")
 	}
@@ -197,16 +197,16 @@ func TestALeaderIsListedAndReplacedBeforeItTrims(t *testing.T) {
 
 func TestATrimmedLeaderKeepsItsStartToItself(t *testing.T) {
 	g := filledFollower(t)
-	g.lead(2, box, 2, 3) // the controller runs an older release, and moves nothing
+	g.lead(2, node, 2, 3) // the controller runs an older release, and moves nothing
 	start := g.trim()
-	if got := g.told(); got != 0 {
+	if got := g.reported(); got != 0 {
 		t.Fatalf("followers are told to start at %d", got)
 	}
 	g.free()
 	g = openTrimRig(t, g.fs.CrashStrict(), g.znodes)
-	g.lead(3, box)
+	g.lead(3, node)
 	g.sched.RunFor(time.Minute)
-	if got, deleted := g.told(), g.deleted(); got != 0 || g.view().Start != start || deleted.Offsets != start || deleted.Lost != 0 {
+	if got, deleted := g.reported(), g.deleted(); got != 0 || g.view().Start != start || deleted.Offsets != start || deleted.Lost != 0 {
 		t.Fatalf("after a power cut, followers are told to start at %d, and %+v is reported for %d offsets", got, deleted, start)
 	}
 	if gap := g.view().Gap(); gap != (replica.Gap{To: start, LastEpoch: 1}) {
@@ -215,7 +215,7 @@ func TestATrimmedLeaderKeepsItsStartToItself(t *testing.T) {
 	reached := int64(-1)
 	g.replica().DeleteRecords(t.Context(), 1, func(offset int64, _ error) { reached = offset })
 	g.until("the deletion is stored", func() bool { entry, _ := g.entry(); return entry.From == 1 })
-	if got := g.told(); got != 1 || reached != 1 {
+	if got := g.reported(); got != 1 || reached != 1 {
 		t.Errorf("DeleteRecords waits for offset %d, and followers are told %d", reached, got)
 	}
 }
@@ -238,9 +238,9 @@ func TestRecordsGoneFromAllReplicasAreCountedUntilAcknowledged(t *testing.T) {
 			t.Error(err)
 		}
 	})
-	version := g.znodes[catalog.BrokerTrimsPath(box)].Version
+	version := g.znodes[catalog.BrokerTrimsPath(node)].Version
 	g.sched.RunFor(time.Minute)
-	if entry, _ := g.entry(); g.deleted().Any() || entry.To != start || g.znodes[catalog.BrokerTrimsPath(box)].Version != version {
+	if entry, _ := g.entry(); g.deleted().Any() || entry.To != start || g.znodes[catalog.BrokerTrimsPath(node)].Version != version {
 		t.Errorf("after the acknowledgement: %+v, %+v", g.deleted(), g.znodes)
 	}
 }
@@ -248,10 +248,10 @@ func TestRecordsGoneFromAllReplicasAreCountedUntilAcknowledged(t *testing.T) {
 func TestATrimmedReplicaIsRefilledOnlyWhenThatIsSafe(t *testing.T) {
 	g := filledFollower(t)
 	g.trim()
-	asks := func() bool { entry, _ := g.entry(); return entry.Refill }
+	requests := func() bool { entry, _ := g.entry(); return entry.Refill }
 	never := func(why string) {
 		t.Helper()
-		if g.sched.RunUntil(2*sizesAgeMax, asks) {
+		if g.sched.RunUntil(2*sizesAgeMax, requests) {
 			t.Fatal("a refill begins although", why)
 		}
 	}
@@ -260,23 +260,23 @@ func TestATrimmedReplicaIsRefilledOnlyWhenThatIsSafe(t *testing.T) {
 	g.free()
 	never("the disk is too small")
 	g.leaderSize = trimRecords << 18
-	g.follows(1, 2, box)
+	g.follows(1, 2, node)
 	never("only the leader would have all records")
 
-	g.follows(1, 2, 3, box)
-	g.until("the refill is requested", asks)
-	g.sched.RunFor(refillAskTimeout / 2)
+	g.follows(1, 2, 3, node)
+	g.until("the refill is requested", requests)
+	g.sched.RunFor(refillRequestTimeout / 2)
 	g.wantLog(trimRecords, 0) // the replica is still in the ISR
 	g.follows(1, 2, 3)
 	g.until("the log is replaced", func() bool { return g.count("t", outdatedSuffix) == 1 })
 	g.copyUpTo(trimRecords - 1)
 	g.sched.RunFor(time.Minute)
-	if !asks() {
+	if !requests() {
 		t.Fatal("the replica may join the ISR with fewer records than its leader assumes")
 	}
 	g.copyUpTo(trimRecords)
 	g.until("unlisted", func() bool { _, ok := g.entry(); return !ok })
-	g.follows(1, 2, 3, box)
+	g.follows(1, 2, 3, node)
 	g.until("the old log is deleted", func() bool { return g.count("t", "") == 1 })
 	if v := g.view(); v.Start != 0 || !g.deleted().Any() {
 		t.Errorf("the log starts at %d, and %+v is reported", v.Start, g.deleted())
@@ -289,7 +289,7 @@ func TestADiskFromBeforeTheRefillKeepsItsStartToItself(t *testing.T) {
 	g.free()
 	older := g.fs.CrashStrict()
 	g = openTrimRig(t, older.CrashStrict(), g.znodes)
-	g.follows(1, 2, 3, box)
+	g.follows(1, 2, 3, node)
 	g.until("the refill is requested", func() bool { entry, _ := g.entry(); return entry.Refill })
 	g.follows(1, 2, 3)
 	g.until("the log is replaced", func() bool { return g.count("t", outdatedSuffix) == 1 })
@@ -298,14 +298,14 @@ func TestADiskFromBeforeTheRefillKeepsItsStartToItself(t *testing.T) {
 	g.topics.AcknowledgeTrims(func(error) {})
 
 	refilled := openTrimRig(t, g.fs.CrashStrict(), maps.Clone(g.znodes))
-	refilled.lead(2, box, 2, 3)
+	refilled.lead(2, node, 2, 3)
 	if refilled.sched.RunUntil(time.Minute, func() bool { _, ok := refilled.entry(); return ok }) {
 		t.Error("the complete replica is listed after a restart")
 	}
 
 	g = openTrimRig(t, older.CrashStrict(), g.znodes)
-	g.lead(2, box, 2, 3)
-	if got := g.told(); got != 0 || g.view().Start != start {
+	g.lead(2, node, 2, 3)
+	if got := g.reported(); got != 0 || g.view().Start != start {
 		t.Fatalf("followers are told to start at %d, and the log starts at %d", got, g.view().Start)
 	}
 	g.sched.RunFor(time.Minute)
@@ -318,7 +318,7 @@ func TestAFollowerKeepsWhatItsTrimmedLeaderLacks(t *testing.T) {
 	g := filledFollower(t)
 	g.list(2, catalog.Trimmed{To: 100})
 	cutOff := func() {
-		_ = g.respond(replica.Answer{HighWatermark: 120, LogStart: 100, Beyond: true, Gap: replica.Gap{To: 100}}, nil)
+		_ = g.respond(replica.FetchResponse{HighWatermark: 120, LogStart: 100, Beyond: true, Gap: replica.Gap{To: 100}}, nil)
 		g.sched.RunFor(3 * time.Second)
 	}
 	g.follows(2, 2, 3)
@@ -356,20 +356,20 @@ func TestAFollowerWhoseLogEndsAtTheStartOfATrimmedLeader(t *testing.T) {
 		"same epoch":          {lastEpoch: 1},
 		"another epoch":       {lastEpoch: 2, strays: 1},
 		"unknown epoch":       {lastEpoch: -1, strays: 1},
-		"an eligible replica": {lastEpoch: -1, elr: []int32{box}},
+		"an eligible replica": {lastEpoch: -1, elr: []int32{node}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			g := filledFollower(t)
 			raw := g.records(1)
 			batch.Stamp(raw, trimRecords, 1)
-			if err := g.respond(replica.Answer{HighWatermark: trimRecords}, raw); err != nil {
+			if err := g.respond(replica.FetchResponse{HighWatermark: trimRecords}, raw); err != nil {
 				t.Fatal(err)
 			}
 			g.feed(g.ledElsewhere("t", 2, []int32{2}, c.elr))
 			var err error
 			for range 2 {
 				g.sched.RunFor(time.Second)
-				err = g.respond(replica.Answer{HighWatermark: 120, Gap: replica.Gap{To: trimRecords + 1, LastEpoch: c.lastEpoch}}, nil)
+				err = g.respond(replica.FetchResponse{HighWatermark: 120, Gap: replica.Gap{To: trimRecords + 1, LastEpoch: c.lastEpoch}}, nil)
 			}
 			if g.count("t", "-stray") != c.strays || err != nil {
 				t.Errorf("directories %v: %v", g.names(), err)
@@ -432,7 +432,7 @@ func TestRefillsBackOffWhileTheDiskKeepsFillingUp(t *testing.T) {
 
 func TestOneNodesShorterRetentionIsNotApplied(t *testing.T) {
 	g := started(t, vfs.NewMem(), 3)
-	g.feed(g.held("t", id(1), 0, box, 2)...)
+	g.feed(g.held("t", id(1), 0, node, 2)...)
 	r := g.leads("t", id(1))
 	g.write(r, 5) // with timestamps that are years old
 	g.sched.RunFor(defaultsWait - time.Minute)
@@ -459,15 +459,15 @@ func TestReplicaTrimsOnlyWhileItIsSurelyListed(t *testing.T) {
 		listed, unlisting bool
 		admitted          bool
 	}{
-		{[]int32{box, 2}, false, false, false},
-		{[]int32{box, 2}, true, false, true},
-		{[]int32{box, 2}, true, true, false},
-		{[]int32{box}, false, false, true},
+		{[]int32{node, 2}, false, false, false},
+		{[]int32{node, 2}, true, false, true},
+		{[]int32{node, 2}, true, true, false},
+		{[]int32{node}, false, false, true},
 	} {
 		g := trimRig{rig: writtenLeader(t)}
 		o, p := g.part()
 		if c.listed {
-			g.list(box, catalog.Trimmed{})
+			g.list(node, catalog.Trimmed{})
 		}
 		p.topic.Partition(0).Replicas = c.replicas
 		o.trimming.unlisting = map[catalog.PartitionID]bool{p.id(): c.unlisting}
@@ -487,7 +487,7 @@ func TestLeaderDelaysTrimmingOnlyForAReplicaThatCanTakeOver(t *testing.T) {
 	} {
 		g := trimRig{rig: writtenLeader(t)}
 		o, p := g.part()
-		g.list(box, catalog.Trimmed{})
+		g.list(node, catalog.Trimmed{})
 		cp, other := p.topic.Partition(0), g.catalog.Current().Broker(2)
 		cp.ISR, cp.Directories[1], other.LogDirs = cp.Replicas, id(9), []catalog.LogDir{{ID: id(9)}}
 		_, first := o.trimming.admit(p)

@@ -42,7 +42,7 @@ func (t *Topics) led(p hold.Partition) *replica.Replica {
 }
 
 func (t *Topics) report(q hold.Query) hold.Report {
-	report := hold.Report{Partitions: make([]hold.Unsent, len(q.Positions)), RoomBytes: -1}
+	report := hold.Report{Partitions: make([]hold.Unsent, len(q.Positions)), AvailableBytes: -1}
 	for i, at := range q.Positions {
 		r := t.led(at.Partition)
 		if r == nil {
@@ -54,13 +54,13 @@ func (t *Topics) report(q hold.Query) hold.Report {
 		report.Partitions[i] = hold.Unsent{Led: true, Bytes: size, Offsets: max(v.LastStable-start.Offset, 0), Start: start}
 	}
 	if len(q.Positions) == 0 {
-		report.RoomBytes = t.room()
+		report.AvailableBytes = t.spaceLeft()
 	}
 	return report
 }
 
-// room returns the least room of the log directories that have a held partition, or -1.
-func (t *Topics) room() int64 {
+// spaceLeft returns the least space left in the log directories that have a held partition, or -1.
+func (t *Topics) spaceLeft() int64 {
 	unsent := unsentOf(t.Holds(), t.catalog.Current())
 	dirs := map[*seglog.Dir]bool{}
 	t.All(func(r *replica.Replica) {
@@ -70,8 +70,8 @@ func (t *Topics) room() int64 {
 	})
 	least := int64(-1)
 	for dir := range dirs {
-		if room, err := unsent.Room(dir); err == nil && (least < 0 || room < least) {
-			least = room
+		if space, err := unsent.SpaceLeft(dir); err == nil && (least < 0 || space < least) {
+			least = space
 		}
 	}
 	return least

@@ -57,13 +57,13 @@ type Deps struct {
 }
 
 // Trim makes DeleteRecords wait for all replicas. On a leader, it waits until the other brokers
-// have durably advanced their log start offsets. On a follower, it answers the leaders' queries
+// have durably advanced their log start offsets. On a follower, it responds to the leaders' queries
 // about that.
 type Trim struct{ Deps }
 
-// Question is a request that asks whether each partition's durable log start offset has reached the
+// Request is a request that asks whether each partition's durable log start offset has reached the
 // given offset.
-type Question struct {
+type Request struct {
 	Starts struct {
 		Parts []Part `json:"Parts"`
 		// WaitMs is how long the receiving broker may wait for the offsets to be reached, in
@@ -72,9 +72,9 @@ type Question struct {
 	} `json:"Starts"`
 }
 
-// Answer lists the partitions whose log start offset has not reached the required offset, by their
+// Response lists the partitions whose log start offset has not reached the required offset, by their
 // index in the request.
-type Answer struct {
+type Response struct {
 	Late []int `json:"Late,omitempty"`
 }
 
@@ -101,11 +101,11 @@ type await struct {
 
 // waiting is one partition of a DeleteRecords request.
 type waiting struct {
-	name     string
-	asked    Part
-	followed map[int32]bool // brokers whose replica has applied the deletion
-	left     int            // number of brokers whose response is outstanding
-	done     bool
+	name      string
+	requested Part
+	followed  map[int32]bool // brokers whose replica has applied the deletion
+	left      int            // number of brokers whose response is outstanding
+	done      bool
 }
 
 // Await waits until every other replica has durably advanced its log start offset. It implements
@@ -125,7 +125,7 @@ func (b *Trim) Await(ctx context.Context, starts []kafkaserver.LogStart, wait ti
 	w := &await{b: b, until: b.Clock.Now().Mono + wait, parts: make([]waiting, len(starts))}
 	snapshot := b.Catalog()
 	for i, one := range starts {
-		w.parts[i] = waiting{name: one.Topic, asked: Part{Partition: one.Partition, Offset: one.Offset}, followed: map[int32]bool{}, done: true}
+		w.parts[i] = waiting{name: one.Topic, requested: Part{Partition: one.Partition, Offset: one.Offset}, followed: map[int32]bool{}, done: true}
 		if t := snapshot.Topic(one.Topic); t != nil {
 			if p := t.Partition(one.Partition); p != nil && len(p.Replicas) > 1 {
 				w.parts[i].done = false
@@ -183,9 +183,9 @@ func (w *await) queryAll(list []int) {
 	w.lookingUp = false
 	for _, i := range list {
 		part := &w.parts[i]
-		if t := snapshot.Topic(part.name); t != nil && t.Partition(part.asked.Partition) != nil { // otherwise the topic has been deleted
-			part.asked.Topic = t.ID
-			p := t.Partition(part.asked.Partition)
+		if t := snapshot.Topic(part.name); t != nil && t.Partition(part.requested.Partition) != nil { // otherwise the topic has been deleted
+			part.requested.Topic = t.ID
+			p := t.Partition(part.requested.Partition)
 			for _, id := range p.Replicas {
 				if id != w.b.Self && !part.followed[id] && followsOrLeads(snapshot, p, id) {
 					brokers[id] = append(brokers[id], i)
@@ -216,10 +216,10 @@ func (w *await) query(broker int32, list []int) {
 	snapshot := w.b.Catalog()
 	var here, gone []int
 	for _, i := range list {
-		t := snapshot.TopicByID(w.parts[i].asked.Topic)
+		t := snapshot.TopicByID(w.parts[i].requested.Topic)
 		var p *catalog.Partition
 		if t != nil {
-			p = t.Partition(w.parts[i].asked.Partition)
+			p = t.Partition(w.parts[i].requested.Partition)
 		}
 		if !p.Holds(broker) || !followsOrLeads(snapshot, p, broker) {
 			gone = append(gone, i)
@@ -233,12 +233,12 @@ func (w *await) query(broker int32, list []int) {
 	}
 	now, later := here[:min(len(here), PartsMax)], here[min(len(here), PartsMax):]
 	wait := min(max(w.until-w.b.Clock.Now().Mono, 0), waitMax)
-	var q Question
+	var q Request
 	q.Starts.WaitMs = wait.Milliseconds()
 	for _, i := range now {
-		q.Starts.Parts = append(q.Starts.Parts, w.parts[i].asked)
+		q.Starts.Parts = append(q.Starts.Parts, w.parts[i].requested)
 	}
-	peer.Ask(w.b.Peers, broker, Name, q, func(r Answer, err error) {
+	peer.Request(w.b.Peers, broker, Name, q, func(r Response, err error) {
 		var followed []int
 		again := slices.Clone(later)
 		for j, i := range now {
@@ -309,15 +309,15 @@ func (w *await) end() {
 // Followed serves another broker's request to confirm that this node's replicas have advanced their
 // log start offsets after DeleteRecords. Until this broker has registered with the cluster, it
 // confirms no partition, because its logs may not be open yet.
-func (b *Trim) Followed(_ int32, q Question, done func(Answer, error)) {
+func (b *Trim) Followed(_ int32, q Request, done func(Response, error)) {
 	if len(q.Starts.Parts) == 0 || len(q.Starts.Parts) > PartsMax {
-		done(Answer{}, &controller.Error{Kind: kerr.InvalidRequest})
+		done(Response{}, &controller.Error{Kind: kerr.InvalidRequest})
 		return
 	}
 	b.Peers.Go(func() {
 		ctx, cancel := context.WithTimeout(b.Running, min(time.Duration(max(q.Starts.WaitMs, 0))*time.Millisecond, waitMax))
 		defer cancel()
-		done(Answer{b.late(ctx, q.Starts.Parts)}, nil)
+		done(Response{b.late(ctx, q.Starts.Parts)}, nil)
 	})
 }
 

@@ -28,10 +28,10 @@ func TestAWaitThatIsOverBeforeItBegins(t *testing.T) {
 	cancel()
 	for range 3000 {
 		for _, ctx := range []context.Context{gone, context.Background()} {
-			answered := make(chan int, 1)
-			b.Await(ctx, []kafkaserver.LogStart{{Topic: "t"}}, 0, func(late []bool) { answered <- len(late) })
+			responded := make(chan int, 1)
+			b.Await(ctx, []kafkaserver.LogStart{{Topic: "t"}}, 0, func(late []bool) { responded <- len(late) })
 			select {
-			case <-answered:
+			case <-responded:
 			case <-time.After(10 * time.Second):
 				t.Fatal("not answered")
 			}
@@ -51,16 +51,16 @@ func heldBy(brokers ...int32) *catalog.Snapshot {
 }
 
 // brokers answers questions as other brokers do.
-type brokers func(to int32, q Question) Answer
+type brokers func(to int32, q Request) Response
 
 func (brokers) Send(uint64, []byte)           {}
 func (brokers) Open(uint64) (net.Conn, error) { return nil, net.ErrClosed }
-func (b brokers) Ask(to uint64, question []byte) ([]byte, error) {
+func (b brokers) Request(to uint64, request []byte) ([]byte, error) {
 	there := peer.New(nil, slog.New(slog.DiscardHandler))
-	there.Serve(&peer.Handlers{Questions: map[string]peer.Question{
-		Name: peer.Answer(func(_ int32, q Question, done func(Answer, error)) { done(b(int32(to), q), nil) }),
+	there.Serve(&peer.Handlers{Requests: map[string]peer.Handler{
+		Name: peer.NewHandler(func(_ int32, q Request, done func(Response, error)) { done(b(int32(to), q), nil) }),
 	}})
-	return there.Ask(1, question), nil
+	return there.HandleRequest(1, request), nil
 }
 
 // A replica that comes while a deletion waits has copied what its leader had, which may be a broker
@@ -70,28 +70,28 @@ func TestAReplicaThatComesMeanwhile(t *testing.T) {
 	now.Store(heldBy(1, 2))
 	running, stop := context.WithCancel(context.Background())
 	defer stop()
-	var asked []int32 // one broker at a time
+	var requested []int32 // one broker at a time
 	b := &Trim{Deps{
 		Self: 1, Clock: clock.System(), Catalog: now.Load, Recent: func(done func(error)) { done(nil) }, Running: running,
-		Peers: peer.New(brokers(func(to int32, q Question) (a Answer) {
-			asked = append(asked, to)
+		Peers: peer.New(brokers(func(to int32, q Request) (a Response) {
+			requested = append(requested, to)
 			switch {
-			case to == 2 && len(asked) == 1:
+			case to == 2 && len(requested) == 1:
 				now.Store(heldBy(1, 3))
 				a.Late = []int{0}
-			case to == 3 && len(asked) < 5:
+			case to == 3 && len(requested) < 5:
 				a.Late = []int{0}
 			}
 			return a
 		}), slog.New(slog.DiscardHandler)),
 	}}
-	answered := make(chan []bool, 1)
-	b.Await(context.Background(), []kafkaserver.LogStart{{Topic: "t", Offset: 5}}, time.Minute, func(late []bool) { answered <- late })
-	if late := <-answered; late[0] {
+	responded := make(chan []bool, 1)
+	b.Await(context.Background(), []kafkaserver.LogStart{{Topic: "t", Offset: 5}}, time.Minute, func(late []bool) { responded <- late })
+	if late := <-responded; late[0] {
 		t.Error("the deletion is not done")
 	}
-	if want := []int32{2, 3, 3, 3, 3}; !slices.Equal(asked, want) {
-		t.Errorf("brokers %v were asked, want %v", asked, want)
+	if want := []int32{2, 3, 3, 3, 3}; !slices.Equal(requested, want) {
+		t.Errorf("brokers %v were asked, want %v", requested, want)
 	}
 }
 

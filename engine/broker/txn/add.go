@@ -22,7 +22,7 @@ func (s *Transactions) add(t *transaction, q *Add) *kerr.Error {
 	case t.state.preparing():
 		return kerr.ConcurrentTransactions
 	case q.Verify:
-		a := Answer{Producer: noProducer, Epoch: noEpoch}
+		a := Response{Producer: noProducer, Epoch: noEpoch}
 		for _, p := range q.Partitions {
 			if !t.has([]Partition{p}) {
 				a.Missing = append(a.Missing, p)
@@ -31,7 +31,7 @@ func (s *Transactions) add(t *transaction, q *Add) *kerr.Error {
 		s.reply(q.Ticket, a)
 		return nil
 	case t.state == Ongoing && t.has(q.Partitions):
-		s.reply(q.Ticket, Answer{Producer: noProducer, Epoch: noEpoch})
+		s.reply(q.Ticket, Response{Producer: noProducer, Epoch: noEpoch})
 		return nil
 	}
 	if err := s.admit(budget.Ceiling); err != nil {
@@ -45,6 +45,6 @@ func (s *Transactions) add(t *transaction, q *Add) *kerr.Error {
 	if next.state, next.version = Ongoing, q.Version; t.state != Ongoing {
 		next.started = s.now.Wall
 	}
-	s.decide(t, q.Ticket, next, func(*transaction) Answer { return Answer{Producer: noProducer, Epoch: noEpoch} })
+	s.decide(t, q.Ticket, next, func(*transaction) Response { return Response{Producer: noProducer, Epoch: noEpoch} })
 	return nil
 }

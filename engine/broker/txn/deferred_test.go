@@ -8,7 +8,7 @@ import (
 
 func TestATransformDefersItsCompletion(t *testing.T) {
 	const id = limits.TransformPrefix + "-clean"
-	committed := func(t *testing.T) (c *coordinator, producer Answer, records int) {
+	committed := func(t *testing.T) (c *coordinator, producer Response, records int) {
 		c = newCoordinator(usual)
 		producer = c.start(id)
 		c.join(id, producer, BumpsEpoch, 0)

@@ -20,7 +20,7 @@ func (s *Transactions) end(t *transaction, q *End) *kerr.Error {
 		s.outcome(t, q, t.metadata)
 		return nil
 	case t.state == completeAs(q.Commit): // a retry after a lost response
-		s.reply(q.Ticket, Answer{Producer: noProducer, Epoch: noEpoch})
+		s.reply(q.Ticket, Response{Producer: noProducer, Epoch: noEpoch})
 		return nil
 	}
 	return kerr.InvalidTxnState
@@ -97,12 +97,12 @@ func (s *Transactions) outcome(t *transaction, q *End, next metadata) {
 	if q.Commit {
 		next.state = PrepareCommit
 	}
-	s.decide(t, q.Ticket, next, func(t *transaction) Answer {
+	s.decide(t, q.Ticket, next, func(t *transaction) Response {
 		if q.Version < BumpsEpoch {
-			return Answer{Producer: noProducer, Epoch: noEpoch}
+			return Response{Producer: noProducer, Epoch: noEpoch}
 		}
 		c := t.completed()
-		return Answer{Producer: c.producer, Epoch: c.epoch}
+		return Response{Producer: c.producer, Epoch: c.epoch}
 	})
 }
 

@@ -40,7 +40,7 @@ func (c *coordinator) submit(q Request) Ticket {
 }
 
 // complete runs a request to its end, with all scans and markers that it needs.
-func (c *coordinator) complete(q Request) Answer {
+func (c *coordinator) complete(q Request) Response {
 	ticket := c.submit(q)
 	for scan := c.read(); scan != nil; scan = c.read() {
 		c.EndScan(c.now, scan)
@@ -50,7 +50,7 @@ func (c *coordinator) complete(q Request) Answer {
 	c.now.Mono += delayMax
 	c.Tick(c.now)
 	c.settle()
-	a, ok := c.said[ticket]
+	a, ok := c.reported[ticket]
 	if !ok {
 		panic("no response")
 	}
@@ -65,10 +65,10 @@ func TestEvictionIsInvisibleToProducers(t *testing.T) {
 		type producer struct {
 			id      string
 			version Version
-			Answer
+			Response
 		}
 		var producers []*producer
-		both := func(q func() Request) Answer {
+		both := func(q func() Request) Response {
 			got, want := evicting.complete(q()), keeping.complete(q())
 			if !reflect.DeepEqual(got, want) {
 				t.Fatalf("%+v: got %+v, want %+v", q(), got, want)
@@ -81,7 +81,7 @@ func TestEvictionIsInvisibleToProducers(t *testing.T) {
 		}
 		for range 40 {
 			p, commit := rapid.SampledFrom(producers).Draw(t, "producer"), rapid.Bool().Draw(t, "commit")
-			var a Answer
+			var a Response
 			switch rapid.IntRange(0, 4).Draw(t, "op") {
 			case 0:
 				evicting.restart()
@@ -105,7 +105,7 @@ func TestEvictionIsInvisibleToProducers(t *testing.T) {
 				})
 			}
 			if a.Err == nil && a.Producer != noProducer {
-				p.Answer = a
+				p.Response = a
 			}
 		}
 	})
@@ -126,8 +126,8 @@ func TestANewProducerOfAnEvictedIDFencesTheOldOne(t *testing.T) {
 	}
 	c.evict(1)
 	c.EndScan(c.now, scan)
-	if c.settle(); c.said[waiting].Err != kerr.InvalidProducerIDMapping {
-		t.Errorf("the old producer, during the scan: %+v", c.said[waiting])
+	if c.settle(); c.reported[waiting].Err != kerr.InvalidProducerIDMapping {
+		t.Errorf("the old producer, during the scan: %+v", c.reported[waiting])
 	}
 	if c.evict(1) != 1 || c.Bytes() != 0 {
 		t.Fatalf("%d bytes after the eviction", c.Bytes())

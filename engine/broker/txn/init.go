@@ -58,7 +58,7 @@ func (s *Transactions) init(t *transaction, q *Init) *kerr.Error {
 }
 
 // incarnation returns a response with the transaction's current producer id and epoch.
-func incarnation(t *transaction) Answer { return Answer{Producer: t.producer, Epoch: t.epoch} }
+func incarnation(t *transaction) Response { return Response{Producer: t.producer, Epoch: t.epoch} }
 
 func (s *Transactions) initNew(q *Init) *kerr.Error {
 	if len(s.ids) >= s.settings.IDsMax {

@@ -68,12 +68,12 @@ type Describe struct{ Target }
 
 // Reply is a response that may be sent immediately.
 type Reply struct {
-	To     Ticket
-	Answer Answer
+	To       Ticket
+	Response Response
 }
 
-// Answer is the response to any Request.
-type Answer struct {
+// Response is the response to any Request.
+type Response struct {
 	Err *kerr.Error
 	// Producer and Epoch are the values for the producer to use next. They are set after an Init,
 	// and after an End with transaction version 2.
@@ -110,11 +110,13 @@ func (h Hanging) Matches(d *Described) bool {
 	return d.Producer == h.Producer && slices.Contains(d.Partitions, h.Partition)
 }
 
-func refusal(err *kerr.Error) Answer { return Answer{Err: err, Producer: noProducer, Epoch: noEpoch} }
+func refusal(err *kerr.Error) Response {
+	return Response{Err: err, Producer: noProducer, Epoch: noEpoch}
+}
 
 // Refuse returns a response with the error err, for a request that is rejected before it reaches
 // Step.
-func Refuse(err *kerr.Error) Answer { return refusal(err) }
+func Refuse(err *kerr.Error) Response { return refusal(err) }
 
 // Markers describes the commit or abort markers to write to a transaction's partitions, once the
 // decision is committed to the log. The coordinator resends the markers until every partition has

@@ -130,7 +130,7 @@ func (t *transaction) busy() bool { return t.pending != nil || t.state.preparing
 // after the commit.
 type change struct {
 	metadata
-	after  uint64 // sequence number of the record batch that holds the change's record
-	to     Ticket // the request to respond to, or 0
-	answer func(*transaction) Answer
+	after   uint64 // sequence number of the record batch that holds the change's record
+	to      Ticket // the request to respond to, or 0
+	respond func(*transaction) Response
 }

@@ -151,7 +151,7 @@ func (s *Transactions) describe(t *transaction, q *Describe) *kerr.Error {
 	if t == nil {
 		return kerr.TransactionalIDNotFound
 	}
-	s.reply(q.Ticket, Answer{Described: t.describe()})
+	s.reply(q.Ticket, Response{Described: t.describe()})
 	return nil
 }
 
@@ -169,21 +169,21 @@ func (s *Transactions) All(f func(*Described)) {
 // Len returns the number of transactional ids in memory.
 func (s *Transactions) Len() int { return len(s.ids) }
 
-func (s *Transactions) reply(to Ticket, a Answer) {
+func (s *Transactions) reply(to Ticket, a Response) {
 	if to != 0 {
 		s.replies = append(s.replies, Reply{to, a})
 	}
 }
 
 // decide queues the log record that changes transaction t to the state m. The change takes effect
-// only when that record is committed. The answer function is then called to build the response to
+// only when that record is committed. The respond function is then called to build the response to
 // the request that the ticket identifies.
-func (s *Transactions) decide(t *transaction, to Ticket, m metadata, answer func(*transaction) Answer) {
+func (s *Transactions) decide(t *transaction, to Ticket, m metadata, respond func(*transaction) Response) {
 	m.updated = s.now.Wall
 	// Set the previous producer id even if the id does not change, as Kafka's
 	// TransactionMetadata.prepareTransitionTo does.
 	m.previous = t.producer
-	t.pending = &change{metadata: m, after: s.batch, to: to, answer: answer}
+	t.pending = &change{metadata: m, after: s.batch, to: to, respond: respond}
 	s.resize(t)
 	s.waiting = append(s.waiting, t)
 	s.records = append(s.records, s.record(t.id, &t.pending.metadata))
@@ -226,8 +226,8 @@ func (s *Transactions) take(t *transaction) {
 		t.since = s.now.Mono
 	}
 	s.count(t, was)
-	if c.answer != nil {
-		s.reply(c.to, c.answer(t))
+	if c.respond != nil {
+		s.reply(c.to, c.respond(t))
 	}
 	if t.state == Dead {
 		s.forget(t.id)

@@ -17,17 +17,17 @@ var usual = Settings{TimeoutMax: 15 * time.Minute, Expiration: 7 * 24 * time.Hou
 // coordinator commits what it is given at once, unless it is held.
 type coordinator struct {
 	*Transactions
-	now    Time
-	ids    int64
-	ticket Ticket
-	log    []Record
-	said   map[Ticket]Answer
-	orders []Markers
-	held   bool
+	now      Time
+	ids      int64
+	ticket   Ticket
+	log      []Record
+	reported map[Ticket]Response
+	orders   []Markers
+	held     bool
 }
 
 func newCoordinator(s Settings) *coordinator {
-	c := &coordinator{now: Time{Mono: 1, Wall: 1_000_000}, ids: 1000, said: map[Ticket]Answer{}}
+	c := &coordinator{now: Time{Mono: 1, Wall: 1_000_000}, ids: 1000, reported: map[Ticket]Response{}}
 	c.Transactions = New(s, c.draw)
 	return c
 }
@@ -47,26 +47,26 @@ func (c *coordinator) settle() {
 		c.Committed(c.now, number)
 	}
 	for _, r := range c.TakeReplies() {
-		c.said[r.To] = r.Answer
+		c.reported[r.To] = r.Response
 	}
 	c.orders = append(c.orders, c.TakeMarkers()...)
 }
 
-func (c *coordinator) ask(q Request) Answer {
+func (c *coordinator) request(q Request) Response {
 	c.ticket++
 	ticket := c.ticket
 	SetTicket(q, ticket)
 	c.Step(c.now, q)
 	c.settle()
-	if _, ok := c.said[ticket]; !ok && !c.held {
+	if _, ok := c.reported[ticket]; !ok && !c.held {
 		c.now.Mono += delayMax
 		c.Tick(c.now)
 		c.settle()
 	}
-	if _, ok := c.said[ticket]; !ok && !c.held {
+	if _, ok := c.reported[ticket]; !ok && !c.held {
 		panic("no answer")
 	}
-	return c.said[ticket]
+	return c.reported[ticket]
 }
 
 // mark writes all markers that are due.
@@ -93,16 +93,16 @@ func (c *coordinator) restart() {
 
 func target(id string) Target { return Target{ID: id} }
 
-func (c *coordinator) start(id string) Answer {
-	return c.ask(&Init{Target: target(id), Timeout: time.Minute, Producer: -1, Epoch: -1})
+func (c *coordinator) start(id string) Response {
+	return c.request(&Init{Target: target(id), Timeout: time.Minute, Producer: -1, Epoch: -1})
 }
 
-func (c *coordinator) join(id string, p Answer, v Version, partition int32) Answer {
-	return c.ask(&Add{Target: target(id), Producer: p.Producer, Epoch: p.Epoch, Partitions: []Partition{{"t", partition}}, Version: v})
+func (c *coordinator) join(id string, p Response, v Version, partition int32) Response {
+	return c.request(&Add{Target: target(id), Producer: p.Producer, Epoch: p.Epoch, Partitions: []Partition{{"t", partition}}, Version: v})
 }
 
-func (c *coordinator) finish(id string, p Answer, v Version, commit bool) Answer {
-	return c.ask(&End{Target: target(id), Producer: p.Producer, Epoch: p.Epoch, Commit: commit, Version: v})
+func (c *coordinator) finish(id string, p Response, v Version, commit bool) Response {
+	return c.request(&End{Target: target(id), Producer: p.Producer, Epoch: p.Epoch, Commit: commit, Version: v})
 }
 
 // The table of Kafka's TransactionCoordinator.endTransaction, for both protocols.
@@ -188,13 +188,13 @@ func TestInit(t *testing.T) {
 	if second := k.start("a"); second.Producer != first.Producer || second.Epoch != first.Epoch+1 {
 		t.Fatalf("%+v after %+v", second, first)
 	}
-	again := func(p Answer) Answer {
-		return k.ask(&Init{Target: target("a"), Timeout: time.Minute, Producer: p.Producer, Epoch: p.Epoch})
+	again := func(p Response) Response {
+		return k.request(&Init{Target: target("a"), Timeout: time.Minute, Producer: p.Producer, Epoch: p.Epoch})
 	}
 	if got := again(first); got.Err != kerr.ProducerFenced {
 		t.Errorf("an older producer goes on: %+v", got)
 	}
-	own := Answer{Producer: first.Producer, Epoch: first.Epoch + 1}
+	own := Response{Producer: first.Producer, Epoch: first.Epoch + 1}
 	third := again(own)
 	if third.Epoch != own.Epoch+1 || again(own).Epoch != third.Epoch {
 		t.Errorf("a producer that goes on after an error: %+v, and its retry", third)
@@ -211,7 +211,7 @@ func TestInit(t *testing.T) {
 		t.Errorf("the fenced producer: %+v", got)
 	}
 	for _, q := range []*Init{{Timeout: 0, Producer: -1, Epoch: -1}, {Timeout: time.Hour, Producer: -1, Epoch: -1}, {Timeout: time.Second, Producer: 1, Epoch: -1}} {
-		if q.ID = "b"; k.ask(q).Err == nil {
+		if q.ID = "b"; k.request(q).Err == nil {
 			t.Errorf("%+v was taken", q)
 		}
 	}
@@ -228,15 +228,15 @@ func TestWhoComesTooEarlyWaits(t *testing.T) {
 	k.Step(k.now, add)
 	k.Step(k.now, again)
 	k.settle()
-	if wake := k.Tick(k.now); len(k.said) != 3 || wake != k.now.Mono+delayMax {
-		t.Fatalf("before the markers: %+v, looks again at %v", k.said, wake)
+	if wake := k.Tick(k.now); len(k.reported) != 3 || wake != k.now.Mono+delayMax {
+		t.Fatalf("before the markers: %+v, looks again at %v", k.reported, wake)
 	}
 	k.mark()
-	if a, ok := k.said[77]; !ok || a.Err != nil {
+	if a, ok := k.reported[77]; !ok || a.Err != nil {
 		t.Errorf("the next transaction: %+v %v", a, ok)
 	}
 	k.mark() // of the transaction that the new producer has ended
-	if a := k.said[78]; a.Err != nil || a.Epoch != next.Epoch+2 {
+	if a := k.reported[78]; a.Err != nil || a.Epoch != next.Epoch+2 {
 		t.Errorf("the next producer: %+v after %+v", a, next)
 	}
 	if len(k.active) != 0 || k.Open() != 0 {
@@ -351,7 +351,7 @@ func TestTransactions(t *testing.T) {
 		}
 		k := newCoordinator(s)
 		outcomes := map[string]bool{} // by producer and epoch of the markers
-		var producers []Answer        // in the order of their birth
+		var producers []Response      // in the order of their birth
 		look := func() {
 			for _, m := range k.orders {
 				key := fmt.Sprint(m.Producer, "/", m.Epoch, m.Partitions)
@@ -412,12 +412,12 @@ func TestTransactions(t *testing.T) {
 			look()
 		}
 		k.mark()
-		before := k.ask(&Describe{target("a")}).Described
+		before := k.request(&Describe{target("a")}).Described
 		k.restart()
-		if after := k.ask(&Describe{target("a")}).Described; !reflect.DeepEqual(before, after) && before != nil {
+		if after := k.request(&Describe{target("a")}).Described; !reflect.DeepEqual(before, after) && before != nil {
 			rt.Fatalf("the log has %+v, and the memory had %+v", after, before)
 		}
-		if !slices.IsSortedFunc(producers, func(a, b Answer) int {
+		if !slices.IsSortedFunc(producers, func(a, b Response) int {
 			if a.Producer != b.Producer {
 				return int(a.Producer - b.Producer)
 			}

@@ -2,7 +2,7 @@
 // (CA) in the replicated tree, and serves the HTTP routes that manage them. It also replaces the CA
 // on request (rotation.go).
 //
-// The rules for passwords, roles and certificates are in package access; this package must only
+// The rules for passwords, roles and certificates are in package auth; this package must only
 // connect them to storage and HTTP. It runs one goroutine while it waits for the first user, and
 // one while it creates the CA. Close stops both.
 package accounts
@@ -57,7 +57,7 @@ type Deps struct {
 // Accounts holds the cluster's users, tokens and CA. Its fields do not change after Open, and its
 // methods may be called from any goroutine.
 type Accounts struct {
-	Users  *access.Users
+	Users  *auth.Users
 	Tokens *metastore.Table
 	CA     *CA
 	Logins *admission.Budget
@@ -70,7 +70,7 @@ type Accounts struct {
 func Open(cfg Config, deps Deps) (*Accounts, error) {
 	store := metastore.New(deps.Ensemble)
 	users := store.Table(UsersPath, deps.MayStoreSecrets)
-	a := &Accounts{Users: access.New(users), Tokens: store.Table(tokensPath, deps.MayStoreSecrets), Logins: deps.Logins}
+	a := &Accounts{Users: auth.New(users), Tokens: store.Table(tokensPath, deps.MayStoreSecrets), Logins: deps.Logins}
 	a.Users.Max, users.Guard = cfg.UsersMax, a.keepLastAdmin(deps.Policy)
 	a.Users.Budget = deps.Logins.Do
 	err := users.Subscribe(a.Users.Changed)
@@ -109,16 +109,16 @@ type UserChange struct {
 	ZooKeeper   bool `json:"zookeeper,omitempty"`
 	NoZooKeeper bool `json:"no_zookeeper,omitempty"`
 	// Initial applies to a creation with the join secret. The user is then created only if the cluster
-	// has never had a security policy. Otherwise the error has the text of access.ErrSecured. With a
+	// has never had a security policy. Otherwise the error has the text of auth.ErrSecured. With a
 	// node that is too old for this, the error matches errors.ErrUnsupported.
 	Initial bool `json:"-"`
-	// PasswordHash, a result of access.HashPassword, replaces Password and ZooKeeper.
+	// PasswordHash, a result of auth.HashPassword, replaces Password and ZooKeeper.
 	PasswordHash string `json:"password_hash,omitempty"`
 }
 
 // CreateUser creates a user with the request's name, password and role.
 func (a *Accounts) CreateUser(ctx context.Context, q UserChange) error {
-	role, err := access.ParseRole(q.Role)
+	role, err := auth.ParseRole(q.Role)
 	if err != nil {
 		return err
 	}
@@ -131,9 +131,9 @@ func (a *Accounts) CreateUser(ctx context.Context, q UserChange) error {
 // SetPassword changes a user's password to the request's password.
 func (a *Accounts) SetPassword(ctx context.Context, q UserChange) error {
 	if q.PasswordHash != "" {
-		return a.Users.Alter(ctx, q.Name, func(current access.User) (access.User, error) {
+		return a.Users.Alter(ctx, q.Name, func(current auth.User) (auth.User, error) {
 			if !current.Exists() {
-				return current, access.ErrUnknown
+				return current, auth.ErrUnknown
 			}
 			return current.WithHash(q.PasswordHash)
 		})
@@ -145,13 +145,13 @@ func (a *Accounts) SetPassword(ctx context.Context, q UserChange) error {
 }
 
 func (a *Accounts) setRole(ctx context.Context, q UserChange) error {
-	role, err := access.ParseRole(q.Role)
+	role, err := auth.ParseRole(q.Role)
 	if err != nil {
 		return err
 	}
-	return a.Users.Alter(ctx, q.Name, func(current access.User) (access.User, error) {
+	return a.Users.Alter(ctx, q.Name, func(current auth.User) (auth.User, error) {
 		if !current.Exists() {
-			return current, access.ErrUnknown
+			return current, auth.ErrUnknown
 		}
 		return current.WithRole(role), nil
 	})
@@ -189,9 +189,9 @@ func (a *Accounts) IssueCertificate(ctx context.Context, q UserChange) (Certific
 
 // recordIssuer notes that a user has received a certificate from the next CA of an overlap.
 func (a *Accounts) recordIssuer(ctx context.Context, name, fingerprint string) error {
-	return a.Users.Alter(ctx, name, func(current access.User) (access.User, error) {
+	return a.Users.Alter(ctx, name, func(current auth.User) (auth.User, error) {
 		if !current.Exists() {
-			return current, access.ErrUnknown
+			return current, auth.ErrUnknown
 		}
 		return current.WithIssuer(fingerprint), nil
 	})

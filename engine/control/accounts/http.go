@@ -31,11 +31,11 @@ type UserShown struct {
 
 // Sections returns the HTTP routes. The CA certificate is public. The routes under /users require
 // the admin role or, until the first user exists, a request from the node's own machine.
-func (a *Accounts) Sections() []console.Section {
-	return []console.Section{
-		{Path: "/ca.pem", For: console.Everybody, Title: "the CA certificate with which clients verify the nodes", Handler: http.HandlerFunc(a.serveCA)},
+func (a *Accounts) Sections() []httpserver.Section {
+	return []httpserver.Section{
+		{Path: "/ca.pem", For: httpserver.Everybody, Title: "the CA certificate with which clients verify the nodes", Handler: http.HandlerFunc(a.serveCA)},
 		{Path: "/users/certificate", Handler: httpjson.Call(a.serveCertificate)},
-		{Path: "/users", Handler: console.Command(a.serveUsers)},
+		{Path: "/users", Handler: httpserver.Command(a.serveUsers)},
 		{Path: "/users/create", Handler: changeUser(a.CreateUser)},
 		{Path: "/users/passwd", Handler: changeUser(a.SetPassword)},
 		{Path: "/users/role", Handler: changeUser(a.setRole)},
@@ -46,7 +46,7 @@ func (a *Accounts) Sections() []console.Section {
 // EnableTLS makes an HTTP listener accept TLS, with optional client certificates, once the CA
 // exists. It starts creating the CA as soon as the first user exists, because remote logins require
 // TLS.
-func (a *Accounts) EnableTLS(cfg *console.Config) {
+func (a *Accounts) EnableTLS(cfg *httpserver.Config) {
 	changes := a.Users.Watch()
 	go func() {
 		for !a.Users.Any() {
@@ -99,7 +99,7 @@ func (a *Accounts) serveUsers(w http.ResponseWriter, _ *http.Request) {
 	for _, u := range a.Users.All() {
 		s := UserShown{Name: u.Name, Role: string(u.Role()), Mechanisms: u.Mechanisms(), MQTTOnly: u.MQTTOnly()}
 		if u.ZooKeeper() {
-			s.Mechanisms = append(s.Mechanisms, access.DigestMD5)
+			s.Mechanisms = append(s.Mechanisms, auth.DigestMD5)
 		}
 		users = append(users, s)
 	}

@@ -39,7 +39,7 @@ func (a *Accounts) keepLastAdmin(live *policy.Live) func(key string, data []byte
 	}
 }
 
-// CheckNeverSecured returns access.ErrSecured if the cluster has a security policy, even a disabled
+// CheckNeverSecured returns auth.ErrSecured if the cluster has a security policy, even a disabled
 // one. The policy is the last step of a setup in every release, and its znode is never deleted.
 func CheckNeverSecured(ctx context.Context, store *metastore.Store) error {
 	if err := store.Sync(ctx); err != nil {
@@ -48,7 +48,7 @@ func CheckNeverSecured(ctx context.Context, store *metastore.Store) error {
 	secured := false
 	err := store.View(func(t *znode.Tree) { _, _, secured = t.Peek(policy.Path) })
 	if secured {
-		return access.ErrSecured
+		return auth.ErrSecured
 	}
 	return err
 }

@@ -50,7 +50,7 @@ type Rotation struct {
 // rotationFacts is the state of the cluster from which a step is planned.
 type rotationFacts struct {
 	ca      *authority.Authority
-	users   []access.User
+	users   []auth.User
 	offline []uint64
 	sites   []Site
 	// unsupported is not nil if some node runs a release that cannot rotate the CA.
@@ -84,7 +84,7 @@ func planRotation(q RotationRequest, f rotationFacts) (*authority.Authority, Rot
 	case !r.Changed:
 	case q.Step == StepCancel:
 		r.Retired = next.Fingerprint()
-		r.Reissue = namesOf(f.users, func(u access.User) bool { return u.Issuer() == r.Retired })
+		r.Reissue = namesOf(f.users, func(u auth.User) bool { return u.Issuer() == r.Retired })
 	default:
 		r.Retired, r.Reissue = f.ca.Fingerprint(), notReissued(f.users, after)
 	}
@@ -148,11 +148,11 @@ func finishedCA(q RotationRequest, f rotationFacts) (*authority.Authority, error
 }
 
 // notReissued returns the users who have client certificates, but none from the given CA.
-func notReissued(users []access.User, ca *authority.Authority) []string {
-	return namesOf(users, func(u access.User) bool { return u.Certificate() != "" && u.Issuer() != ca.Fingerprint() })
+func notReissued(users []auth.User, ca *authority.Authority) []string {
+	return namesOf(users, func(u auth.User) bool { return u.Certificate() != "" && u.Issuer() != ca.Fingerprint() })
 }
 
-func namesOf(users []access.User, match func(access.User) bool) (names []string) {
+func namesOf(users []auth.User, match func(auth.User) bool) (names []string) {
 	for _, u := range users {
 		if match(u) {
 			names = append(names, u.Name)

@@ -28,10 +28,10 @@ func TestRotationSteps(t *testing.T) {
 		t.Fatal(err)
 	}
 	overlap := old.WithNext(next)
-	users := []access.User{
+	users := []auth.User{
 		{Name: "password-only"},
-		access.User{Name: "reissued"}.WithCertificate("1").WithIssuer(next.Fingerprint()),
-		access.User{Name: "waiting"}.WithCertificate("2"),
+		auth.User{Name: "reissued"}.WithCertificate("1").WithIssuer(next.Fingerprint()),
+		auth.User{Name: "waiting"}.WithCertificate("2"),
 	}
 	tooOld := errors.New("node 3 runs an older release")
 	for _, test := range []struct {

@@ -18,7 +18,7 @@ type Secrets struct {
 // Secrets returns a description of the stored credentials. It contains no secret itself.
 func (a *Accounts) Secrets() Secrets {
 	users := a.Users.All()
-	s := Secrets{Users: len(users), ZooKeeperUsers: namesOf(users, access.User.ZooKeeper), Tokens: len(a.Tokens.Keys())}
+	s := Secrets{Users: len(users), ZooKeeperUsers: namesOf(users, auth.User.ZooKeeper), Tokens: len(a.Tokens.Keys())}
 	for ca := a.CA.Authority(); ca != nil; ca = ca.Next() {
 		s.CAs++
 	}

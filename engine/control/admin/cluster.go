@@ -1,7 +1,7 @@
 // Package admin has the HTTP routes with which operators inspect and change a cluster: membership,
 // rebalancing, the scrub, and ZooKeeper's AdminServer commands.
 //
-// Each function returns routes for package console, which authenticates the caller. Once users
+// Each function returns routes for package httpserver, which authenticates the caller. Once users
 // exist, reading a status requires the viewer role, and a change requires the admin role. Until
 // then, any client may read a status, and only the node's own machine may make changes.
 //
@@ -69,12 +69,12 @@ type clusterRoutes struct {
 }
 
 // Cluster returns the routes under /cluster.
-func Cluster(m *cluster.Manager, e *ensemble.Ensemble, conditions func(context.Context) []health.Condition) []console.Section {
+func Cluster(m *cluster.Manager, e *ensemble.Ensemble, conditions func(context.Context) []health.Condition) []httpserver.Section {
 	c := clusterRoutes{m, e}
 	nodes := func(r *http.Request) []health.Condition { return conditions(r.Context()) }
-	return []console.Section{
-		{Path: "/cluster", For: console.Viewers, Title: "the members of the cluster", Handler: getAsync(m.Status)},
-		{Path: "/cluster/nodes", For: console.Viewers, Title: "clock, disk and partitions of each node", Handler: httpjson.Get(nodes)},
+	return []httpserver.Section{
+		{Path: "/cluster", For: httpserver.Viewers, Title: "the members of the cluster", Handler: getAsync(m.Status)},
+		{Path: "/cluster/nodes", For: httpserver.Viewers, Title: "clock, disk and partitions of each node", Handler: httpjson.Get(nodes)},
 		{Path: "/cluster/invite", Handler: httpjson.Call(c.invite)},
 		{Path: "/cluster/join", Handler: httpjson.Action(c.join)},
 		{Path: "/cluster/secret", Handler: httpjson.Call(c.secret)},
@@ -97,12 +97,12 @@ func NoCluster(waitingFor string) error {
 // Bootstrap returns all HTTP routes of a node that has no cluster yet. /healthz succeeds. The other
 // routes report what the node is waiting for, as described by the waitingFor callback. Waiting
 // is a problem only if a cluster has refused the node. unavailable makes the route for /api/v1.
-func Bootstrap(waitingFor func() string, refused func() bool, unavailable func(why func() error) console.Section) []console.Section {
+func Bootstrap(waitingFor func() string, refused func() bool, unavailable func(why func() error) httpserver.Section) []httpserver.Section {
 	fail := func() error { return NoCluster(waitingFor()) }
-	trouble := func() string { return fail().Error() }
-	return []console.Section{
+	problem := func() string { return fail().Error() }
+	return []httpserver.Section{
 		{Path: "/cluster", Title: "what this node is waiting for", Handler: httpjson.Get(func(*http.Request) ensemble.Cluster {
-			return ensemble.Cluster{Trouble: trouble()}
+			return ensemble.Cluster{Problem: problem()}
 		})},
 		{Path: "/cluster/", Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			httpjson.WriteStatus(w, fail(), http.StatusConflict)
@@ -112,7 +112,7 @@ func Bootstrap(waitingFor func() string, refused func() bool, unavailable func(w
 			if refused() {
 				grade = doctor.Bad
 			}
-			return doctor.Report{Findings: []doctor.Finding{{Grade: grade, Code: codeNodeWithoutCluster, Subject: "cluster", Text: trouble()}}}
+			return doctor.Report{Findings: []doctor.Finding{{Grade: grade, Code: codeNodeWithoutCluster, Subject: "cluster", Text: problem()}}}
 		})},
 		{Path: "/healthz", Handler: httpjson.Probe(func() error { return nil })},
 		unavailable(fail),
@@ -122,8 +122,8 @@ func Bootstrap(waitingFor func() string, refused func() bool, unavailable func(w
 
 // BootstrapDrain is the drain route on the Unix socket of a node that has no cluster yet. Its status
 // makes a pod's preStop hook retry, because a member that has lost its volume is about to rejoin.
-func BootstrapDrain(waitingFor func() string) console.Section {
-	return console.Section{Path: "/cluster/drain", Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+func BootstrapDrain(waitingFor func() string) httpserver.Section {
+	return httpserver.Section{Path: "/cluster/drain", Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		httpjson.WriteStatus(w, NoCluster(waitingFor()), http.StatusServiceUnavailable)
 	})}
 }

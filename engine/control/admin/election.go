@@ -10,11 +10,11 @@ import (
 
 // AfterElections returns the sections with every command waiting at the gate. Routes that only report a
 // state do not wait, because they must work without a quorum.
-func AfterElections(gate *metastore.Gate, sections []console.Section) []console.Section {
+func AfterElections(gate *metastore.Gate, sections []httpserver.Section) []httpserver.Section {
 	sections = slices.Clone(sections)
 	for i, s := range sections {
-		if command, ok := s.Handler.(console.Command); ok {
-			sections[i].Handler = console.Command(func(w http.ResponseWriter, r *http.Request) {
+		if command, ok := s.Handler.(httpserver.Command); ok {
+			sections[i].Handler = httpserver.Command(func(w http.ResponseWriter, r *http.Request) {
 				command(w, r.WithContext(gate.Admit(r.Context())))
 			})
 		}

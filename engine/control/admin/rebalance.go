@@ -14,12 +14,12 @@ import (
 
 // Rebalance returns the routes that show, pause and resume the automatic rebalancing of replicas and
 // leaders. On a node without a broker, b is nil, and the routes only say so.
-func Rebalance(b *broker.Broker) []console.Section {
+func Rebalance(b *broker.Broker) []httpserver.Section {
 	if b == nil {
 		refuse := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			httpjson.WriteStatus(w, errors.New("this node does not serve Kafka: run the command against a node that does"), http.StatusNotFound)
 		})
-		return []console.Section{{Path: "/rebalance", For: console.Viewers, Handler: refuse}, {Path: "/rebalance/", For: console.Viewers, Handler: refuse}}
+		return []httpserver.Section{{Path: "/rebalance", For: httpserver.Viewers, Handler: refuse}, {Path: "/rebalance/", For: httpserver.Viewers, Handler: refuse}}
 	}
 	setPaused := func(pause bool) http.Handler {
 		return httpjson.Action(func(r *http.Request) error { return PauseRebalancing(r.Context(), b, pause) })
@@ -32,8 +32,8 @@ func Rebalance(b *broker.Broker) []console.Section {
 		}
 		httpjson.Write(w, s)
 	})
-	return []console.Section{
-		{Path: "/rebalance", For: console.Viewers, Title: "replica moves in progress, and why other moves are blocked", Handler: status},
+	return []httpserver.Section{
+		{Path: "/rebalance", For: httpserver.Viewers, Title: "replica moves in progress, and why other moves are blocked", Handler: status},
 		{Path: "/rebalance/pause", Handler: setPaused(true)},
 		{Path: "/rebalance/resume", Handler: setPaused(false)},
 	}

@@ -10,7 +10,7 @@ import (
 
 // Scrub returns the routes that show and start the scrub (the check of stored data for corruption)
 // on all nodes.
-func Scrub(s *scrub.Scrubber) []console.Section {
+func Scrub(s *scrub.Scrubber) []httpserver.Section {
 	status := func(*http.Request) scrub.Cluster { return s.ClusterStatus() }
 	start := func(w http.ResponseWriter, r *http.Request) {
 		started, err := s.StartCluster(r)
@@ -20,8 +20,8 @@ func Scrub(s *scrub.Scrubber) []console.Section {
 		}
 		httpjson.Write(w, started)
 	}
-	return []console.Section{
-		{Path: "/scrub", For: console.Viewers, Title: "progress of the scrub, and corruption found, on each node", Handler: httpjson.Get(status)},
-		{Path: "/scrub/start", Handler: console.Command(start)},
+	return []httpserver.Section{
+		{Path: "/scrub", For: httpserver.Viewers, Title: "progress of the scrub, and corruption found, on each node", Handler: httpjson.Get(status)},
+		{Path: "/scrub/start", Handler: httpserver.Command(start)},
 	}
 }

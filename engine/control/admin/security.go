@@ -10,7 +10,7 @@ import (
 )
 
 // Security returns the routes under /security.
-func Security(s *security.Service) []console.Section {
+func Security(s *security.Service) []httpserver.Section {
 	status := func(r *http.Request) security.Status { return s.Status(r.Context()) }
 	enable := func(r *http.Request) (security.Change, error) {
 		var q security.Enabling
@@ -26,8 +26,8 @@ func Security(s *security.Service) []console.Section {
 		}
 		return s.RotateCA(r.Context(), q)
 	}
-	return []console.Section{
-		{Path: "/security", For: console.Viewers, Title: "the security policy, and the listeners of each node", Handler: httpjson.Get(status)},
+	return []httpserver.Section{
+		{Path: "/security", For: httpserver.Viewers, Title: "the security policy, and the listeners of each node", Handler: httpjson.Get(status)},
 		{Path: "/security/enable", Handler: httpjson.Call(enable)},
 		{Path: "/security/disable", Handler: httpjson.Call(func(r *http.Request) (security.Change, error) { return s.Disable(r.Context()) })},
 		{Path: "/security/rotate-ca", Handler: httpjson.Call(rotateCA)},

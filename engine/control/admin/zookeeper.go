@@ -26,9 +26,9 @@ var sideEffectCommands = []string{
 // asCaller wraps the AdminServer's handler. It exempts admins from the ACL of the root znode, and
 // keeps web pages from running commands that have side effects.
 func asCaller(h http.Handler) http.Handler {
-	guarded := console.WithSideEffects(h)
+	guarded := httpserver.WithSideEffects(h)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if console.IsAdmin(r) {
+		if httpserver.IsAdmin(r) {
 			r = zkadmin.AsSuperUser(r)
 		}
 		if slices.Contains(sideEffectCommands, path.Base(r.URL.Path)) {
@@ -41,17 +41,17 @@ func asCaller(h http.Handler) http.Handler {
 
 // ZooKeeper returns the routes of ZooKeeper's AdminServer, which are all served by h. uploadBytesMax
 // limits the request body of the snapshot and restore commands.
-func ZooKeeper(h http.Handler, uploadBytesMax int64) []console.Section {
+func ZooKeeper(h http.Handler, uploadBytesMax int64) []httpserver.Section {
 	h = asCaller(h)
-	sections := []console.Section{
-		{Path: "/commands", For: console.Viewers, Title: "ZooKeeper's AdminServer commands", Handler: h},
+	sections := []httpserver.Section{
+		{Path: "/commands", For: httpserver.Viewers, Title: "ZooKeeper's AdminServer commands", Handler: h},
 		{Path: "/commands/", Handler: h},
 	}
 	for _, name := range viewerCommands {
-		sections = append(sections, console.Section{Path: "/commands/" + name, For: console.Viewers, Handler: h})
+		sections = append(sections, httpserver.Section{Path: "/commands/" + name, For: httpserver.Viewers, Handler: h})
 	}
 	for _, name := range []string{"snapshot", "snap", "restore", "rest"} {
-		sections = append(sections, console.Section{Path: "/commands/" + name, Handler: h, StreamBytesMax: uploadBytesMax})
+		sections = append(sections, httpserver.Section{Path: "/commands/" + name, Handler: h, StreamBytesMax: uploadBytesMax})
 	}
 	return sections
 }

@@ -68,7 +68,7 @@ type brokers struct {
 func newBrokers(k *Kafka) *brokers {
 	return &brokers{Kafka: k, client: brokerconn.Client{
 		Dial: k.connect, ClientID: kafkaserver.BackupClientID, Timeout: responseTimeout, ResponseBytesMax: archive.FrameBytesMax,
-		Unanswered: func(broker int32, err error) error {
+		NoResponse: func(broker int32, err error) error {
 			return temporary("node %d does not respond (%w); check that it is running and has the same release of cairn as this node", broker, err)
 		},
 	}}

@@ -117,7 +117,7 @@ func (l leaderLog) reaches(epoch int32, offset int64) (intact bool, err error) {
 		Topic: l.Name, Partitions: []kmsg.OffsetForLeaderEpochRequestTopicPartition{{Partition: l.index, CurrentLeaderEpoch: -1, LeaderEpoch: epoch}},
 	}}}
 	var resp kmsg.OffsetForLeaderEpochResponse
-	err = l.ask(req, &resp, func(broker int32) error {
+	err = l.request(req, &resp, func(broker int32) error {
 		if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
 			return errIncomplete(broker)
 		}
@@ -142,7 +142,7 @@ func (l leaderLog) complete(from, end int64) (bool, error) {
 func (l leaderLog) size() (bytes int64, err error) {
 	req := &kmsg.DescribeLogDirsRequest{Version: 4, Topics: []kmsg.DescribeLogDirsRequestTopic{{Topic: l.Name, Partitions: []int32{l.index}}}}
 	var resp kmsg.DescribeLogDirsResponse
-	err = l.ask(req, &resp, func(broker int32) error {
+	err = l.request(req, &resp, func(broker int32) error {
 		for _, dir := range resp.Dirs {
 			for _, t := range dir.Topics {
 				if len(t.Partitions) == 1 && !t.Partitions[0].IsFuture {
@@ -156,8 +156,8 @@ func (l leaderLog) size() (bytes int64, err error) {
 	return bytes, err
 }
 
-// ask sends a request to the leader, and retries until read accepts the response.
-func (l leaderLog) ask(req kmsg.Request, resp kmsg.Response, read func(broker int32) error) error {
+// request sends a request to the leader, and retries until read accepts the response.
+func (l leaderLog) request(req kmsg.Request, resp kmsg.Response, read func(broker int32) error) error {
 	return retry(l.ctx, func() error {
 		s := l.brokers.Catalog()
 		broker, err := leader(s, s.TopicByID(l.ID), l.index)

@@ -91,8 +91,8 @@ func New(cfg Config, deps Deps) *Service {
 func (s *Service) Include(part ownstate.Part) { s.parts = append(s.parts, part) }
 
 // Sections returns the HTTP routes.
-func (s *Service) Sections() []console.Section {
-	return []console.Section{
+func (s *Service) Sections() []httpserver.Section {
+	return []httpserver.Section{
 		{Path: "/backup", StreamBytesMax: 1 << 10, Handler: guard("application/json", s.serveBackup)},
 		{Path: "/restore", StreamBytesMax: math.MaxInt64, Handler: guard("application/octet-stream", s.serveRestore)},
 		{Path: ImportRoute, StreamBytesMax: math.MaxInt64, Handler: guard("application/octet-stream", s.serveImport)},
@@ -106,7 +106,7 @@ func guard(contentType string, serve func(http.ResponseWriter, *http.Request) er
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		mediaType, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type")) // empty after an error
 		switch {
-		case !console.IsAdmin(r):
+		case !httpserver.IsAdmin(r):
 			httpjson.WriteStatus(w, errors.New("a full backup or restore requires an admin: run the command on a node's machine as root or as a member "+
 				"of the group cairn, without --http (if the node was started with --data, set CAIRN_DATA to that directory); "+
 				"or create an admin with `cairn user create NAME --role admin` and pass --user"), http.StatusForbidden)

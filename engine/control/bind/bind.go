@@ -41,7 +41,7 @@ type Binder struct {
 	Log       *slog.Logger
 }
 
-// Listen opens a listener, and is meant for door.Config.Listen. Normally it waits until a network
+// Listen opens a listener, and is meant for listen.Config.Listen. Normally it waits until a network
 // interface has the address. If Movable is set, it fails instead of waiting, because the ensemble's
 // configuration may assign the listener a different address.
 func (b Binder) Listen(network, address string) (net.Listener, error) {
@@ -54,7 +54,7 @@ func (b Binder) Listen(network, address string) (net.Listener, error) {
 // OpenEarly opens a listener before the ensemble's configuration is known, so that a port conflict
 // is reported immediately. If Movable is set, that configuration may still assign another address,
 // so OpenEarly only logs a failure, and OpenLate tries again.
-func (b Binder) OpenEarly(d *door.Door) error {
+func (b Binder) OpenEarly(d *listen.Listener) error {
 	err := d.Open()
 	if err != nil && b.Movable {
 		b.Log.Info("cannot listen yet; waiting for the ensemble's configuration", "error", err)
@@ -71,7 +71,7 @@ func (b Binder) OpenEarly(d *door.Door) error {
 //   - If no network interface has the wanted address, it retries indefinitely. However, if the
 //     listener is still open at its previous address, OpenLate returns nil at once.
 //   - After any other failure, such as a port that is in use, it gives up after inUseTimeout.
-func (b Binder) OpenLate(d *door.Door) error {
+func (b Binder) OpenLate(d *listen.Listener) error {
 	err := d.Open()
 	for began := time.Now(); err != nil && b.Movable; err = d.Open() {
 		backoff := inUseBackoff

@@ -23,7 +23,7 @@ func (l *filtered) Accept() (net.Conn, error) {
 		if err != nil || l.admit(c) {
 			return c, err
 		}
-		door.Abort(c)
+		listen.Abort(c)
 	}
 }
 

@@ -1,4 +1,4 @@
-package lobby
+package bootstrap
 
 import (
 	"context"
@@ -19,16 +19,16 @@ import (
 // request is a message between machines that share the join secret. It carries either a bootstrap
 // status or, in fields that are not decoded here, a request to join.
 type request struct {
-	Standing json.RawMessage `json:"standing,omitempty"`
+	Status json.RawMessage `json:"standing,omitempty"`
 }
 
-// Asked returns the bootstrap status in a request, or nil if it is another kind of request.
-func Asked(b []byte) json.RawMessage {
+// StatusOf returns the bootstrap status in a request, or nil if it is another kind of request.
+func StatusOf(b []byte) json.RawMessage {
 	var q request
 	if json.Unmarshal(b, &q) != nil {
 		return nil
 	}
-	return q.Standing
+	return q.Status
 }
 
 // Waiting holds the configuration for Wait.
@@ -41,7 +41,7 @@ type Waiting struct {
 
 // Outside holds the dependencies of Wait.
 type Outside struct {
-	Deps     // Wait sets Ask and Done itself
+	Deps     // Wait sets Request and Done itself
 	Listen   func(network, address string) (net.Listener, error)
 	Dial     func(ctx context.Context, network, address string) (net.Conn, error)
 	Observer *observe.Observer
@@ -65,7 +65,7 @@ func Wait(ctx context.Context, w Waiting, out Outside) (*formation.Set, error) {
 	}
 	outcomes := make(chan outcome, 1)
 	out.Done = func(o formation.Outcome, err error) { outcomes <- outcome{o, err} }
-	out.Ask = func(address string, b []byte, done func([]byte, error)) {
+	out.Request = func(address string, b []byte, done func([]byte, error)) {
 		go func() {
 			b, err := json.Marshal(request{b})
 			if err == nil {
@@ -80,8 +80,8 @@ func Wait(ctx context.Context, w Waiting, out Outside) (*formation.Set, error) {
 	}
 	defer l.Close()
 	port, err := link.New(link.Config{
-		Box: 1, Cluster: "lobby", Listen: w.Listen, Key: &w.Key,
-		MessageBytesMax: link.QuestionBytesMax, StreamBytesMax: 1, QueueMax: 1, QueueBytesMax: link.QuestionBytesMax,
+		NodeID: 1, Cluster: "lobby", Listen: w.Listen, Key: &w.Key,
+		MessageBytesMax: link.RequestBytesMax, StreamBytesMax: 1, QueueMax: 1, QueueBytesMax: link.RequestBytesMax,
 	}, link.Deps{Listen: out.Listen, Dial: out.Dial, Observer: out.Observer})
 	if err != nil {
 		return nil, err
@@ -89,7 +89,7 @@ func Wait(ctx context.Context, w Waiting, out Outside) (*formation.Set, error) {
 	defer func() { _ = port.Close() }() // the node opens this port next, and will report any problem with it
 	port.HandleJoining(statusHandler{l, w.Secret})
 	port.SetKeys(link.Keys{Only: true})
-	if err := port.Door().Open(); err != nil {
+	if err := port.Listener().Open(); err != nil {
 		return nil, err
 	}
 	port.Start()
@@ -139,7 +139,7 @@ func enter(ctx context.Context, addresses []string, out Outside, logged *string)
 
 // statusHandler serves status requests from machines that share the join secret.
 type statusHandler struct {
-	l      *Lobby
+	l      *Phase
 	secret identity.Secret
 }
 
@@ -148,22 +148,22 @@ func (v statusHandler) Secret() (identity.Secret, bool) { return v.secret, true 
 
 // Join implements link.Joining.
 func (v statusHandler) Join(from net.Addr, b []byte) []byte {
-	standing := Asked(b)
+	status := StatusOf(b)
 	host, _, err := net.SplitHostPort(from.String())
-	if standing == nil || err != nil {
+	if status == nil || err != nil {
 		return refusal
 	}
-	answer := make(chan []byte, 1)
-	v.l.Answer(host, standing, func(b []byte) { answer <- b })
+	response := make(chan []byte, 1)
+	v.l.HandleStatus(host, status, func(b []byte) { response <- b })
 	select {
-	case b := <-answer:
+	case b := <-response:
 		return b
-	case <-time.After(answerMax): // no reply: the lobby is probably closing
+	case <-time.After(statusTimeout): // no reply: the phase is probably ending
 		return nil
 	}
 }
 
-// answerMax is how long to wait for the lobby to produce this machine's status.
-const answerMax = 5 * time.Second
+// statusTimeout is how long to wait for the phase to produce this machine's status.
+const statusTimeout = 5 * time.Second
 
 var refusal = fmt.Appendf(nil, `{"error": %q}`, "this machine is not in a cluster yet: send the request to a node of the cluster")

@@ -27,8 +27,8 @@ type Client struct {
 	// Timeout is how long a broker may take to respond, apart from throttling.
 	Timeout          time.Duration
 	ResponseBytesMax int
-	// Unanswered, if not nil, replaces the error of a request that gets no response.
-	Unanswered func(broker int32, err error) error
+	// NoResponse, if not nil, replaces the error of a request that gets no response.
+	NoResponse func(broker int32, err error) error
 
 	conns   map[int32]*conn
 	request []byte
@@ -53,8 +53,8 @@ func (c *Client) Call(ctx context.Context, broker int32, req kmsg.Request, resp 
 			delete(c.conns, broker)
 		}
 	}
-	if err != nil && c.Unanswered != nil {
-		return c.Unanswered(broker, err)
+	if err != nil && c.NoResponse != nil {
+		return c.NoResponse(broker, err)
 	}
 	return err
 }

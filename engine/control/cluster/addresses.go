@@ -67,7 +67,7 @@ func (m *Manager) PeerHost(node int32, localHost string) string {
 func (m *Manager) MemberAddresses() (all []netip.Addr) {
 	s := m.ensemble.Status()
 	for _, id := range slices.Concat(s.Voters, s.Learners) {
-		if a, err := netip.ParseAddr(m.PeerHost(int32(id), "")); err == nil && id != s.Box && !a.IsLoopback() {
+		if a, err := netip.ParseAddr(m.PeerHost(int32(id), "")); err == nil && id != s.NodeID && !a.IsLoopback() {
 			all = append(all, a)
 		}
 	}

@@ -29,7 +29,7 @@ func TestANodeWithSeveralAddresses(t *testing.T) {
 		t.Fatal(err)
 	}
 	l := &addressed{}
-	e := &formation.Ensemble{Box: 1, Peers: map[uint64][]string{2: {"192.0.2.2:9601"}}, Admit: true, Servers: c}
+	e := &formation.Ensemble{NodeID: 1, Peers: map[uint64][]string{2: {"192.0.2.2:9601"}}, Admit: true, Servers: c}
 	m := New(Config{NodeID: 1, Ensemble: e, State: State{Ensemble: e}}, Deps{Machine: &Machine{}, Link: l, Networks: func() []netip.Prefix { return nil }})
 	m.SetEnsembleID("0123456789abcdef")
 	m.addresses.apply(ensemble.Batch{Initial: true, Changes: []znode.Change{{
@@ -79,7 +79,7 @@ func TestAnInvitationNamesTheCurrentAddress(t *testing.T) {
 		}
 		return c
 	}
-	e := &formation.Ensemble{Box: 1, Admit: true, Servers: servers("192.0.2.1")}
+	e := &formation.Ensemble{NodeID: 1, Admit: true, Servers: servers("192.0.2.1")}
 	networks := func() []netip.Prefix { return []netip.Prefix{netip.MustParsePrefix("192.0.2.9/24")} }
 	m := New(Config{NodeID: 1, Ensemble: e, State: State{Ensemble: e}}, Deps{Machine: &Machine{}, Link: &addressed{}, Networks: networks})
 	for configured, want := range map[string]string{

@@ -43,8 +43,8 @@ type joinRequest struct {
 
 // joinResponse is the response to a joinRequest.
 type joinResponse struct {
-	Place formation.Place `json:"place"`
-	Error string          `json:"error,omitempty"`
+	Membership formation.Membership `json:"place"`
+	Error      string               `json:"error,omitempty"`
 	// Refused means that Error is a Refusal.
 	Refused bool `json:"refused,omitempty"`
 	// Security is for Applicant.Adopt.
@@ -67,10 +67,10 @@ func (h joinHandler) Secret() (identity.Secret, bool) {
 }
 
 // Join implements link.Joining. It handles three kinds of request: the status of a node that is
-// looking for a cluster (package lobby), a userRequest, and a joinRequest.
+// looking for a cluster (package bootstrap), a userRequest, and a joinRequest.
 func (h joinHandler) Join(from net.Addr, request []byte) []byte {
 	m := h.m
-	if status := lobby.Asked(request); status != nil {
+	if status := bootstrap.StatusOf(request); status != nil {
 		return m.handleBootstrapStatus(from, status)
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), admitTimeout)
@@ -104,7 +104,7 @@ func (m *Manager) handleJoinRequest(ctx context.Context, from net.Addr, request 
 		return response, err
 	}
 	if response.Security, err = m.admitter(ctx, q.Security); err == nil {
-		response.Place, err = m.admit(ctx, from, q, sameSecret)
+		response.Membership, err = m.admit(ctx, from, q, sameSecret)
 	}
 	return response, err
 }
@@ -112,15 +112,15 @@ func (m *Manager) handleJoinRequest(ctx context.Context, from net.Addr, request 
 // admit assigns a node ID to a new node. A repeated request with the same key gets the same ID.
 // The key is stored only if the operation sameSecret succeeds, so that a concurrent eviction cannot
 // overlook the node.
-func (m *Manager) admit(ctx context.Context, from net.Addr, q joinRequest, sameSecret jute.Op) (formation.Place, error) {
+func (m *Manager) admit(ctx context.Context, from net.Addr, q joinRequest, sameSecret jute.Op) (formation.Membership, error) {
 	host, _, err := net.SplitHostPort(from.String())
 	if err != nil {
-		return formation.Place{}, err
+		return formation.Membership{}, err
 	}
 	for range admitAttemptsMax {
 		a, err := m.LookUp(q.Key)
 		if err != nil {
-			return formation.Place{}, err
+			return formation.Membership{}, err
 		}
 		joining := quorum.Server{ID: int64(a.NodeID), Host: host, PeerPort: q.Port}
 		if q.Advertise != "" {
@@ -128,7 +128,7 @@ func (m *Manager) admit(ctx context.Context, from net.Addr, q joinRequest, sameS
 				err = m.checkAddressFree(ctx, a.Servers, joining)
 			}
 			if err != nil {
-				return formation.Place{}, err
+				return formation.Membership{}, err
 			}
 		}
 		if !a.Known {
@@ -143,23 +143,23 @@ func (m *Manager) admit(ctx context.Context, from net.Addr, q joinRequest, sameS
 				err = errors.New("the join secret has just been replaced: `cairn cluster secret` prints the new one")
 			}
 			if err != nil {
-				return formation.Place{}, err
+				return formation.Membership{}, err
 			}
 			m.log.Info("a node is joining the cluster", "server", a.NodeID, "from", from, "build", q.Build)
 		}
 		if q.Advertise != "" {
 			if err := m.replaceHolder(ctx, a.Servers, joining); err != nil {
-				return formation.Place{}, err
+				return formation.Membership{}, err
 			}
 		}
 		address := net.JoinHostPort(joining.Host, strconv.Itoa(joining.PeerPort))
 		servers, err := m.freeAddress(ctx, a.Servers, joining, address)
 		if err != nil {
-			return formation.Place{}, err
+			return formation.Membership{}, err
 		}
 		return formation.Next(servers, a.NodeID, address, a.Keys)
 	}
-	return formation.Place{}, errors.New("too many nodes are joining at once: try again")
+	return formation.Membership{}, errors.New("too many nodes are joining at once: try again")
 }
 
 // Assignment is the result of LookUp: the node ID for a public key, and the cluster's membership at

@@ -30,7 +30,7 @@ func founder(t *testing.T) *Manager {
 	t.Cleanup(flushes.Close)
 	first, _ := serverAt(1, "first:1")
 	e, err := ensemble.Open(
-		ensemble.Config{Dir: t.TempDir(), Box: 1, Servers: quorum.Config{Servers: []quorum.Server{first}}, Limits: limits.Derive(0).ZooKeeper},
+		ensemble.Config{Dir: t.TempDir(), NodeID: 1, Servers: quorum.Config{Servers: []quorum.Server{first}}, Limits: limits.Derive(0).ZooKeeper},
 		ensemble.Deps{Runtime: runtime, FS: vfs.OS(), Syncer: flushes, Observer: observe.Discard(), Random: rand.Reader})
 	if err != nil {
 		t.Fatal(err)

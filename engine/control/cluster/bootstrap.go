@@ -25,9 +25,9 @@ import (
 	"cairn/platform/observe"
 )
 
-// Forming configures the bootstrap phase, in which a node without a cluster finds an existing
+// BootstrapConfig configures the bootstrap phase, in which a node without a cluster finds an existing
 // cluster or creates one together with other nodes.
-type Forming struct {
+type BootstrapConfig struct {
 	// Secret is the join secret: the shared secret with which nodes prove that they may join.
 	Secret identity.Secret
 	// Expect is the number of nodes that must find each other before they create a new cluster. If
@@ -60,7 +60,7 @@ type BootstrapDeps struct {
 
 // Bootstrap blocks until this node has joined an existing cluster or has agreed on a new one with
 // other nodes, and saves the result in cluster.json.
-func (m *Machine) Bootstrap(ctx context.Context, f Forming, deps BootstrapDeps) error {
+func (m *Machine) Bootstrap(ctx context.Context, f BootstrapConfig, deps BootstrapDeps) error {
 	key, err := m.key()
 	if err != nil {
 		return err
@@ -83,13 +83,13 @@ func (m *Machine) Bootstrap(ctx context.Context, f Forming, deps BootstrapDeps) 
 		}
 	}
 	public := key.Public().String()
-	members, err := lobby.Wait(ctx,
-		lobby.Waiting{
-			Config: lobby.Config{Dir: m.Dir, Expect: f.Expect, Own: formation.Machine{Key: public, Address: f.Own()}, Told: explicitHost, Port: port, Known: f.Known},
+	members, err := bootstrap.Wait(ctx,
+		bootstrap.Waiting{
+			Config: bootstrap.Config{Dir: m.Dir, Expect: f.Expect, Own: formation.Machine{Key: public, Address: f.Own()}, Configured: explicitHost, Port: port, Known: f.Known},
 			Secret: f.Secret, Key: key, Listen: f.Listen,
 		},
-		lobby.Outside{
-			Deps:   lobby.Deps{Runtime: deps.Runtime, FS: m.FS, Random: m.Random, Log: m.Log, Find: f.Find, Own: f.Own},
+		bootstrap.Outside{
+			Deps:   bootstrap.Deps{Runtime: deps.Runtime, FS: m.FS, Random: m.Random, Log: m.Log, Find: f.Find, Own: f.Own},
 			Listen: deps.Listen, Dial: m.Dial, Observer: deps.Observer,
 			Enter: func(ctx context.Context, address string) error {
 				return deps.Refused.attempt(func() error {
@@ -101,7 +101,7 @@ func (m *Machine) Bootstrap(ctx context.Context, f Forming, deps BootstrapDeps) 
 	if err != nil || members == nil { // members is nil if the node has joined an existing cluster
 		return err
 	}
-	p, err := members.Place(public)
+	p, err := members.Membership(public)
 	if err != nil {
 		return err
 	}
@@ -125,7 +125,7 @@ func (m *Manager) InitialMember() (bool, error) {
 	if quorum.IncarnationOf(m.ensemble.RaftID()) == 0 {
 		return true, nil
 	}
-	kept, err := lobby.Read(m.deps.Machine.FS, m.deps.Machine.Dir)
+	kept, err := bootstrap.Read(m.deps.Machine.FS, m.deps.Machine.Dir)
 	return kept.Promised != nil, err
 }
 
@@ -145,7 +145,7 @@ func (m *Manager) FinishBootstrap() {
 			return nil
 		}
 		ops := []jute.Op{{Type: znode.OpEnsure, Path: path.Dir(secretPath)}, {Type: znode.OpEnsure, Path: keysPath}, createSecretOp(*m.cfg.Secret)}
-		for node, key := range m.place.Keys {
+		for node, key := range m.membership.Keys {
 			ops = append(ops, metastore.Upsert(keyPath(strconv.FormatUint(node, 10)), []byte(key))...)
 		}
 		err := m.store.Write(ctx, append(ops, requireTLSOp())...)
@@ -156,14 +156,14 @@ func (m *Manager) FinishBootstrap() {
 	})
 	if err == nil {
 		m.bootstrapping.Store(false)
-		err = m.updatePlace(func(p *formation.Place) { p.Founding = false })
+		err = m.updateMembership(func(p *formation.Membership) { p.Bootstrapping = false })
 	}
 	if err != nil && !errors.Is(err, ensemble.ErrClosed) {
 		m.log.Warn("cannot store the join secret, so no node can join yet; the next start of a member will retry", "error", err)
 	}
 }
 
-// handleBootstrapStatus responds to a node that is in its bootstrap phase (package lobby). The
+// handleBootstrapStatus responds to a node that is in its bootstrap phase (package bootstrap). The
 // response says that this node is already a member of a cluster.
 func (m *Manager) handleBootstrapStatus(from net.Addr, request []byte) []byte {
 	response, err := m.bootstrapStatus(from, request)
@@ -179,15 +179,15 @@ func (m *Manager) bootstrapStatus(from net.Addr, request []byte) ([]byte, error)
 	if err != nil {
 		return nil, err
 	}
-	var q formation.Standing
+	var q formation.Status
 	if err := json.Unmarshal(request, &q); err != nil {
 		return nil, fmt.Errorf("invalid bootstrap status: %w", err)
 	}
-	kept, err := lobby.Read(m.deps.Machine.FS, m.deps.Machine.Dir)
+	kept, err := bootstrap.Read(m.deps.Machine.FS, m.deps.Machine.Dir)
 	if err != nil {
 		return nil, err
 	}
-	return json.Marshal(formation.Standing{
+	return json.Marshal(formation.Status{
 		Kept: kept, Key: m.cfg.Key.Public().String(), Port: m.ownServer().PeerPort, Member: true, Serves: m.ensemble.Status().Serving,
 		You: net.JoinHostPort(host, strconv.Itoa(q.Port)),
 	})

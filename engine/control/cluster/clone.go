@@ -15,7 +15,7 @@ import (
 // whichever of the two connected first. The node that connected later is treated as the clone, and
 // does the following:
 //
-//  1. It marks itself as a clone in cluster.json (formation.Place.Copy) and restarts. From then on
+//  1. It marks itself as a clone in cluster.json (formation.Membership.Copy) and restarts. From then on
 //     it neither uses the duplicated key nor serves clients.
 //  2. It generates a new key and joins the cluster as a new node.
 //  3. It restarts again and moves its old data aside.
@@ -41,7 +41,7 @@ var ErrClone = errors.New("this node's disk is a copy of another running node's 
 
 // IsClone reports whether cluster.json, when this node started, marked the node as running on a
 // copy of another node's disk.
-func (m *Manager) IsClone() bool { return m.cfg.State.Place.Copy }
+func (m *Manager) IsClone() bool { return m.cfg.State.Membership.Copy }
 
 // cloneTimers is the state of checkClone between calls. The times are on the monotonic clock.
 type cloneTimers struct {
@@ -70,7 +70,7 @@ func (m *Manager) checkClone(ctx context.Context, t *cloneTimers) {
 		t.duplicateSince = now
 	case now-t.duplicateSince >= duplicateGrace:
 		t.duplicateSince = 0
-		if err := m.updatePlace(func(p *formation.Place) { p.Copy = true }); err != nil {
+		if err := m.updateMembership(func(p *formation.Membership) { p.Copy = true }); err != nil {
 			m.log.Error("this node's disk is a copy of another node's disk, and recording that in cluster.json failed", "error", err)
 			return
 		}
@@ -100,7 +100,7 @@ func (m *Manager) rejoin(ctx context.Context) error {
 	var errs []error
 	for _, addresses := range m.addresses.peers() {
 		for _, address := range addresses {
-			err := machine.joinWithKey(ctx, key, Joining{Address: address, Port: m.ownServer().PeerPort, Listen: m.place.Listen, advertise: m.cfg.Advertise}, secret)
+			err := machine.joinWithKey(ctx, key, Joining{Address: address, Port: m.ownServer().PeerPort, Listen: m.membership.Listen, advertise: m.cfg.Advertise}, secret)
 			if err == nil {
 				return nil
 			}

@@ -25,7 +25,7 @@ import (
 //     replicas, and drops each one only after the replacement is in the ISR.
 //  2. When it has no replicas, the node becomes an observer.
 //  3. Once it no longer votes, the cluster needs nothing on its disk. The node records that in
-//     cluster.json (formation.Place.Left), and its next start deletes its data.
+//     cluster.json (formation.Membership.Left), and its next start deletes its data.
 //  4. The node removes itself from the ensemble's configuration.
 //  5. The raft leader revokes the node's key, and deletes the znode (retire.go).
 //
@@ -52,7 +52,7 @@ type DrainStatus struct {
 type drainState struct {
 	mu      sync.Mutex // serializes the steps, and is held while they wait for the cluster
 	current bool       // the node's drain znode, if any, was requested since the node started
-	left    bool       // formation.Place.Left is saved
+	left    bool       // formation.Membership.Left is saved
 	done    bool       // the node has been removed from the ensemble
 	logged  string
 }
@@ -65,7 +65,7 @@ type drainFacts struct {
 	witnesses int           // those of them that cannot take replicas
 	promote   quorum.Server // a staying observer that must become a voter, because no staying member votes
 	votes     bool          // raft still counts the node as a voter
-	left      bool          // formation.Place.Left
+	left      bool          // formation.Membership.Left
 	holding
 }
 
@@ -163,7 +163,7 @@ func (m *Manager) takeDrainStep(ctx context.Context, step drainStep, f drainFact
 		}
 		return m.store.Reconfigure(jute.ReconfigRequest{Joining: lines, CurConfigID: -1})
 	case drainRecord:
-		if err := m.updatePlace(func(p *formation.Place) { p.Left = true }); err != nil {
+		if err := m.updateMembership(func(p *formation.Membership) { p.Left = true }); err != nil {
 			return err
 		}
 		m.drain.left = true
@@ -295,7 +295,7 @@ func (m *Manager) holdingOf(node int64) (h holding, err error) {
 	var topics []string
 	var assignments [][]byte
 	err = m.store.View(func(t *znode.Tree) {
-		topics, _, _ = t.Children(path.Dir(catalog.TopicPath("t")), znode.Box())
+		topics, _, _ = t.Children(path.Dir(catalog.TopicPath("t")), znode.System())
 		for _, topic := range topics {
 			data, _, _ := t.Peek(catalog.TopicPath(topic))
 			assignments = append(assignments, data)

@@ -66,7 +66,7 @@ func CheckUnused(e *ensemble.Ensemble, s *spool.Spool, unusedTopic func() string
 	ignored := unusedTopic()
 	var topics []string // stays empty if the node has never run a broker
 	err = e.View(func(t *znode.Tree, _ *ensemble.Watches) {
-		topics, _, _ = t.Children(path.Dir(catalog.TopicPath("t")), znode.Box())
+		topics, _, _ = t.Children(path.Dir(catalog.TopicPath("t")), znode.System())
 	})
 	if err == nil && slices.ContainsFunc(topics, func(topic string) bool { return topic != ignored && !catalog.IsInternal(topic) }) {
 		err = ErrInUse
@@ -107,12 +107,12 @@ func (m *Machine) joinWithKey(ctx context.Context, key identity.Key, q Joining, 
 	if response.Error != "" {
 		return fmt.Errorf("join: %s refused the request: %s", q.Address, response.Error)
 	}
-	if _, err := response.Place.Ensemble(); err != nil {
+	if _, err := response.Membership.Ensemble(); err != nil {
 		return fmt.Errorf("join: invalid response from %s: %w", q.Address, err)
 	}
 	if err := m.Security.Adopt(response.Security); err != nil {
 		return fmt.Errorf("join: %w", err)
 	}
-	response.Place.Anew, response.Place.Listen = true, q.Listen
-	return m.save(response.Place)
+	response.Membership.Anew, response.Membership.Listen = true, q.Listen
+	return m.save(response.Membership)
 }

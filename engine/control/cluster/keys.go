@@ -80,7 +80,7 @@ func (k *keyring) apply(b ensemble.Batch) {
 }
 
 // keysOf parses the keys in cluster.json.
-func keysOf(p formation.Place) link.Keys {
+func keysOf(p formation.Membership) link.Keys {
 	k := link.Keys{Of: map[uint64]identity.Public{}, Only: len(p.Keys) > 0}
 	for node, text := range p.Keys {
 		var key identity.Public

@@ -93,12 +93,12 @@ type Manager struct {
 	accounts *accounts.Accounts // set by Serve
 	admitter Admitter           // set by Serve
 
-	// placeMu serializes updatePlace. Fields of place that updatePlace never changes may be read
+	// membershipMu serializes updateMembership. Fields of place that updateMembership never changes may be read
 	// without the lock.
-	placeMu   sync.Mutex
-	place     formation.Place // the content of cluster.json
-	keys      keyring
-	addresses *addressBook // nil if address changes are not tracked
+	membershipMu sync.Mutex
+	membership   formation.Membership // the content of cluster.json
+	keys         keyring
+	addresses    *addressBook // nil if address changes are not tracked
 
 	bootstrapping atomic.Bool                     // the tree may not have the join secret yet
 	restartNeeded atomic.Bool                     // see ErrMembershipChanged
@@ -116,13 +116,13 @@ type Manager struct {
 
 // New returns a Manager that is not attached to an ensemble yet.
 func New(cfg Config, deps Deps) *Manager {
-	m := &Manager{cfg: cfg, deps: deps, log: deps.Machine.Log, place: cfg.State.Place, keys: keyring{link: deps.Link}}
+	m := &Manager{cfg: cfg, deps: deps, log: deps.Machine.Log, membership: cfg.State.Membership, keys: keyring{link: deps.Link}}
 	if cfg.State.Ensemble == nil {
 		return m
 	}
-	m.keys.initial = keysOf(m.place)
+	m.keys.initial = keysOf(m.membership)
 	m.keys.current = m.keys.initial
-	m.bootstrapping.Store(m.place.Founding && cfg.Secret != nil)
+	m.bootstrapping.Store(m.membership.Bootstrapping && cfg.Secret != nil)
 	if deps.Networks != nil {
 		m.addresses = newAddressBook(cfg.Ensemble, deps.Link, m.IsClone())
 	}
@@ -220,11 +220,11 @@ func (m *Manager) ownServer() quorum.Server {
 	return own
 }
 
-// updatePlace applies a change to cluster.json. It takes a lock because its callers,
+// updateMembership applies a change to cluster.json. It takes a lock because its callers,
 // FinishBootstrap and checkClone, run on different goroutines.
-func (m *Manager) updatePlace(change func(*formation.Place)) error {
-	m.placeMu.Lock()
-	defer m.placeMu.Unlock()
-	change(&m.place)
-	return m.deps.Machine.save(m.place)
+func (m *Manager) updateMembership(change func(*formation.Membership)) error {
+	m.membershipMu.Lock()
+	defer m.membershipMu.Unlock()
+	change(&m.membership)
+	return m.deps.Machine.save(m.membership)
 }

@@ -23,9 +23,9 @@ func TestLastRefusal(t *testing.T) {
 	waits := l.explain(func() string { return "a cluster" })
 	refusal, temporary := fmt.Errorf("join: %w", Refusal("no TLS")), errors.New("no quorum")
 	for i, step := range []struct {
-		after         time.Duration
-		response      error
-		asks, refused bool
+		after             time.Duration
+		response          error
+		requests, refused bool
 	}{
 		{0, temporary, true, false},
 		{0, refusal, true, true},
@@ -36,10 +36,10 @@ func TestLastRefusal(t *testing.T) {
 		{0, nil, true, false},
 	} {
 		now.mono += step.after
-		asked := false
-		err := l.attempt(func() error { asked = true; return step.response })
-		if asked != step.asks || (err == nil) != (asked && step.response == nil) || l.Current() != step.refused || strings.Contains(waits(), "no TLS") != step.refused {
-			t.Errorf("step %d: asked %v, error %v, refused %v, waits for %q", i, asked, err, l.Current(), waits())
+		requested := false
+		err := l.attempt(func() error { requested = true; return step.response })
+		if requested != step.requests || (err == nil) != (requested && step.response == nil) || l.Current() != step.refused || strings.Contains(waits(), "no TLS") != step.refused {
+			t.Errorf("step %d: asked %v, error %v, refused %v, waits for %q", i, requested, err, l.Current(), waits())
 		}
 	}
 }

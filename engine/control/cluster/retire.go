@@ -98,7 +98,7 @@ func (m *Manager) tendDrains(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, publishTimeout)
 	defer cancel()
 	err := m.cancelEarlierDrain(ctx)
-	if s := m.ensemble.Status(); err == nil && s.Leader == s.Box {
+	if s := m.ensemble.Status(); err == nil && s.Leader == s.NodeID {
 		err = m.retireDrained(ctx)
 	}
 	if err != nil {
@@ -165,7 +165,7 @@ func (m *Manager) forgetNode(ctx context.Context, node int64) error {
 // cluster.json last, so that a start after a crash repeats the other steps.
 func (m *Machine) forgetCluster() error {
 	m.Log.Info("deleting the data of this node's former membership, because the node was drained and has left its cluster")
-	for _, name := range append([]string{m.EnsembleDir, KeyFile.Name, lobby.File}, m.DataNames...) {
+	for _, name := range append([]string{m.EnsembleDir, KeyFile.Name, bootstrap.File}, m.DataNames...) {
 		if err := vfs.RemoveAll(m.FS, m.path(name)); err != nil {
 			return err
 		}
@@ -176,6 +176,6 @@ func (m *Machine) forgetCluster() error {
 	if err := m.FS.Remove(m.path(StateFile.Name)); err != nil {
 		return err
 	}
-	m.Files.Verify(StateFile, KeyFile, lobby.Protected, datadir.Protected) // deletes their copies
+	m.Files.Verify(StateFile, KeyFile, bootstrap.Protected, datadir.Protected) // deletes their copies
 	return m.FS.SyncDir(m.Dir)
 }

@@ -17,10 +17,10 @@ import (
 
 // The files that this package keeps in the data directory.
 var (
-	// StateFile records which cluster the node belongs to (formation.Place).
+	// StateFile records which cluster the node belongs to (formation.Membership).
 	StateFile = smallfile.File{
 		Name: "cluster.json", BytesMax: 1 << 20,
-		Validate: func(b []byte) error { _, err := formation.ParsePlace(b); return err },
+		Validate: func(b []byte) error { _, err := formation.ParseMembership(b); return err },
 		Remedy:   "restore the file from a backup of this machine, or give the node an empty data directory and run `cairn join`",
 	}
 	// KeyFile holds the node's private key.
@@ -58,8 +58,8 @@ type Machine struct {
 // State is the cluster membership that cluster.json records. The zero value means that the node
 // belongs to no cluster.
 type State struct {
-	Place    formation.Place
-	Ensemble *formation.Ensemble
+	Membership formation.Membership
+	Ensemble   *formation.Ensemble
 }
 
 // Load reads cluster.json. On the first start after joining a cluster, it deletes the data that the
@@ -73,23 +73,23 @@ func (m *Machine) Load(inUse func() (bool, error)) (State, error) {
 	}
 	var s State
 	if err == nil {
-		s.Place, err = formation.ParsePlace(b)
+		s.Membership, err = formation.ParseMembership(b)
 	}
-	if err == nil && s.Place.Left {
+	if err == nil && s.Membership.Left {
 		if err := m.forgetCluster(); err != nil {
 			return State{}, fmt.Errorf("delete the data of this drained node: %w", err)
 		}
 		return State{}, nil
 	}
-	if err == nil && s.Place.Anew {
-		s.Place.Anew = false
+	if err == nil && s.Membership.Anew {
+		s.Membership.Anew = false
 		var canceled bool
-		if canceled, err = m.reset(s.Place, inUse); canceled && err == nil {
+		if canceled, err = m.reset(s.Membership, inUse); canceled && err == nil {
 			return State{}, nil
 		}
 	}
 	if err == nil {
-		s.Ensemble, err = s.Place.Ensemble()
+		s.Ensemble, err = s.Membership.Ensemble()
 	}
 	if err != nil {
 		return State{}, fmt.Errorf("read this node's cluster membership from %s: %w", m.path(StateFile.Name), err)
@@ -104,7 +104,7 @@ func (m *Machine) Load(inUse func() (bool, error)) (State, error) {
 // The node may have kept serving clients as a standalone node after its join request was accepted:
 // briefly, or for a long time if another setting overrode cluster.json. So if it holds user data,
 // reset keeps the data and cancels the join.
-func (m *Machine) reset(p formation.Place, inUse func() (bool, error)) (canceled bool, err error) {
+func (m *Machine) reset(p formation.Membership, inUse func() (bool, error)) (canceled bool, err error) {
 	ensembleDir := m.path(m.EnsembleDir)
 	names := append([]string{m.EnsembleDir}, m.DataNames...)
 	clone, err := m.setCloneAside(names)
@@ -133,7 +133,7 @@ func (m *Machine) reset(p formation.Place, inUse func() (bool, error)) (canceled
 }
 
 // save writes cluster.json.
-func (m *Machine) save(p formation.Place) error {
+func (m *Machine) save(p formation.Membership) error {
 	b, err := p.Marshal()
 	if err != nil {
 		return err

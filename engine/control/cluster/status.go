@@ -7,9 +7,9 @@ import (
 	"cairn/engine/ensemble"
 )
 
-// TroubleRejected is the status message (ensemble.Cluster.Trouble) of a node whose key is rejected
+// ProblemRejected is the status message (ensemble.Cluster.Problem) of a node whose key is rejected
 // by all other nodes.
-const TroubleRejected = "the other nodes reject this node's key, because the node was removed or evicted, or has lost its data directory. " +
+const ProblemRejected = "the other nodes reject this node's key, because the node was removed or evicted, or has lost its data directory. " +
 	"To add the node again, stop it, give it an empty data directory, remove `join` and `node` from its settings, start it, and run `cairn join`"
 
 // Status calls done with the state of all members, like ensemble.Ensemble.Cluster. It reports a
@@ -20,28 +20,28 @@ func (m *Manager) Status(done func(ensemble.Cluster, error)) {
 			c, err = m.standaloneStatus(), nil
 		}
 		if c.Leader == 0 && m.deps.Link != nil {
-			c.Trouble = troubleWithoutLeader(c.Trouble, m.deps.Link.Shunned(), m.Bootstrapping())
+			c.Problem = problemWithoutLeader(c.Problem, m.deps.Link.Shunned(), m.Bootstrapping())
 		}
 		if m.IsClone() {
-			c.Trouble = ErrClone.Error()
+			c.Problem = ErrClone.Error()
 		}
 		done(c, err)
 	})
 }
 
-// troubleWithoutLeader explains why a node knows no leader. The initial members of a new cluster leave
+// problemWithoutLeader explains why a node knows no leader. The initial members of a new cluster leave
 // the bootstrap phase one after another, and accept no key before that, which is no eviction.
-func troubleWithoutLeader(trouble string, rejected, bootstrapping bool) string {
-	const forming = "the cluster is still forming, which normally takes a few seconds: "
+func problemWithoutLeader(problem string, rejected, bootstrapping bool) string {
+	const stillBootstrapping = "the cluster is still forming, which normally takes a few seconds: "
 	switch {
 	case bootstrapping && rejected:
-		return forming + "the other initial members do not accept this node yet; if this lasts, run `cairn cluster status` on them"
-	case bootstrapping && trouble != "":
-		return forming + trouble
+		return stillBootstrapping + "the other initial members do not accept this node yet; if this lasts, run `cairn cluster status` on them"
+	case bootstrapping && problem != "":
+		return stillBootstrapping + problem
 	case rejected:
-		return TroubleRejected
+		return ProblemRejected
 	}
-	return trouble
+	return problem
 }
 
 // AwaitStatus is like Status, but blocks. If the context ends first, it returns the context's cause.
@@ -63,9 +63,9 @@ func (m *Manager) AwaitStatus(ctx context.Context) (ensemble.Cluster, error) {
 func (m *Manager) standaloneStatus() ensemble.Cluster {
 	s := m.ensemble.Status()
 	return ensemble.Cluster{
-		Server: s.Box, Leader: s.Leader, Serving: s.Serving, Term: s.Term, Zxid: s.Zxid, Rules: s.Rules,
+		Server: s.NodeID, Leader: s.Leader, Serving: s.Serving, Term: s.Term, Zxid: s.Zxid, Rules: s.Rules,
 		Members: []ensemble.ClusterMember{{
-			Server: s.Box, Role: "participant", State: "leader", Alive: true, RaftID: m.ensemble.RaftID(), Build: m.deps.Machine.Version, Rules: s.Rules,
+			Server: s.NodeID, Role: "participant", State: "leader", Alive: true, RaftID: m.ensemble.RaftID(), Build: m.deps.Machine.Version, Rules: s.Rules,
 		}},
 	}
 }

@@ -102,9 +102,9 @@ func (r *rig) request(to uint64, request []byte, done func([]byte, error)) {
 	r.After(time.Millisecond, "request", func() {
 		m := r.machines[to]
 		m.requests++
-		var asked struct{ Condition bool }
+		var requested struct{ Condition bool }
 		switch {
-		case m.older && json.Unmarshal(request, &asked) == nil && asked.Condition:
+		case m.older && json.Unmarshal(request, &requested) == nil && requested.Condition:
 			done(fmt.Appendf(nil, `{"server":%d,"clock":%q,"clock_kept":false,"leads":3}`, to, m.Now().Wall.Format(time.RFC3339Nano)), nil)
 		case m.keeper != nil:
 			done(m.keeper.HandlePeerRequest(request), nil)

@@ -31,7 +31,7 @@ const (
 type Config struct {
 	// Data is the data directory. Kafka, if not nil, may name log directories.
 	Data  string
-	Kafka *broker.Asked
+	Kafka *broker.OperatorSettings
 	// Timeout is the age at which an unfinished operation counts as a stall; 0 means 20 s.
 	Timeout time.Duration
 }

@@ -16,7 +16,7 @@ import (
 )
 
 func open(t *testing.T, rt mailbox.Runtime) (*Guard, vfs.FS) {
-	cfg := Config{Data: "/data", Kafka: &broker.Asked{Settings: map[string]string{"log.dirs": "/a,/b"}}}
+	cfg := Config{Data: "/data", Kafka: &broker.OperatorSettings{Settings: map[string]string{"log.dirs": "/a,/b"}}}
 	g, fs := Open(cfg, rt, vfs.OS(), slog.New(slog.DiscardHandler))
 	t.Cleanup(func() { _ = g.Close() })
 	return g, fs

@@ -10,7 +10,7 @@ import (
 // statusRequest asks a node about its disks. An older release takes it for a request to describe the
 // cluster, and its response decodes as the status of a node without stalls.
 type statusRequest struct {
-	membership.Question
+	membership.Request
 	Stalls bool `json:"disk_stalls"`
 }
 
@@ -25,7 +25,7 @@ type status struct {
 type Requester func(to uint64, request []byte, done func([]byte, error))
 
 func (send Requester) stalls(from, to uint64, done func([]doctor.Stall)) {
-	request, _ := json.Marshal(statusRequest{membership.Question{Server: from, Disk: "-", Cluster: true}, true}) // cannot fail
+	request, _ := json.Marshal(statusRequest{membership.Request{Server: from, Disk: "-", Cluster: true}, true}) // cannot fail
 	send(to, request, func(b []byte, _ error) {
 		var s status
 		_ = json.Unmarshal(b, &s) // other findings report a node that does not respond

@@ -55,10 +55,10 @@ func (g *Guard) Stalls(self int32) []doctor.Stall {
 		return all
 	}
 	s := r.Ensemble.Status()
-	others := slices.DeleteFunc(slices.Concat(s.Voters, s.Learners), func(id uint64) bool { return id == s.Box })
+	others := slices.DeleteFunc(slices.Concat(s.Voters, s.Learners), func(id uint64) bool { return id == s.NodeID })
 	responses := make(chan []doctor.Stall, len(others))
 	for _, id := range others {
-		r.Request.stalls(s.Box, id, func(stalls []doctor.Stall) { responses <- ofNode(int32(id), stalls) })
+		r.Request.stalls(s.NodeID, id, func(stalls []doctor.Stall) { responses <- ofNode(int32(id), stalls) })
 	}
 	timeout := time.After(peerTimeout)
 	for left := len(others); left > 0; left-- {

@@ -60,7 +60,7 @@ type roles struct {
 // handover is the state of the requests to the controller during one withdrawal.
 type handover struct {
 	began, next time.Duration
-	asking      bool
+	inFlight    bool
 	confirmed   bool // the controller has moved all that it can
 	complete    bool // the node has no reason to keep its session
 }
@@ -74,7 +74,7 @@ func (r *roles) checkRaftLoop(age time.Duration) {
 		return
 	}
 	r.blocked++
-	if s := r.Ensemble.Status(); r.blocked >= blockedSamples && (len(s.Voters) > 1 || s.Leader != s.Box) {
+	if s := r.Ensemble.Status(); r.blocked >= blockedSamples && (len(s.Voters) > 1 || s.Leader != s.NodeID) {
 		r.Ensemble.Disconnect()
 	}
 }
@@ -89,8 +89,8 @@ func (r *roles) withdraw(now time.Duration) {
 	case r.phase == absent:
 	case r.brokerEpoch() == 0 || h.complete || !h.confirmed && now-h.began >= handoverTimeout:
 		r.enter(absent, ensemble.Withdrawn)
-	case !h.asking && now >= h.next:
-		r.askController(now, h)
+	case !h.inFlight && now >= h.next:
+		r.requestHandover(now, h)
 	}
 }
 
@@ -102,19 +102,19 @@ func (r *roles) enter(p phase, level ensemble.Participation) {
 	}
 }
 
-// askController asks the raft leader, which is the controller, to move the partitions and tasks.
-func (r *roles) askController(now time.Duration, h *handover) {
+// requestHandover asks the raft leader, which is the controller, to move the partitions and tasks.
+func (r *roles) requestHandover(now time.Duration, h *handover) {
 	s := r.Ensemble.Status()
-	if s.Leader == 0 || s.Leader == s.Box {
+	if s.Leader == 0 || s.Leader == s.NodeID {
 		return
 	}
 	for _, path := range r.Registrations() {
 		r.remove(path, func(error) {}) // the outcome stays unknown
 	}
-	h.asking, r.leftEpoch = true, r.brokerEpoch()
+	h.inFlight, r.leftEpoch = true, r.brokerEpoch()
 	r.Broker.HandOver(int32(s.Leader), r.leftEpoch, func(led int, err error) {
 		r.post(func() {
-			if h.asking = false; err == nil || errors.Is(err, kerr.StaleBrokerEpoch) {
+			if h.inFlight = false; err == nil || errors.Is(err, kerr.StaleBrokerEpoch) {
 				h.confirmed, h.complete = true, led == 0
 			}
 			if h.confirmed {
@@ -134,7 +134,7 @@ func (r *roles) rejoin() {
 	case !r.Ensemble.Serving() || r.deleting:
 	case r.leftEpoch != 0 && r.brokerEpoch() == r.leftEpoch:
 		r.deleting = true // the broker then registers with a new epoch
-		r.remove(catalog.BrokerPath(int32(r.Ensemble.Status().Box)), func(error) { r.post(func() { r.deleting = false }) })
+		r.remove(catalog.BrokerPath(int32(r.Ensemble.Status().NodeID)), func(error) { r.post(func() { r.deleting = false }) })
 	default:
 		if r.phase = serving; r.Broker != nil {
 			broker.ServerOf(r.Broker).Resume()
@@ -145,7 +145,7 @@ func (r *roles) rejoin() {
 // brokerEpoch returns the epoch of the broker's registration in this node's metadata, or 0.
 func (r *roles) brokerEpoch() int64 {
 	if r.Broker != nil && r.Broker.Registered() {
-		if b := r.Broker.Catalog().Broker(int32(r.Ensemble.Status().Box)); b != nil {
+		if b := r.Broker.Catalog().Broker(int32(r.Ensemble.Status().NodeID)); b != nil {
 			return b.Epoch
 		}
 	}

@@ -190,9 +190,9 @@ const (
 	codeZnodesDiffer Code = "znodes-differ"
 )
 
-var needCodes = map[strain.Need]Code{
-	strain.Space: codeDiskSpaceLow, strain.Speed: codeDiskSlow, strain.Memory: codeMemoryLow,
-	strain.Temperature: codeTemperatureHigh, strain.Endurance: codeFlashWorn, strain.Voltage: codeVoltageLow,
+var needCodes = map[pressure.Need]Code{
+	pressure.Space: codeDiskSpaceLow, pressure.Speed: codeDiskSlow, pressure.Memory: codeMemoryLow,
+	pressure.Temperature: codeTemperatureHigh, pressure.Endurance: codeFlashWorn, pressure.Voltage: codeVoltageLow,
 }
 
 // badAfter has the notes that mean a missing protection once they have lasted for some time.

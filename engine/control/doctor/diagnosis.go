@@ -68,16 +68,16 @@ type Facts struct {
 	Ensemble ensemble.Status
 	Catalog  *catalog.Snapshot // cluster metadata; nil if the cluster does not serve Kafka
 	Witness  bool              // this node is a witness
-	Unkept   []settings.Unkept
+	Ignored  []settings.IgnoredSetting
 	Security Security
 	// The Late field lists the partitions that have a hanging transaction. The Long field lists the
 	// transactions that have been open for at least LongTransaction.
 	Late, Long txn.Some
 	// Scrubs holds the status of each node's scrub (its check of stored data), including the
 	// corruption found.
-	Scrubs  []ScrubStatus
-	Doors   map[string]net.Addr
-	Machine strain.Machine
+	Scrubs    []ScrubStatus
+	Listeners map[string]net.Addr
+	Machine   pressure.Machine
 	// Incidents lists the losses of raft entries that no admin has acknowledged.
 	Incidents quorum.Incidents
 	// Devices describes each device for which a disk image lacks a driver or firmware.
@@ -181,7 +181,7 @@ func Diagnose(f *Facts) []Finding {
 	d.certificate(f)
 	d.overlap(f.CAOverlap)
 	d.logins(f.Logins)
-	d.exposure(f.Doors)
+	d.exposure(f.Listeners)
 	d.dropExplained(f.Stalls)
 	d.dropWithdrawn(f.Network)
 	sortByGrade(d.found)
@@ -234,8 +234,8 @@ func (d *diagnosis) process(f *Facts) {
 // members reports the nodes that are offline or lagging, and how many more failures the quorum
 // tolerates.
 func (d *diagnosis) members(c ensemble.Cluster) {
-	if c.Trouble != "" && c.Leader == 0 {
-		d.addf(Bad, codeQuorumLost, wholeCluster, "the cluster cannot accept writes: %s", c.Trouble)
+	if c.Problem != "" && c.Leader == 0 {
+		d.addf(Bad, codeQuorumLost, wholeCluster, "the cluster cannot accept writes: %s", c.Problem)
 	}
 	voters, alive := 0, 0
 	var builds []string
@@ -445,9 +445,9 @@ func (d *diagnosis) topics(s *catalog.Snapshot) {
 // settings reports settings that are configured but ignored.
 func (d *diagnosis) settings(f *Facts) {
 	var harmless []string
-	for _, u := range f.Unkept {
+	for _, u := range f.Ignored {
 		switch {
-		case u.Grave:
+		case u.Fatal:
 			d.addf(Bad, codeSettingNotApplied, about(d.node, "setting", u.Name), "the setting %s is not applied: %s", u.Name, u.Why)
 		case u.Why != "":
 			d.addf(Note, codeSettingIgnored, about(d.node, "setting", u.Name), "the setting %s has no effect: %s", u.Name, u.Why)
@@ -464,7 +464,7 @@ func (d *diagnosis) settings(f *Facts) {
 	}
 	topics := map[string][]string{} // topic names by setting
 	for t := range f.Catalog.Topics() {
-		for _, name := range settings.TopicUnkept(t.Overrides) {
+		for _, name := range settings.TopicIgnored(t.Overrides) {
 			topics[name] = append(topics[name], t.Name)
 		}
 	}
@@ -488,22 +488,22 @@ func (d *diagnosis) space(f *Facts) {
 	}
 	if most := f.Ensemble.TreeBytesMax; most > 0 {
 		switch used := f.Ensemble.TreeBytes * 100 / most; {
-		case used >= strain.FullPercentFailing:
+		case used >= pressure.FullPercentFailing:
 			d.addf(Bad, codeLimitUsage, about(d.node, "limit", LimitZnodeBytes),
 				"znodes use %d %% of their memory limit: delete some, or give cairn more memory with --memory", used)
-		case used >= strain.FullPercentLow:
+		case used >= pressure.FullPercentLow:
 			d.addf(Note, codeLimitUsage, about(d.node, "limit", LimitZnodeBytes), "znodes use %d %% of their memory limit", used)
 		}
 	}
 }
 
-func (d *diagnosis) machine(m *strain.Machine) {
+func (d *diagnosis) machine(m *pressure.Machine) {
 	found := m.Judge()
-	for _, need := range strain.Needs {
+	for _, need := range pressure.Needs {
 		switch f := found[need]; f.Level {
-		case strain.Failing:
+		case pressure.Failing:
 			d.addf(Bad, needCodes[need], about(d.node), "%s", f.Text)
-		case strain.Low:
+		case pressure.Low:
 			d.addf(Note, needCodes[need], about(d.node), "%s", f.Text)
 		}
 	}
@@ -553,7 +553,7 @@ func (d *diagnosis) certificate(f *Facts) {
 	}
 }
 
-// KafkaLogin is the name, in the listener map Facts.Doors, of the Kafka listener that requires
+// KafkaLogin is the name, in the listener map Facts.Listeners, of the Kafka listener that requires
 // authentication. If there are several such listeners, all their names begin with KafkaLogin.
 const KafkaLogin = "kafka-login"
 

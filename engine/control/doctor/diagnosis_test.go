@@ -18,7 +18,7 @@ import (
 
 // wellFacts are those of a node of three of which nothing is to be said.
 func wellFacts() *Facts {
-	f := &Facts{GoodClock: true, Clock: time.Now(), Credible: true, Doors: map[string]net.Addr{"kafka": &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 9092}}}
+	f := &Facts{GoodClock: true, Clock: time.Now(), Credible: true, Listeners: map[string]net.Addr{"kafka": &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 9092}}}
 	f.Cluster = ensemble.Cluster{Server: 1, Leader: 1, Serving: true}
 	for id := uint64(1); id <= 3; id++ {
 		state := "follower"
@@ -27,7 +27,7 @@ func wellFacts() *Facts {
 		}
 		f.Cluster.Members = append(f.Cluster.Members, ensemble.ClusterMember{Server: id, State: state, Alive: true, Build: "a", Peer: fmt.Sprintf("n%d:9601", id)})
 	}
-	f.Machine.Disks = []strain.Disk{{Path: "/data", Total: 100 << 30, Free: 50 << 30}}
+	f.Machine.Disks = []pressure.Disk{{Path: "/data", Total: 100 << 30, Free: 50 << 30}}
 	f.Ensemble = ensemble.Status{TreeBytes: 1, TreeBytesMax: 100}
 	f.Catalog = catalogOf(nil, []int32{1, 2, 3})
 	return f
@@ -79,7 +79,7 @@ func TestDiagnosis(t *testing.T) {
 		"not ready":     {func(f *Facts) { f.Unready = errors.New("the node is starting") }, Bad, "is not serving clients"},
 		"other tree":    {func(f *Facts) { f.Ensemble.Differs = true }, Bad, "memory and its disk"},
 		"no snapshot":   {func(f *Facts) { f.Ensemble.Snapshot.Err = errors.New("x") }, Bad, "snapshot"},
-		"no quorum":     {func(f *Facts) { f.Cluster.Leader, f.Cluster.Trouble = 0, "no quorum: 1 of 3" }, Bad, "cannot accept writes: no quorum"},
+		"no quorum":     {func(f *Facts) { f.Cluster.Leader, f.Cluster.Problem = 0, "no quorum: 1 of 3" }, Bad, "cannot accept writes: no quorum"},
 		"one dead":      {func(f *Facts) { f.Cluster.Members[2].Alive = false }, Bad, "node 3 at n3:9601 is unreachable"},
 		"none to spare": {func(f *Facts) { f.Cluster.Members[2].Alive = false }, Note, "writes stop if one more fails"},
 		"two nodes": {func(f *Facts) {
@@ -108,9 +108,9 @@ func TestDiagnosis(t *testing.T) {
 		}, Note, "a leader election can lose acknowledged records"},
 		"transactions without end": {func(f *Facts) { f.Late = txn.SomeOf([]string{"t-1"}) }, Bad, "hanging transactions block read_committed consumers in 1 partition: t-1"},
 		"an open transaction":      {func(f *Facts) { f.Long = txn.SomeOf([]string{`"a" for 2m0s of at most 15m0s`, "b", "c", "d"}) }, Note, `read_committed consumers are blocked by 4 transactions open for over a minute: "a" for 2m0s of at most 15m0s, b, c and 1 more`},
-		"not honoured":             {func(f *Facts) { f.Unkept = []settings.Unkept{{Name: "ssl.x", Why: "no TLS", Grave: true}} }, Bad, "ssl.x is not applied: no TLS"},
-		"explained":                {func(f *Facts) { f.Unkept = []settings.Unkept{{Name: "node.id", Why: "--node"}} }, Note, "node.id has no effect: --node"},
-		"without effect":           {func(f *Facts) { f.Unkept = []settings.Unkept{{Name: "a"}, {Name: "b"}} }, Note, "no effect in cairn: a, b"},
+		"not honoured":             {func(f *Facts) { f.Ignored = []settings.IgnoredSetting{{Name: "ssl.x", Why: "no TLS", Fatal: true}} }, Bad, "ssl.x is not applied: no TLS"},
+		"explained":                {func(f *Facts) { f.Ignored = []settings.IgnoredSetting{{Name: "node.id", Why: "--node"}} }, Note, "node.id has no effect: --node"},
+		"without effect":           {func(f *Facts) { f.Ignored = []settings.IgnoredSetting{{Name: "a"}, {Name: "b"}} }, Note, "no effect in cairn: a, b"},
 		"topic without effect": {func(f *Facts) {
 			f.Catalog = catalogOf(map[string]string{"preallocate": "true"}, []int32{1, 2, 3})
 		}, Note, "preallocate has no effect, but is set on these topics: t"},
@@ -130,9 +130,9 @@ func TestDiagnosis(t *testing.T) {
 		"tokens need the clock":      {func(f *Facts) { f.GoodClock, f.NeedsClock = false, []string{"access tokens"} }, Bad, "with access tokens are refused while the clock"},
 		"certificate ends":           {func(f *Facts) { f.Certificate = f.Clock.Add(20 * 24 * time.Hour) }, Note, "TLS certificate expires on"},
 		"certificate has ended":      {func(f *Facts) { f.Certificate = f.Clock.Add(-time.Hour) }, Bad, "expired on"},
-		"only the registry is open":  {func(f *Facts) { f.Doors["schema-registry"] = &net.TCPAddr{Port: 8081} }, Fine, "require authentication"},
-		"open to a LAN with a login": {func(f *Facts) { f.Doors[KafkaLogin] = &net.TCPAddr{IP: net.IPv6zero, Port: 9093} }, Fine, "open to the network require authentication"},
-		"open to a LAN":              {func(f *Facts) { f.Doors["http"] = &net.TCPAddr{IP: net.IPv6zero, Port: 9600} }, Note, "without authentication, so any client can read and write: http ([::]:9600)"},
+		"only the registry is open":  {func(f *Facts) { f.Listeners["schema-registry"] = &net.TCPAddr{Port: 8081} }, Fine, "require authentication"},
+		"open to a LAN with a login": {func(f *Facts) { f.Listeners[KafkaLogin] = &net.TCPAddr{IP: net.IPv6zero, Port: 9093} }, Fine, "open to the network require authentication"},
+		"open to a LAN":              {func(f *Facts) { f.Listeners["http"] = &net.TCPAddr{IP: net.IPv6zero, Port: 9600} }, Note, "without authentication, so any client can read and write: http ([::]:9600)"},
 	} {
 		f := wellFacts()
 		c.change(f)

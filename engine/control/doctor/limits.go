@@ -53,7 +53,7 @@ func (d *diagnosis) limits(f *Facts) {
 		case l.Used >= l.Max:
 			d.addf(Bad, codeLimitUsage, about(d.node, "limit", l.Name),
 				"the limit of %d %s is reached, and new ones are refused: %s", l.Max, text.what, text.advice)
-		case l.Used*100/l.Max >= strain.FullPercentLow:
+		case l.Used*100/l.Max >= pressure.FullPercentLow:
 			d.addf(Note, codeLimitUsage, about(d.node, "limit", l.Name),
 				"there are %d %s, %d %% of the limit of %d: %s", l.Used, text.what, l.Used*100/l.Max, l.Max, text.advice)
 		}
@@ -72,7 +72,7 @@ func (d *diagnosis) clientState(u budget.Usage) {
 			"node %d replicates more producer state than fits in its memory, so retries may cause duplicates after it becomes a leader: "+
 				"give it as much --memory as the other nodes", u.Node)
 	}
-	if u.Limit <= 0 || u.Used*100/u.Limit < strain.FullPercentLow {
+	if u.Limit <= 0 || u.Used*100/u.Limit < pressure.FullPercentLow {
 		return
 	}
 	subject := about(u.Node, "limit", string(u.Kind))

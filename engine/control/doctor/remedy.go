@@ -28,9 +28,9 @@ func pathOf(segments ...string) (path string) {
 	return path
 }
 
-// places says where the causes of findings are, by the beginnings of their codes. The first match
+// remedyPages says where the causes of findings are, by the beginnings of their codes. The first match
 // counts. A finding that is not listed belongs to its subject.
-var places = []struct{ prefixes, page, command string }{
+var remedyPages = []struct{ prefixes, page, command string }{
 	{"corruption- data- partitions-corrupt raft-log- znode-writes- records-set-aside logs-orphaned", "/scrub", "scrub --status"},
 	{"partitions-", "/topics", "status"},
 	{"quorum-lost", "/recovery", "status"},
@@ -57,7 +57,7 @@ func WithRemedy(f Finding) Finding {
 	if f.Grade == Fine {
 		return f
 	}
-	page, command := placeOf(f)
+	page, command := remedyPageOf(f)
 	switch name := subjectName(f.Subject); f.Remedy.Action {
 	case "":
 	case api.Acknowledge:
@@ -83,7 +83,7 @@ func subjectName(subject string) string {
 	return name
 }
 
-func placeOf(f Finding) (page, command string) {
+func remedyPageOf(f Finding) (page, command string) {
 	kind, _, _ := strings.Cut(f.Subject, "/")
 	name := subjectName(f.Subject)
 	switch kind {
@@ -92,7 +92,7 @@ func placeOf(f Finding) (page, command string) {
 	case "group", "topic":
 		return pathOf(kind+"s", name), kind + " describe " + shellWord(name)
 	}
-	for _, p := range places {
+	for _, p := range remedyPages {
 		if slices.ContainsFunc(strings.Fields(p.prefixes), func(prefix string) bool { return strings.HasPrefix(string(f.Code), prefix) }) {
 			return p.page, p.command
 		}

@@ -26,7 +26,7 @@ func (d *diagnosis) wear(f *Facts) {
 		interval = f.Catalog.Settings.Milliseconds("cairn.commit.interval.ms")
 	}
 	for _, flash := range f.Machine.Flash {
-		hasTarget := slices.ContainsFunc(f.Machine.Lives, func(l strain.Life) bool { return l.Name == flash.Name })
+		hasTarget := slices.ContainsFunc(f.Machine.Lives, func(l pressure.Life) bool { return l.Name == flash.Name })
 		if advice := flash.Advice(interval); advice != "" && !hasTarget {
 			d.addf(Note, codeFlashWriteRate, about(d.node, "device", flash.Name), "%s", advice)
 		}

@@ -83,7 +83,7 @@ type Deps struct {
 	Policy    *policy.Live
 	Broker    *broker.Broker     // nil if Kafka is disabled
 	ZooKeeper *zkservice.Service // nil if ZooKeeper is disabled
-	Link      *door.Door         // the listener for other nodes; nil if there is none
+	Link      *listen.Listener   // the listener for other nodes; nil if there is none
 	Services  *listener.Set
 	// Addresses returns the addresses of the open client listeners, by name.
 	Addresses func() map[string]net.Addr
@@ -104,9 +104,9 @@ type Directory struct {
 func New(cfg Config, deps Deps) *Directory { return &Directory{cfg, deps} }
 
 // Section returns the route /listeners, which any authenticated user may read.
-func (d *Directory) Section() console.Section {
-	return console.Section{
-		Path: "/listeners", For: console.Users, Title: "addresses and security protocols for clients",
+func (d *Directory) Section() httpserver.Section {
+	return httpserver.Section{
+		Path: "/listeners", For: httpserver.Users, Title: "addresses and security protocols for clients",
 		Handler: httpjson.Get(func(r *http.Request) Listeners { return d.Listeners(r.Context()) }),
 	}
 }
@@ -115,7 +115,7 @@ func (d *Directory) Section() console.Section {
 func (d *Directory) Listeners(ctx context.Context) Listeners {
 	all := Listeners{Kafka: []KafkaListener{}, ZooKeeper: d.zooKeeperListener(ctx)}
 	if d.deps.Broker != nil {
-		for _, l := range d.deps.Broker.Doors() {
+		for _, l := range d.deps.Broker.Listeners() {
 			all.Kafka = append(all.Kafka, d.kafkaListener(ctx, l))
 		}
 	}
@@ -169,21 +169,21 @@ func (d *Directory) zooKeeperListener(ctx context.Context) *ZooKeeperListener {
 	return l
 }
 
-func (d *Directory) kafkaListener(ctx context.Context, open broker.Door) KafkaListener {
+func (d *Directory) kafkaListener(ctx context.Context, open broker.OpenListener) KafkaListener {
 	settings := open.For(d.cfg.KafkaSettings)
 	l := KafkaListener{
-		Name: open.Name, Protocol: open.Protocol, Certificate: open.Asks && !open.Login(),
+		Name: open.Name, Protocol: open.Protocol, Certificate: open.RequiresLogin && !open.Login(),
 		OwnKeys: open.TLS() && (settings["ssl.keystore.location"] != "" || settings["ssl.keystore.key"] != ""),
 		Brokers: []string{d.advertised(ctx, open.Address, open.AdvertisedHost, open.AdvertisedPort)},
 	}
 	if open.Login() {
-		if l.Mechanisms = access.Stored; settings["sasl.enabled.mechanisms"] != "" {
+		if l.Mechanisms = auth.Stored; settings["sasl.enabled.mechanisms"] != "" {
 			l.Mechanisms = strings.FieldsFunc(settings["sasl.enabled.mechanisms"], func(r rune) bool { return r == ',' || r == ' ' })
 		}
 	}
 	p := d.deps.Policy.Get().Final() // during a transition, clients need the new settings
-	if l.Protocol = protocolUnder(open, p); !open.Asks && p.Authentication == policy.Required {
-		l.Mechanisms = access.Stored
+	if l.Protocol = protocolUnder(open, p); !open.RequiresLogin && p.Authentication == policy.Required {
+		l.Mechanisms = auth.Stored
 	}
 	ownHost, _, _ := net.SplitHostPort(l.Brokers[0])
 	for b := range d.deps.Broker.Catalog().Brokers() {
@@ -202,8 +202,8 @@ func (d *Directory) kafkaListener(ctx context.Context, open broker.Door) KafkaLi
 }
 
 // protocolUnder returns the security protocol that clients of a listener must use under a policy.
-func protocolUnder(l broker.Door, p policy.Policy) string {
-	return policy.KafkaProtocol(l.Login() || !l.Asks && p.Authentication == policy.Required, l.TLS() || p.TLS == policy.Required)
+func protocolUnder(l broker.OpenListener, p policy.Policy) string {
+	return policy.KafkaProtocol(l.Login() || !l.RequiresLogin && p.Authentication == policy.Required, l.TLS() || p.TLS == policy.Required)
 }
 
 // advertised returns the host:port at which clients reach a listener of this node. An advertised

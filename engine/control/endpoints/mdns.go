@@ -95,7 +95,7 @@ func memberText(addresses []netip.Addr) (text string) {
 // protocolAt returns the security protocol of the Kafka listener at an address.
 func (d *Directory) protocolAt(at net.Addr) string {
 	if d.deps.Broker != nil {
-		for _, l := range d.deps.Broker.Doors() {
+		for _, l := range d.deps.Broker.Listeners() {
 			if at != nil && l.Address == at {
 				return protocolUnder(l, d.deps.Policy.Get())
 			}

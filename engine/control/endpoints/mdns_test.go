@@ -11,9 +11,9 @@ import (
 func TestKafkaOnTheLAN(t *testing.T) {
 	here, lan := &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 9092}, &net.TCPAddr{IP: net.IPv6unspecified, Port: 9093}
 	for _, test := range []struct {
-		doors map[string]net.Addr
-		at    net.Addr
-		login bool
+		listeners map[string]net.Addr
+		at        net.Addr
+		login     bool
 	}{
 		{map[string]net.Addr{"kafka": lan, doctor.KafkaLogin: lan}, lan, false},
 		{map[string]net.Addr{"kafka": here, doctor.KafkaLogin: lan}, lan, true},
@@ -21,8 +21,8 @@ func TestKafkaOnTheLAN(t *testing.T) {
 		{map[string]net.Addr{"kafka": here}, nil, false},
 		{nil, nil, false},
 	} {
-		if at, login := kafkaOnLAN(test.doors); at != test.at || login != test.login {
-			t.Errorf("%v: announced is %v, with a login: %v", test.doors, at, login)
+		if at, login := kafkaOnLAN(test.listeners); at != test.at || login != test.login {
+			t.Errorf("%v: announced is %v, with a login: %v", test.listeners, at, login)
 		}
 	}
 }

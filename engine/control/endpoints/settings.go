@@ -53,7 +53,7 @@ func (all Listeners) Settings(client, user, listener string) (ClientSettings, er
 			return ClientSettings{}, invalid("listener", "a listener applies only to Kafka and MQTT clients")
 		}
 		z := *all.ZooKeeper
-		return ClientSettings{form(zookeeperSettings{z, user}), z.TLS && !z.OwnKeys, user, access.DigestMD5}, nil
+		return ClientSettings{form(zookeeperSettings{z, user}), z.TLS && !z.OwnKeys, user, auth.DigestMD5}, nil
 	}
 	form := clientForms()[client]
 	if form == nil {
@@ -67,7 +67,7 @@ func (all Listeners) Settings(client, user, listener string) (ClientSettings, er
 	s := ClientSettings{Text: form(k), NeedsCA: k.tls() && !l.OwnKeys}
 	// These clients can get an access token by configuration alone (KIP-768).
 	oauthClients := []string{"confluent-kafka", "java", "kcat", "librdkafka"}
-	switch oauth := k.mechanism() == access.OAuthBearer; {
+	switch oauth := k.mechanism() == auth.OAuthBearer; {
 	case user == "" && (k.login() || l.Certificate):
 		return ClientSettings{}, invalid("user", "a user is required, because listener %s requires authentication", l.Name)
 	case oauth && !slices.Contains(oauthClients, client):
@@ -84,7 +84,7 @@ func (all Listeners) Settings(client, user, listener string) (ClientSettings, er
 // UserNote says why the cluster would reject the user of the settings, given whether that user exists
 // and has credentials for which mechanisms. It returns "" if all is well.
 func (s ClientSettings) UserNote(exists bool, mechanisms []string) string {
-	zookeeper := s.mechanism == access.DigestMD5
+	zookeeper := s.mechanism == auth.DigestMD5
 	switch {
 	case s.user == "":
 		return ""
@@ -92,7 +92,7 @@ func (s ClientSettings) UserNote(exists bool, mechanisms []string) string {
 		return fmt.Sprintf("user %q does not exist: create the user with `cairn user create NAME --zookeeper`", s.user)
 	case !exists:
 		return fmt.Sprintf("user %q does not exist: create the user with `cairn user create NAME`", s.user)
-	case s.mechanism == "" || s.mechanism == access.Plain || slices.Contains(mechanisms, s.mechanism):
+	case s.mechanism == "" || s.mechanism == auth.Plain || slices.Contains(mechanisms, s.mechanism):
 		return ""
 	case zookeeper:
 		return fmt.Sprintf("user %q cannot log in to ZooKeeper with a password: see --zookeeper in `cairn user passwd --help`", s.user)

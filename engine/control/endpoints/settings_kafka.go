@@ -40,12 +40,12 @@ func (k kafkaSettings) failsOver() bool { return len(k.Brokers) > 1 }
 
 // mechanism returns the SASL mechanism to use. It prefers SCRAM-SHA-256, which all clients support.
 func (k kafkaSettings) mechanism() string {
-	for _, m := range []string{access.ScramSHA256, access.ScramSHA512, access.Plain, access.OAuthBearer} {
+	for _, m := range []string{auth.ScramSHA256, auth.ScramSHA512, auth.Plain, auth.OAuthBearer} {
 		if slices.Contains(k.Mechanisms, m) {
 			return m
 		}
 	}
-	return access.Plain
+	return auth.Plain
 }
 
 // key returns the name of the file with the user's key and certificate, as `cairn user
@@ -56,19 +56,19 @@ func (k kafkaSettings) key() string { return strings.ReplaceAll(k.user, "/", "_"
 // The comment argument is the output language's comment marker, such as "#".
 func (k kafkaSettings) remarks(comment string) string {
 	var b strings.Builder
-	say := func(format string, args ...any) { fmt.Fprintf(&b, comment+" "+format+"\n", args...) }
-	say("Settings for Kafka listener %s.", k.Name)
+	note := func(format string, args ...any) { fmt.Fprintf(&b, comment+" "+format+"\n", args...) }
+	note("Settings for Kafka listener %s.", k.Name)
 	switch {
 	case k.tls() && k.OwnKeys:
-		say("%s: the certificate of the CA that signed the nodes' certificates.", caFile)
+		note("%s: the certificate of the CA that signed the nodes' certificates.", caFile)
 	case k.tls():
-		say("%s: the cluster's CA certificate, from `cairn cluster ca`.", caFile)
+		note("%s: the cluster's CA certificate, from `cairn cluster ca`.", caFile)
 	}
-	if k.mechanism() == access.OAuthBearer {
-		say("%s: your OAuth server's token endpoint. The password is the OAuth client's secret.", tokenURL)
+	if k.mechanism() == auth.OAuthBearer {
+		note("%s: your OAuth server's token endpoint. The password is the OAuth client's secret.", tokenURL)
 	}
 	if k.Certificate {
-		say("%s: the user's key and certificate, from `cairn user certificate`.", k.key())
+		note("%s: the user's key and certificate, from `cairn user certificate`.", k.key())
 	}
 	return b.String()
 }
@@ -89,15 +89,15 @@ func clientForms() map[string]func(kafkaSettings) string {
 
 func javaSettings(k kafkaSettings) string {
 	lines := []string{"bootstrap.servers=" + strings.Join(k.Brokers, ","), "security.protocol=" + k.Protocol}
-	if k.mechanism() == access.OAuthBearer {
+	if k.mechanism() == auth.OAuthBearer {
 		const oauth = "org.apache.kafka.common.security.oauthbearer.OAuthBearer"
-		lines = append(lines, "sasl.mechanism="+access.OAuthBearer, "sasl.login.callback.handler.class="+oauth+"LoginCallbackHandler",
+		lines = append(lines, "sasl.mechanism="+auth.OAuthBearer, "sasl.login.callback.handler.class="+oauth+"LoginCallbackHandler",
 			"# Kafka 4 also requires the JVM option -Dorg.apache.kafka.sasl.oauthbearer.allowed.urls="+tokenURL,
 			"sasl.oauthbearer.token.endpoint.url="+tokenURL,
 			"sasl.jaas.config="+oauth+`LoginModule required clientId="`+property(jaasText(k.user))+`" clientSecret="PASSWORD";`)
 	} else if k.login() {
 		module := "scram.ScramLoginModule"
-		if k.mechanism() == access.Plain {
+		if k.mechanism() == auth.Plain {
 			module = "plain.PlainLoginModule"
 		}
 		quoted := jaasText(k.user)
@@ -230,7 +230,7 @@ func franzSettings(k kafkaSettings) string {
 	if k.login() {
 		from, method := "scram", strings.ReplaceAll(strings.TrimPrefix(k.mechanism(), "SCRAM-"), "-", "")
 		method = "As" + strings.Replace(method, "SHA", "Sha", 1) + "Mechanism"
-		if k.mechanism() == access.Plain {
+		if k.mechanism() == auth.Plain {
 			from, method = "plain", "AsMechanism"
 		}
 		fmt.Fprintf(&imports, "\t\"github.com/twmb/franz-go/pkg/sasl/%s\"\n", from)

@@ -14,8 +14,8 @@ type clientSetting struct{ name, value string }
 func librdkafkaList(k kafkaSettings) []clientSetting {
 	list := []clientSetting{{"bootstrap.servers", strings.Join(k.Brokers, ",")}, {"security.protocol", k.Protocol}}
 	switch {
-	case k.mechanism() == access.OAuthBearer: // KIP-768
-		list = append(list, clientSetting{"sasl.mechanism", access.OAuthBearer}, clientSetting{"sasl.oauthbearer.method", "oidc"},
+	case k.mechanism() == auth.OAuthBearer: // KIP-768
+		list = append(list, clientSetting{"sasl.mechanism", auth.OAuthBearer}, clientSetting{"sasl.oauthbearer.method", "oidc"},
 			clientSetting{"sasl.oauthbearer.token.endpoint.url", tokenURL},
 			clientSetting{"sasl.oauthbearer.client.id", k.user}, clientSetting{"sasl.oauthbearer.client.secret", "PASSWORD"})
 	case k.login():

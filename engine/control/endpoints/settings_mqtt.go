@@ -51,7 +51,7 @@ func (all Listeners) mqttClientSettings(form func(mqttSettings) string, user, na
 	if m.host, m.port, err = net.SplitHostPort(l.Address); err != nil {
 		return ClientSettings{}, fmt.Errorf("listener %s: %w", l.Name, err)
 	}
-	return ClientSettings{form(m), m.tls && !m.ownKeys, user, access.Plain}, nil
+	return ClientSettings{form(m), m.tls && !m.ownKeys, user, auth.Plain}, nil
 }
 
 // chooseMQTTListener returns the listener with the given name. Without a name, it prefers a listener

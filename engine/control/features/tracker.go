@@ -188,7 +188,7 @@ func (t *Tracker) plan() []jute.Op {
 
 func (t *Tracker) pollLater() {
 	interval := followerPollInterval
-	if s := t.deps.Ensemble.Status(); s.Leader == s.Box {
+	if s := t.deps.Ensemble.Status(); s.Leader == s.NodeID {
 		interval = leaderPollInterval
 	}
 	t.after(interval, func() { t.deps.Ensemble.Cluster(t.observe) })

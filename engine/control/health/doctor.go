@@ -49,7 +49,7 @@ func (r *Reporter) collectFacts() *doctor.Facts {
 	d := &r.deps
 	now := d.SystemTime()
 	f := &doctor.Facts{
-		Node: r.cfg.NodeID, Failed: d.Failed(), Unready: r.CheckReady(), Ensemble: d.Ensemble.Status(), Doors: d.Addresses(),
+		Node: r.cfg.NodeID, Failed: d.Failed(), Unready: r.CheckReady(), Ensemble: d.Ensemble.Status(), Listeners: d.Addresses(),
 		Clock: now, Credible: d.ClockPlausible(now), GoodClock: d.ClockSynchronised(),
 	}
 	// Gather the additional facts concurrently, so that the timeouts for unreachable nodes do not
@@ -63,16 +63,16 @@ func (r *Reporter) collectFacts() *doctor.Facts {
 	defer cancel()
 	var err error
 	if f.Cluster, err = d.Cluster.AwaitStatus(ctx); err != nil {
-		f.Cluster.Trouble = err.Error()
+		f.Cluster.Problem = err.Error()
 	}
 	if r.cfg.HTTPLogin || d.Users.Any() {
-		markAuthenticated(f.Doors, "http")
+		markAuthenticated(f.Listeners, "http")
 	}
 	if d.ZooKeeper != nil && d.ZooKeeper.RequiresLogin() {
-		markAuthenticated(f.Doors, "zookeeper")
+		markAuthenticated(f.Listeners, "zookeeper")
 	}
 	for _, name := range d.Authenticated() {
-		markAuthenticated(f.Doors, name)
+		markAuthenticated(f.Listeners, name)
 	}
 	lacking, _ := vfs.Shortages(d.FS)
 	for _, resource := range lacking {
@@ -80,10 +80,10 @@ func (r *Reporter) collectFacts() *doctor.Facts {
 			f.Shortages = append(f.Shortages, string(resource))
 		}
 	}
-	f.Unkept, f.Limits = slices.Clone(r.cfg.Ignored), r.limits()
+	f.Ignored, f.Limits = slices.Clone(r.cfg.Ignored), r.limits()
 	if b := d.Broker; b != nil {
 		f.Catalog, f.ClientState, f.KeyIndexes = b.Catalog(), b.ClientState(), keyIndexes(b)
-		f.Unkept = append(f.Unkept, b.Unkept()...)
+		f.Ignored = append(f.Ignored, b.IgnoredSettings()...)
 		held := b.HeldBack(doctor.LongTransaction)
 		f.Late, f.Long = held.Late, held.Long
 		f.Certificate, f.NeedsClock = b.CertificateEnds(), b.NeedsClock()

@@ -47,7 +47,7 @@ type Config struct {
 	Witness bool
 	// Ignored lists the settings that are configured but have no effect. The broker reports its
 	// ignored settings separately.
-	Ignored []settings.Unkept
+	Ignored []settings.IgnoredSetting
 }
 
 // A FactSource gathers additional input for `cairn doctor`. It runs in its own goroutine and may
@@ -71,7 +71,7 @@ type Deps struct {
 	Observer  *observe.Observer
 	Ensemble  *ensemble.Ensemble
 	Cluster   *cluster.Manager
-	Users     *access.Users
+	Users     *auth.Users
 	Host      *hostmon.Monitor
 	Disks     Disks
 	Broker    *broker.Broker     // nil if Kafka is disabled
@@ -134,7 +134,7 @@ func (r *Reporter) Add(metrics func(io.Writer), findings func() []doctor.Finding
 func (r *Reporter) ClockSynchronised() bool { return r.deps.ClockSynchronised() }
 
 // Sections returns the routes /healthz, /readyz and /doctor.
-func (r *Reporter) Sections() []console.Section {
+func (r *Reporter) Sections() []httpserver.Section {
 	diagnose := func(*http.Request) doctor.Report {
 		findings := slices.Clone(r.Diagnose(r.Facts())) // the watchers keep the original
 		for i, f := range findings {
@@ -142,10 +142,10 @@ func (r *Reporter) Sections() []console.Section {
 		}
 		return doctor.Report{Findings: findings}
 	}
-	return []console.Section{
-		{Path: "/healthz", For: console.Everybody, Title: "liveness: 200 while the node works, 503 if it must be restarted", Handler: httpjson.Probe(r.deps.Failed)},
-		{Path: "/readyz", For: console.Everybody, Title: "readiness: 200 while the node can serve clients, 503 otherwise", Handler: http.HandlerFunc(r.serveReady)},
-		{Path: "/doctor", For: console.Viewers, Title: "problems and notes for the operator, most severe first", Handler: httpjson.Get(diagnose)},
+	return []httpserver.Section{
+		{Path: "/healthz", For: httpserver.Everybody, Title: "liveness: 200 while the node works, 503 if it must be restarted", Handler: httpjson.Probe(r.deps.Failed)},
+		{Path: "/readyz", For: httpserver.Everybody, Title: "readiness: 200 while the node can serve clients, 503 otherwise", Handler: http.HandlerFunc(r.serveReady)},
+		{Path: "/doctor", For: httpserver.Viewers, Title: "problems and notes for the operator, most severe first", Handler: httpjson.Get(diagnose)},
 	}
 }
 

@@ -25,7 +25,7 @@ import (
 // serveReady implements /readyz.
 func (r *Reporter) serveReady(w http.ResponseWriter, request *http.Request) {
 	if r.cfg.Witness {
-		w.Header().Set(console.WitnessHeader, "true")
+		w.Header().Set(httpserver.WitnessHeader, "true")
 	}
 	check := r.CheckReady
 	if values, ok := request.URL.Query()["replicas"]; ok {

@@ -13,10 +13,10 @@ import (
 )
 
 // MetricsSection returns the route /metrics.
-func (r *Reporter) MetricsSection() console.Section {
-	s := console.Section{Path: "/metrics", For: console.Viewers, Title: "metrics in the Prometheus text format", Handler: http.HandlerFunc(r.serveMetrics)}
+func (r *Reporter) MetricsSection() httpserver.Section {
+	s := httpserver.Section{Path: "/metrics", For: httpserver.Viewers, Title: "metrics in the Prometheus text format", Handler: http.HandlerFunc(r.serveMetrics)}
 	if r.cfg.PublicMetrics {
-		s.For = console.Everybody
+		s.For = httpserver.Everybody
 	}
 	return s
 }

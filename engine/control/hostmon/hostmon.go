@@ -2,7 +2,7 @@
 // supply and flash wear. It logs changes of resource pressure, exports metrics, and tells the node
 // when to reduce its load, and which commit interval gives its flash devices their target life.
 //
-// It uses one timer and has no goroutine between samples. The thresholds belong to package strain.
+// It uses one timer and has no goroutine between samples. The thresholds belong to package pressure.
 package hostmon
 
 import (
@@ -52,7 +52,7 @@ type Deps struct {
 	JournalStats func(dir string) JournalStats
 	// LifeTarget returns the current target life. SetWearInterval is called after each periodic sample,
 	// with the commit interval that a log directory needs for it.
-	LifeTarget      func() strain.Target
+	LifeTarget      func() pressure.Target
 	SetWearInterval func(dir string, interval time.Duration)
 	// Throttle is called after each periodic sample, so that the node can reduce its load. It must
 	// not call the Monitor's methods.
@@ -68,10 +68,10 @@ type Monitor struct {
 	closed  bool
 	disks   []host.Disk // the disks that hold the node's directories
 	disksAt time.Duration
-	writes  map[string]*strain.Writes // by disk name
-	loads   map[string]*diskLoad      // by disk name
-	logDirs map[string][]string       // the log directories on each disk, by disk name
-	levels  map[strain.Need]*strain.Nerve
+	writes  map[string]*pressure.Writes // by disk name
+	loads   map[string]*diskLoad        // by disk name
+	logDirs map[string][]string         // the log directories on each disk, by disk name
+	levels  map[pressure.Need]*pressure.Hysteresis
 
 	wearing   map[string]*wearing // by device name
 	unmanaged []string            // the log directories that are on none of these devices
@@ -79,9 +79,9 @@ type Monitor struct {
 
 // New returns a Monitor. Until Start is called, the Monitor takes samples only on request.
 func New(deps Deps) *Monitor {
-	m := &Monitor{deps: deps, writes: map[string]*strain.Writes{}, loads: map[string]*diskLoad{}, levels: map[strain.Need]*strain.Nerve{}}
-	for _, resource := range strain.Needs {
-		m.levels[resource] = &strain.Nerve{}
+	m := &Monitor{deps: deps, writes: map[string]*pressure.Writes{}, loads: map[string]*diskLoad{}, levels: map[pressure.Need]*pressure.Hysteresis{}}
+	for _, resource := range pressure.Needs {
+		m.levels[resource] = &pressure.Hysteresis{}
 	}
 	return m
 }
@@ -118,21 +118,21 @@ func (m *Monitor) Poll() {
 	}
 	sample := m.sample(disks)
 	findings := sample.Judge()
-	for _, resource := range strain.Needs {
-		if f := findings[resource]; m.levels[resource].Feel(f.Level) {
+	for _, resource := range pressure.Needs {
+		if f := findings[resource]; m.levels[resource].Observe(f.Level) {
 			m.logChange(resource, f)
 		}
 	}
 	m.pace()
-	low := func(resource strain.Need) bool { return m.levels[resource].Level >= strain.Low }
-	m.deps.Throttle(Pressure{Memory: low(strain.Memory), Temperature: low(strain.Temperature), Endurance: low(strain.Endurance)})
+	low := func(resource pressure.Need) bool { return m.levels[resource].Level >= pressure.Low }
+	m.deps.Throttle(Pressure{Memory: low(pressure.Memory), Temperature: low(pressure.Temperature), Endurance: low(pressure.Endurance)})
 	if m.timer != nil {
 		m.timer.Reset(sampleInterval)
 	}
 }
 
 // Sample returns the machine's current state.
-func (m *Monitor) Sample() strain.Machine {
+func (m *Monitor) Sample() pressure.Machine {
 	disks := m.fileSystems()
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -176,7 +176,7 @@ func (m *Monitor) WriteMetrics(w io.Writer) {
 		return
 	}
 	findings := sample.Judge()
-	for _, resource := range strain.Needs {
+	for _, resource := range pressure.Needs {
 		write(int(findings[resource].Level), "cairn_machine_strain", "by", string(resource))
 	}
 	write(sample.Total, "cairn_machine_memory_bytes")
@@ -215,9 +215,9 @@ func (m *Monitor) WriteMetrics(w io.Writer) {
 }
 
 // sample implements Sample. The caller holds mu.
-func (m *Monitor) sample(disks []strain.Disk) strain.Machine {
+func (m *Monitor) sample(disks []pressure.Disk) pressure.Machine {
 	root := m.deps.Host
-	s := strain.Machine{Disks: disks}
+	s := pressure.Machine{Disks: disks}
 	if root == "" {
 		return s
 	}
@@ -231,18 +231,18 @@ func (m *Monitor) sample(disks []strain.Disk) strain.Machine {
 	s.Total, s.Available, s.Own, s.Limit = memory.Total, memory.Available, memory.Own, memory.Limit
 	s.UnderVoltage = root.Power().UnderVoltage
 	for _, h := range root.Heat() {
-		s.Heat = append(s.Heat, strain.Heat{Sensor: h.Sensor, Celsius: h.Celsius, Slower: h.Slower})
+		s.Heat = append(s.Heat, pressure.Heat{Sensor: h.Sensor, Celsius: h.Celsius, Slower: h.Slower})
 	}
 	for _, d := range m.disks {
 		counters, _ := root.Counters(d.Name)
 		w := m.writes[d.Name]
 		if w == nil {
-			w = &strain.Writes{}
+			w = &pressure.Writes{}
 			m.writes[d.Name] = w
 		}
 		w.Count(now, counters.WrittenBytes)
 		if d.Kind.Flash() {
-			s.Flash = append(s.Flash, strain.Flash{
+			s.Flash = append(s.Flash, pressure.Flash{
 				Name: d.Name, Kind: string(d.Kind), UsedPercent: d.Wear.UsedPercent, Spare: d.Wear.Spare, Left: w.Left(d.Bytes, d.Wear.UsedPercent),
 				Load: m.load(now, d.Name),
 			})
@@ -253,7 +253,7 @@ func (m *Monitor) sample(disks []strain.Disk) strain.Machine {
 
 // fileSystems returns the usage of each file system that holds data of this node. It may block on a
 // stalled disk, so the caller must not hold mu.
-func (m *Monitor) fileSystems() (disks []strain.Disk) {
+func (m *Monitor) fileSystems() (disks []pressure.Disk) {
 	seen := map[uint64]bool{}
 	for i, dir := range m.deps.Dirs() {
 		u, err := m.deps.FS.Usage(dir)
@@ -265,7 +265,7 @@ func (m *Monitor) fileSystems() (disks []strain.Disk) {
 		if i > 0 {
 			flush = m.deps.LogFlushTime(u.Device)
 		}
-		disks = append(disks, strain.Disk{Path: dir, Total: u.Total, Free: u.Free, Flush: flush})
+		disks = append(disks, pressure.Disk{Path: dir, Total: u.Total, Free: u.Free, Flush: flush})
 	}
 	return disks
 }
@@ -275,7 +275,7 @@ func (m *Monitor) findDisks() []host.Disk {
 	var names []string
 	m.logDirs = map[string][]string{}
 	for i, dir := range m.deps.Dirs() {
-		for _, name := range m.deps.Host.Place(dir).Disks {
+		for _, name := range m.deps.Host.Location(dir).Disks {
 			names = append(names, name)
 			if i > 0 {
 				m.logDirs[name] = append(m.logDirs[name], dir)
@@ -286,12 +286,12 @@ func (m *Monitor) findDisks() []host.Disk {
 }
 
 // logChange logs the new pressure level of a resource.
-func (m *Monitor) logChange(resource strain.Need, f strain.Finding) {
+func (m *Monitor) logChange(resource pressure.Need, f pressure.Finding) {
 	log := m.deps.Observer.Log
 	switch f.Level {
-	case strain.Failing:
+	case pressure.Failing:
 		log.Error(f.Text, "strained", string(resource))
-	case strain.Low:
+	case pressure.Low:
 		log.Warn(f.Text, "strained", string(resource))
 	default:
 		log.Info("resource pressure has ended", "of", string(resource))

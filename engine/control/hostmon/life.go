@@ -15,7 +15,7 @@ const cardLifeYears = 5
 // DefaultLifeYears returns the target life for a new cluster that runs the cairn image, and keeps its
 // data in dir. 0 means none.
 func DefaultLifeYears(root host.Root, dir string) int {
-	for _, name := range root.Place(dir).Disks {
+	for _, name := range root.Location(dir).Disks {
 		if d, _ := root.Disk(name); d.Kind == host.SD || d.Kind == host.EMMC {
 			return cardLifeYears
 		}
@@ -26,8 +26,8 @@ func DefaultLifeYears(root host.Root, dir string) int {
 // wearing is a device with log directories that may be flash memory.
 type wearing struct {
 	dirs       []string
-	controller strain.LifeController
-	life       strain.Life
+	controller pressure.LifeController
+	life       pressure.Life
 }
 
 // findWearing updates m.wearing and m.unmanaged. The caller holds mu.
@@ -55,11 +55,11 @@ func (m *Monitor) findWearing() {
 // wearingDevices returns the devices under a directory to which a target life applies. That includes
 // devices of unknown kind, because a USB adapter hides the kind of a card.
 func wearingDevices(root host.Root, dir string) []string {
-	place := root.Place(dir)
-	if len(place.Disks) == 0 && place.Device != "" {
-		place.Disks = []string{place.Device}
+	location := root.Location(dir)
+	if len(location.Disks) == 0 && location.Device != "" {
+		location.Disks = []string{location.Device}
 	}
-	return slices.DeleteFunc(place.Disks, func(name string) bool {
+	return slices.DeleteFunc(location.Disks, func(name string) bool {
 		d, _ := root.Disk(name)
 		_, counted := root.Counters(name)
 		return !counted || d.Kind == host.Rotating || d.Kind == host.Virtual
@@ -91,7 +91,7 @@ func (m *Monitor) pace() {
 
 // lives returns the state of the devices at the latest Poll, and the log directories to which the
 // target does not apply. Both are empty without a target. The caller holds mu.
-func (m *Monitor) lives() (lives []strain.Life, unmanaged []string) {
+func (m *Monitor) lives() (lives []pressure.Life, unmanaged []string) {
 	years := m.deps.LifeTarget().Years
 	if years == 0 {
 		return nil, nil

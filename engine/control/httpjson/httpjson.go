@@ -1,6 +1,6 @@
 // Package httpjson decodes JSON requests and writes JSON responses for the node's HTTP routes.
 //
-// It has no state and starts no goroutine. Authentication and limits belong to package console.
+// It has no state and starts no goroutine. Authentication and limits belong to package httpserver.
 // Errors from writing a response are ignored, because they only mean that the client has
 // disconnected.
 package httpjson
@@ -44,14 +44,14 @@ func WriteStatus(w http.ResponseWriter, err error, errorStatus int) {
 	_ = json.NewEncoder(w).Encode(body)
 }
 
-// Action returns a [console.Command] that responds with {"ok":true}, or with status 409 if f fails.
-func Action(f func(*http.Request) error) console.Command {
+// Action returns a [httpserver.Command] that responds with {"ok":true}, or with status 409 if f fails.
+func Action(f func(*http.Request) error) httpserver.Command {
 	return func(w http.ResponseWriter, r *http.Request) { WriteStatus(w, f(r), http.StatusConflict) }
 }
 
-// Call returns a [console.Command] that responds with the result of f, or with status 409 if f
+// Call returns a [httpserver.Command] that responds with the result of f, or with status 409 if f
 // fails.
-func Call[T any](f func(*http.Request) (T, error)) console.Command {
+func Call[T any](f func(*http.Request) (T, error)) httpserver.Command {
 	return func(w http.ResponseWriter, r *http.Request) {
 		result, err := f(r)
 		if err != nil {

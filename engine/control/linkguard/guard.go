@@ -161,8 +161,8 @@ func (g *Guard) sample(now time.Duration) *sample {
 	}
 	e, roles := g.deps.Ensemble.Status(), g.deps.Roles.State()
 	return &sample{
-		node: e.Box, voters: e.Voters, members: slices.Concat(e.Voters, e.Learners), factor: e.TimeoutFactor, applied: e.Applied,
-		serving: e.Serving, leads: e.Leader == e.Box && !roles.Withdrawn, broker: g.deps.Starved != nil,
+		node: e.NodeID, voters: e.Voters, members: slices.Concat(e.Voters, e.Learners), factor: e.TimeoutFactor, applied: e.Applied,
+		serving: e.Serving, leads: e.Leader == e.NodeID && !roles.Withdrawn, broker: g.deps.Starved != nil,
 		impaired: roles.Impaired, withdrawn: roles.Withdrawn, exhausted: g.deps.Exhausted != nil && g.monitor.alert(now) && g.deps.Exhausted(),
 		uncommitted: e.Uncommitted, sendsSnapshot: g.deps.Probes.SendsSnapshot(), starved: g.starved, needed: g.needed,
 	}

@@ -78,7 +78,7 @@ type monitor struct {
 
 	steadySince, wakeAt     time.Duration
 	concernedUntil          time.Duration
-	askedUntil              time.Duration // a concerned peer may be unable to send its report
+	requestedUntil          time.Duration // a concerned peer may be unable to send its report
 	reportedAt, abortedAt   time.Duration
 	unservedSince, trialEnd time.Duration
 
@@ -104,7 +104,7 @@ func (m *monitor) receive(now time.Duration, from uint64, r report) {
 		return
 	}
 	if from == r.Node {
-		p.heardAt = now
+		p.receivedAt = now
 	}
 	if at := now - r.Age; p.report.Node == 0 || at >= p.writtenAt {
 		p.report, p.writtenAt = r, at
@@ -117,7 +117,7 @@ func (m *monitor) probed(now time.Duration, to uint64, result outcome) {
 		p.endProbe(now, result, m.factor)
 	}
 	if result == passedConcerned {
-		m.askedUntil = now + probeInterval + concernedFor
+		m.requestedUntil = now + probeInterval + concernedFor
 	}
 }
 
@@ -141,7 +141,7 @@ func (m *monitor) step(now time.Duration, in *sample) (d decision) {
 	d.reports, d.wake = m.sendReports(now, own)
 	d.aborts = m.abortPipes(now, in.node)
 	for _, p := range m.peers {
-		if p.report.Node == 0 && !p.troubled(now) && !in.impaired {
+		if p.report.Node == 0 && !p.suspect(now) && !in.impaired {
 			continue
 		}
 		if !p.probing && now >= p.probeAt {
@@ -184,13 +184,13 @@ func (m *monitor) observe(now time.Duration, in *sample) *report {
 	for _, p := range m.peers {
 		p.confirm(now, own, sending)
 		own.Peers, own.Faults = append(own.Peers, p.id), append(own.Faults, p.faults(in.node)...)
-		if p.heard(now, m.factor) {
-			own.Hears = append(own.Hears, p.id)
+		if p.reachable(now, m.factor) {
+			own.Reachable = append(own.Reachable, p.id)
 		}
-		if p.troubled(now) || p.unheardSince != 0 {
+		if p.suspect(now) || p.noReportSince != 0 {
 			own.Suspects = append(own.Suspects, p.id)
 		}
-		if p.troubled(now) || p.losesAll {
+		if p.suspect(now) || p.losesAll {
 			m.concernedUntil = now + concernedFor
 		}
 		p.older = p.older && in.impaired
@@ -206,7 +206,7 @@ func (m *monitor) observe(now time.Duration, in *sample) *report {
 
 // alert reports whether any node is concerned.
 func (m *monitor) alert(now time.Duration) bool {
-	return now < max(m.concernedUntil, m.askedUntil) ||
+	return now < max(m.concernedUntil, m.requestedUntil) ||
 		slices.ContainsFunc(m.peers, func(p *peer) bool { return p.fresh(now, m.factor) && p.report.Concerned })
 }
 
@@ -280,9 +280,9 @@ func (m *monitor) sendReports(now time.Duration, own *report) (list []outgoing, 
 	for _, to := range m.peers {
 		list = append(list, outgoing{to.id, *own})
 		for _, p := range m.peers {
-			direct := to.fresh(now, m.factor) && slices.Contains(to.report.Hears, p.id)
+			direct := to.fresh(now, m.factor) && slices.Contains(to.report.Reachable, p.id)
 			// A report that has waited for the end of this node's pause is older than it seems.
-			current := p.heard(now, m.factor) && p.heardAt-m.steadySince >= pauseMin
+			current := p.reachable(now, m.factor) && p.receivedAt-m.steadySince >= pauseMin
 			if p != to && current && !direct {
 				relayed := p.report
 				relayed.Age = now - p.writtenAt

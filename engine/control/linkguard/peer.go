@@ -14,11 +14,11 @@ const (
 	// Large packets count as lost once failuresMin probes in a row have failed, over lostMin.
 	failuresMin = 3
 	lostMin     = probeTimeout + (failuresMin-1)*retryTimeout
-	// All packets count as lost once the peer has received no report for unheardMin.
-	unheardMin = 6 * time.Second
-	// A node hears a peer for hearsFor after a report from it, and uses a report for freshFor.
-	hearsFor = 3 * reportInterval
-	freshFor = 5 * reportInterval
+	// All packets count as lost once the peer has received no report for noReportMin.
+	noReportMin = 6 * time.Second
+	// A peer counts as reachable for reachableFor after its report, which is used for freshFor.
+	reachableFor = 3 * reportInterval
+	freshFor     = 5 * reportInterval
 	// forgetAfter is the time without a report after which the faults of a link are forgotten.
 	forgetAfter = 15 * time.Second
 )
@@ -36,9 +36,9 @@ const (
 type peer struct {
 	id uint64
 	// report is the latest one, which the peer wrote at writtenAt. Its Node is 0 if there is none.
-	report    report
-	writtenAt time.Duration
-	heardAt   time.Duration // when a report last arrived without a relay
+	report     report
+	writtenAt  time.Duration
+	receivedAt time.Duration // when a report last arrived without a relay
 	// older means that the peer runs a release without reports. Only an impaired node probes for that.
 	older bool
 
@@ -46,10 +46,10 @@ type peer struct {
 	probedAt, probeAt time.Duration // the start of the last probe, and of the next
 	// failures counts the probes that have failed since failingSince, with none passing in between.
 	// lost is the last of their outcomes that was lostTo or lostFrom, or else passed.
-	failures     int
-	failingSince time.Duration
-	lost         outcome
-	unheardSince time.Duration // since when the peer has lacked this node's reports
+	failures      int
+	failingSince  time.Duration
+	lost          outcome
+	noReportSince time.Duration // since when the peer has lacked this node's reports
 
 	// The confirmed faults. A fault ends with evidence that the link works, and not with a pause or
 	// a restart of the peer, so that a faulty node does not get its roles back that way.
@@ -61,12 +61,12 @@ func (p *peer) fresh(now time.Duration, factor int) bool {
 	return p.report.Node != 0 && now-p.writtenAt < extend(freshFor, max(factor, p.report.Factor))
 }
 
-func (p *peer) heard(now time.Duration, factor int) bool {
-	return p.heardAt != 0 && now-p.heardAt < extend(hearsFor, max(factor, p.report.Factor))
+func (p *peer) reachable(now time.Duration, factor int) bool {
+	return p.receivedAt != 0 && now-p.receivedAt < extend(reachableFor, max(factor, p.report.Factor))
 }
 
-// troubled reports whether a probe has failed or is late.
-func (p *peer) troubled(now time.Duration) bool {
+// suspect reports whether a probe has failed or is late.
+func (p *peer) suspect(now time.Duration) bool {
 	return p.failures > 0 || (p.probing && now-p.probedAt >= lateAfter)
 }
 
@@ -112,19 +112,19 @@ func (p *peer) confirm(now time.Duration, own *report, sending bool) {
 	}
 	// A joining node rejects the connections of members that it does not know yet.
 	if !p.fresh(now, own.Factor) || !slices.Contains(p.report.Peers, own.Node) {
-		p.unheardSince = 0
+		p.noReportSince = 0
 		return
 	}
 	steadySince := max(now-own.Steady, p.writtenAt-p.report.Steady)
 
 	switch {
-	case slices.Contains(p.report.Hears, own.Node):
-		p.unheardSince, p.losesAll = 0, false
+	case slices.Contains(p.report.Reachable, own.Node):
+		p.noReportSince, p.losesAll = 0, false
 	case !sending:
-		p.unheardSince = 0
-	case p.unheardSince == 0:
-		p.unheardSince = now
-	case p.writtenAt-max(p.unheardSince, steadySince) >= extend(unheardMin, factor):
+		p.noReportSince = 0
+	case p.noReportSince == 0:
+		p.noReportSince = now
+	case p.writtenAt-max(p.noReportSince, steadySince) >= extend(noReportMin, factor):
 		p.losesAll = true
 	}
 

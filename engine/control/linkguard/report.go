@@ -39,12 +39,12 @@ type report struct {
 	// Stall says which of the node's writes make no progress.
 	Stall stall `json:"stall,omitempty"`
 
-	// Peers are the other members that the node knows, and Hears those whose reports reach it
+	// Peers are the other members that the node knows, and Reachable those whose reports reach it
 	// directly. Suspects are those to which the link may be faulty.
-	Peers    []uint64 `json:"peers,omitempty"`
-	Hears    []uint64 `json:"hears,omitempty"`
-	Suspects []uint64 `json:"suspects,omitempty"`
-	Faults   []fault  `json:"faults,omitempty"`
+	Peers     []uint64 `json:"peers,omitempty"`
+	Reachable []uint64 `json:"hears,omitempty"`
+	Suspects  []uint64 `json:"suspects,omitempty"`
+	Faults    []fault  `json:"faults,omitempty"`
 	// Needed are the nodes that are the only in-sync replica of a partition. Only a leader lists them.
 	Needed []uint64 `json:"needed,omitempty"`
 }

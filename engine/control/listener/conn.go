@@ -35,12 +35,12 @@ var errPlaintextAdmin = errors.New("an admin's password was sent without TLS: ch
 // and when the node stops.
 type Conn struct {
 	net.Conn
-	server *server
-	guest  *door.Guest
-	since  time.Duration
-	expiry *time.Timer    // closes the connection unless Login succeeds
-	tried  bool           // Login has been called
-	user   *access.Client // does not change once the connection is in server.admitted
+	server   *server
+	accepted *listen.Conn
+	since    time.Duration
+	expiry   *time.Timer  // closes the connection unless Login succeeds
+	tried    bool         // Login has been called
+	user     *auth.Client // does not change once the connection is in server.admitted
 	// certificate is the ID of the user's certificates, if the client has logged in with one.
 	certificate string
 }
@@ -69,7 +69,7 @@ func (c *Conn) LocalIP() netip.Addr {
 //
 // The error is ErrCredentials, ErrFull, ErrAnonymous, an error of policy.Policy.Check, or says why
 // the connection is already closed.
-func (c *Conn) Login(name, password string) (*access.Client, error) {
+func (c *Conn) Login(name, password string) (*auth.Client, error) {
 	if c.tried {
 		return nil, ErrCredentials
 	}
@@ -90,7 +90,7 @@ func (c *Conn) admit(name, password string) error {
 		c.logRefusal(err)
 		return err
 	}
-	if !c.guest.Known() {
+	if !c.accepted.Known() {
 		c.logRefusal(ErrFull)
 		return ErrFull
 	}
@@ -109,16 +109,16 @@ func (c *Conn) authenticate(name, password string) error {
 	default:
 		return nil
 	}
-	if dropped := c.guest.Login.Do(verify); dropped != nil || err == nil {
+	if dropped := c.accepted.Login.Do(verify); dropped != nil || err == nil {
 		return dropped
 	}
-	c.guest.Login.Fail()
+	c.accepted.Login.Fail()
 	c.logRefusal(err)
 	return ErrCredentials
 }
 
 func (c *Conn) verifyPassword(name, password string) error {
-	user, err := c.server.passwords.Check(c.guest.From, name, password)
+	user, err := c.server.passwords.Check(c.accepted.From, name, password)
 	if c.user = &user; err == nil && c.isPlaintextAdmin() {
 		return errPlaintextAdmin
 	}
@@ -138,7 +138,7 @@ func (c *Conn) currentCertificate() string {
 }
 
 func (c *Conn) isPlaintextAdmin() bool {
-	return c.server.spec.AdminsNeedTLS && !c.Encrypted() && c.server.deps.Accounts.Users.RoleOf(*c.user) == access.Admin
+	return c.server.spec.AdminsNeedTLS && !c.Encrypted() && c.server.deps.Accounts.Users.RoleOf(*c.user) == auth.Admin
 }
 
 func (c *Conn) logRefusal(err error) {
@@ -160,10 +160,10 @@ func (c *Conn) check() error {
 	return deps.Policy.Get().Check(c.user != nil, c.Encrypted())
 }
 
-func (c *Conn) abort() { door.Abort(c.Conn) }
+func (c *Conn) abort() { listen.Abort(c.Conn) }
 
 func (c *Conn) describe() policy.Client {
-	id := policy.Identity{Service: c.server.spec.Protocol, Address: c.guest.From.String(), TLS: c.Encrypted()}
+	id := policy.Identity{Service: c.server.spec.Protocol, Address: c.accepted.From.String(), TLS: c.Encrypted()}
 	if c.user != nil {
 		id.User = c.user.Name
 	}

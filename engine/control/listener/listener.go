@@ -1,5 +1,5 @@
 // Package listener runs the client listeners of services, and applies the cluster's users, CA and
-// security policy to them. It knows no protocol but TLS; package console serves HTTP.
+// security policy to them. It knows no protocol but TLS; package httpserver serves HTTP.
 //
 // An empty Set has no goroutine. Close stops those of the listeners and their connections.
 package listener
@@ -34,7 +34,7 @@ type Spec struct {
 	// Protocol is policy.HTTP, or the name of the protocol that Serve speaks.
 	Protocol string
 	// Sections are the routes of an HTTP listener, which has the rules of the node's HTTP port.
-	Sections []console.Section
+	Sections []httpserver.Section
 	// Serve serves one connection of any other protocol, in which the client must send first. It
 	// must call Conn.Login before it serves a request, and return once the connection is closed.
 	Serve func(*Conn)
@@ -64,7 +64,7 @@ func (e *Error) Error() string { return fmt.Sprintf("listen on %s: %v", e.Addres
 type Deps struct {
 	Listen func(network, address string) (net.Listener, error)
 	// OpenHTTP opens an HTTP server. HTTPLogin means that it always requires a login.
-	OpenHTTP  func(address string, sections []console.Section) (*console.Console, error)
+	OpenHTTP  func(address string, sections []httpserver.Section) (*httpserver.Server, error)
 	HTTPLogin bool
 	Accounts  *accounts.Accounts
 	Policy    *policy.Live
@@ -122,11 +122,11 @@ func (s *Set) Open(spec Spec) error {
 	case spec.ConnectionsMax <= 0:
 		return fmt.Errorf("listener %s has no connection limit", spec.Name)
 	default:
-		stream, err := openServer(spec, placesFor(spec, all), &s.deps)
+		stream, err := openServer(spec, slotsFor(spec, all), &s.deps)
 		if err != nil {
 			return &Error{spec.Flag, spec.Address, err}
 		}
-		e.Closer, e.Bound, e.stream = stream, stream.door.Address(), stream
+		e.Closer, e.Bound, e.stream = stream, stream.acceptor.Address(), stream
 	}
 	mode := policy.RequiredIf(spec.Protocol == policy.HTTP && s.deps.HTTPLogin)
 	e.Authentication, e.TLS = policy.RequiredIf(spec.Login || mode == policy.Required), mode
@@ -134,15 +134,15 @@ func (s *Set) Open(spec Spec) error {
 	return nil
 }
 
-// placesFor returns the connection limits of a new listener.
-func placesFor(spec Spec, open []entry) *door.Places {
+// slotsFor returns the connection limits of a new listener.
+func slotsFor(spec Spec, open []entry) *listen.Slots {
 	for _, e := range open {
 		if e.Service == spec.Protocol {
-			return e.stream.places
+			return e.stream.slots
 		}
 	}
 	// After a failover, all clients connect at once.
-	return &door.Places{Max: spec.ConnectionsMax, StrangersMax: min(max(spec.ConnectionsMax/4, unauthenticatedMin), unauthenticatedMax)}
+	return &listen.Slots{Max: spec.ConnectionsMax, UnauthenticatedMax: min(max(spec.ConnectionsMax/4, unauthenticatedMin), unauthenticatedMax)}
 }
 
 // Settings returns what the listeners require of clients by the node's own settings.

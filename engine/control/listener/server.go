@@ -22,13 +22,13 @@ import (
 type server struct {
 	spec         Spec
 	deps         *Deps
-	door         *door.Door
-	places       *door.Places
+	acceptor     *listen.Listener
+	slots        *listen.Slots
 	certificates *authority.Policy
 	tls          *tls.Config
-	passwords    *access.Passwords
+	passwords    *auth.Passwords
 	recent       policy.Recent
-	logLimit     observe.Seldom
+	logLimit     observe.LogLimiter
 	admitted     sync.Map // the *Conn that have passed Login, as keys
 
 	ctx     context.Context // canceled by Close
@@ -36,23 +36,23 @@ type server struct {
 	running sync.WaitGroup
 }
 
-func openServer(spec Spec, places *door.Places, deps *Deps) (*server, error) {
+func openServer(spec Spec, slots *listen.Slots, deps *Deps) (*server, error) {
 	a := deps.Accounts
-	s := &server{spec: spec, deps: deps, places: places, certificates: authority.Optional(a.CA.NodeCertificate, a.CA.Authority, a.Users)}
+	s := &server{spec: spec, deps: deps, slots: slots, certificates: authority.Optional(a.CA.NodeCertificate, a.CA.Authority, a.Users)}
 	if spec.Keys != nil {
 		presentOwn(s.certificates, spec.Keys)
 	}
-	s.tls, s.passwords = forBrowsers(s.certificates.LenientConfig()), access.NewPasswords(a.Users, s.now)
+	s.tls, s.passwords = forBrowsers(s.certificates.LenientConfig()), auth.NewPasswords(a.Users, s.now)
 	if spec.Protocol == MQTT {
-		s.passwords = access.NewMQTTPasswords(a.Users, s.now)
+		s.passwords = auth.NewMQTTPasswords(a.Users, s.now)
 	}
-	s.door = door.New(door.Config{
+	s.acceptor = listen.New(listen.Config{
 		What: spec.Name + " connection", Address: spec.Address, Listen: deps.Listen, Log: deps.Log,
-		Places: places, Patient: true,
+		Slots: slots, QueueBursts: true,
 		Handshake: s.detectTLS, HandshakeTimeout: loginTimeout, Logins: a.Logins,
 	}, s.serve)
-	if err := s.door.Open(); err != nil {
-		return nil, errors.Join(err, s.door.Close())
+	if err := s.acceptor.Open(); err != nil {
+		return nil, errors.Join(err, s.acceptor.Close())
 	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.running.Go(s.run)
@@ -63,8 +63,8 @@ func openServer(spec Spec, places *door.Places, deps *Deps) (*server, error) {
 func (s *server) Close() error {
 	s.cancel()
 	s.running.Wait()
-	err := s.door.Close()
-	s.door.Wait()
+	err := s.acceptor.Close()
+	s.acceptor.Wait()
 	return err
 }
 
@@ -77,7 +77,7 @@ func (s *server) run() {
 		select {
 		case <-ready:
 			ready = nil
-			s.door.Start()
+			s.acceptor.Start()
 		case <-changes:
 			s.closeForbidden()
 		case <-s.ctx.Done():
@@ -86,17 +86,17 @@ func (s *server) run() {
 	}
 }
 
-// detectTLS implements door.Handshake.
+// detectTLS implements listen.Handshake.
 func (s *server) detectTLS(ctx context.Context, c net.Conn) (net.Conn, *x509.Certificate, error) {
-	first, err := door.FirstByte(ctx, c)
+	first, err := listen.FirstByte(ctx, c)
 	switch {
 	case errors.Is(err, io.EOF): // a health check, which is not worth a log line
 		return c, nil, nil
 	case err != nil:
 		return nil, nil, err
 	}
-	stream := door.Unread(c, first)
-	if first == door.TLSFirst {
+	stream := listen.Unread(c, first)
+	if first == listen.TLSFirst {
 		stream, err = admission.Handshake(ctx, stream, s.tls)
 	} else {
 		err = s.deps.Policy.Get().Check(true, false)
@@ -107,8 +107,8 @@ func (s *server) detectTLS(ctx context.Context, c net.Conn) (net.Conn, *x509.Cer
 	return stream, nil, err
 }
 
-func (s *server) serve(g *door.Guest) {
-	c := &Conn{Conn: g.Conn, server: s, guest: g, since: s.now()}
+func (s *server) serve(g *listen.Conn) {
+	c := &Conn{Conn: g.Conn, server: s, accepted: g, since: s.now()}
 	c.expiry = time.AfterFunc(loginTimeout, c.abort)
 	defer c.expiry.Stop()
 	defer context.AfterFunc(s.ctx, c.abort)()

@@ -49,7 +49,7 @@ type Nearby struct {
 type Config struct {
 	NodeID int32
 	// Sections are the routes of the HTTP port.
-	Sections []console.Section
+	Sections []httpserver.Section
 }
 
 // Deps are the dependencies of a Socket.
@@ -71,7 +71,7 @@ type Deps struct {
 type Socket struct {
 	nodeID int32
 	deps   Deps
-	server *console.Console
+	server *httpserver.Server
 	ctx    context.Context // canceled by Close, which ends the forwarded connections
 	cancel context.CancelFunc
 }
@@ -80,15 +80,15 @@ type Socket struct {
 func Open(cfg Config, deps Deps) (*Socket, error) {
 	s := &Socket{nodeID: cfg.NodeID, deps: deps}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
-	sections := slices.Concat(cfg.Sections, []console.Section{
+	sections := slices.Concat(cfg.Sections, []httpserver.Section{
 		{Path: Path, Handler: httpjson.Get(func(*http.Request) Nearby { return Nearby{deps.RequiresLogin()} })},
-		{Path: ZooKeeperPath, Handler: console.Upgrade("zookeeper", s.routeZooKeeper)},
-		{Path: KafkaPath, Handler: console.Upgrade("kafka", s.routeKafka)},
+		{Path: ZooKeeperPath, Handler: httpserver.Upgrade("zookeeper", s.routeZooKeeper)},
+		{Path: KafkaPath, Handler: httpserver.Upgrade("kafka", s.routeKafka)},
 	})
-	listen := func(string, string) (net.Listener, error) { return deps.Listen() }
+	open := func(string, string) (net.Listener, error) { return deps.Listen() }
 	var err error
-	s.server, err = console.Open(console.Config{
-		Door: door.Config{Address: "unix socket", Listen: listen, Log: deps.Log}, Sections: sections, Trusted: true,
+	s.server, err = httpserver.Open(httpserver.Config{
+		Listener: listen.Config{Address: "unix socket", Listen: open, Log: deps.Log}, Sections: sections, Trusted: true,
 	})
 	if err != nil {
 		s.cancel()

@@ -15,7 +15,7 @@ import (
 )
 
 // Table is a key-value store in a subtree of znodes that ZooKeeper clients cannot read, with one
-// znode per key. It holds users or delegation tokens, and implements access.Tree.
+// znode per key. It holds users or delegation tokens, and implements auth.Tree.
 //
 // Reads are served from a cache, because authentication and authorization must keep working without
 // a quorum, when the ensemble does not serve reads.
@@ -29,7 +29,7 @@ type Table struct {
 	mayCreate func() error
 
 	mu      sync.RWMutex // protects the fields below; no other lock is taken while it is held
-	entries map[string]access.Entry
+	entries map[string]auth.Entry
 	changed chan struct{} // closed at the next change; nil if no writer is waiting
 }
 
@@ -51,15 +51,15 @@ func (t *Table) Subscribe(onChange func()) error {
 	return err
 }
 
-// Get implements access.Tree.
-func (t *Table) Get(key string) (e access.Entry, ok bool) {
+// Get implements auth.Tree.
+func (t *Table) Get(key string) (e auth.Entry, ok bool) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	e, ok = t.entries[key]
 	return e, ok
 }
 
-// Keys implements access.Tree.
+// Keys implements auth.Tree.
 func (t *Table) Keys() (keys []string) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
@@ -71,7 +71,7 @@ func (t *Table) Keys() (keys []string) {
 	return keys
 }
 
-// Any implements access.Tree.
+// Any implements auth.Tree.
 func (t *Table) Any() bool {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
@@ -79,8 +79,8 @@ func (t *Table) Any() bool {
 	return len(t.entries) > 1 || len(t.entries) == 1 && !root
 }
 
-// Put implements access.Tree.
-func (t *Table) Put(ctx context.Context, key string, data []byte, was *access.Entry) error {
+// Put implements auth.Tree.
+func (t *Table) Put(ctx context.Context, key string, data []byte, was *auth.Entry) error {
 	at := path.Join(t.path, key)
 	var op jute.Op
 	switch {
@@ -108,12 +108,12 @@ func (t *Table) Put(ctx context.Context, key string, data []byte, was *access.En
 	case err == nil:
 		return t.awaitChange(ctx, key, was)
 	case errors.Is(err, catalog.ErrNodeExists), errors.Is(err, catalog.ErrNoNode), errors.Is(err, catalog.ErrBadVersion):
-		return access.ErrAgain
+		return auth.ErrAgain
 	case errors.Is(err, ensemble.ErrUncertain), errors.Is(err, ensemble.ErrNotLeader):
 		if err := t.store.Sync(ctx); err != nil {
 			return err
 		}
-		return access.ErrAgain
+		return auth.ErrAgain
 	}
 	return treeError(err)
 }
@@ -123,7 +123,7 @@ func (t *Table) apply(b ensemble.Batch) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if b.Initial || t.entries == nil {
-		t.entries = map[string]access.Entry{}
+		t.entries = map[string]auth.Entry{}
 	}
 	for _, c := range b.Changes {
 		key := strings.TrimPrefix(strings.TrimPrefix(c.Path, t.path), "/")
@@ -131,7 +131,7 @@ func (t *Table) apply(b ensemble.Batch) {
 		case jute.EventNodeDeleted:
 			delete(t.entries, key)
 		case jute.EventNodeCreated, jute.EventNodeDataChanged:
-			t.entries[key] = access.Entry{Data: c.Data, Version: c.Stat.Version, Created: c.Stat.Czxid}
+			t.entries[key] = auth.Entry{Data: c.Data, Version: c.Stat.Version, Created: c.Stat.Czxid}
 		}
 	}
 	if t.changed != nil {
@@ -143,7 +143,7 @@ func (t *Table) apply(b ensemble.Batch) {
 // awaitChange waits until the cached entry differs from the previous entry (was), which is nil if
 // the key did not exist. The ensemble completes a write before it notifies subscribers, so without
 // this wait a caller of Put might not see its own write.
-func (t *Table) awaitChange(ctx context.Context, key string, was *access.Entry) error {
+func (t *Table) awaitChange(ctx context.Context, key string, was *auth.Entry) error {
 	for {
 		t.mu.Lock()
 		e, ok := t.entries[key]

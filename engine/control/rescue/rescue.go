@@ -22,20 +22,20 @@ import (
 const User = "rescue"
 
 // Users returns the admins of a machine without a cluster: User, and that of its settings, if any.
-func Users(secret identity.Secret, name, password, hash string) (*access.Users, error) {
-	users := access.New(new(access.Memory))
-	err := users.Create(context.Background(), User, secret.Text(), access.Admin, false)
+func Users(secret identity.Secret, name, password, hash string) (*auth.Users, error) {
+	users := auth.New(new(auth.Memory))
+	err := users.Create(context.Background(), User, secret.Text(), auth.Admin, false)
 	switch {
 	case name == "" || name == User:
 	case hash != "":
-		err = errors.Join(err, users.CreateHashed(context.Background(), name, hash, access.Admin))
+		err = errors.Join(err, users.CreateHashed(context.Background(), name, hash, auth.Admin))
 	default:
-		err = errors.Join(err, users.Create(context.Background(), name, password, access.Admin, false))
+		err = errors.Join(err, users.Create(context.Background(), name, password, auth.Admin, false))
 	}
 	return users, err
 }
 
-// TemporaryTLS implements console.Config.TLS with a CA that exists only in memory. It creates the keys
+// TemporaryTLS implements httpserver.Config.TLS with a CA that exists only in memory. It creates the keys
 // for the first client.
 func TemporaryTLS(names func() []string) func() *tls.Config {
 	issuer := sync.OnceValues(func() (*authority.Server, error) {
@@ -58,7 +58,7 @@ func TemporaryTLS(names func() []string) func() *tls.Config {
 
 // AcceptSecret opens the machine's routes to a client that proves the join secret in its TLS handshake,
 // as a joining node does. That grants nothing new: the secret is enough to create an admin.
-func AcceptSecret(cfg *console.Config, secret func() (identity.Secret, bool)) {
+func AcceptSecret(cfg *httpserver.Config, secret func() (identity.Secret, bool)) {
 	join := func() (*tls.Config, error) {
 		s, ok := secret()
 		if !ok {
@@ -68,7 +68,7 @@ func AcceptSecret(cfg *console.Config, secret func() (identity.Secret, bool)) {
 	}
 	usual, temporary := cfg.TLS, TemporaryTLS(cfg.HostNames)
 	selector := &tls.Config{GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
-		if identity.AsksToJoin(hello) {
+		if identity.RequestsJoin(hello) {
 			return join()
 		}
 		config := usual()

@@ -14,8 +14,8 @@ import (
 
 // Settings are the parts of a node's configuration that decide what it requires of clients.
 type Settings struct {
-	Kafka     *broker.Asked     // nil if Kafka is disabled
-	ZooKeeper *zkservice.Config // nil if ZooKeeper is disabled
+	Kafka     *broker.OperatorSettings // nil if Kafka is disabled
+	ZooKeeper *zkservice.Config        // nil if ZooKeeper is disabled
 	// HTTP is the address of the HTTP listener, or empty. HTTPLogin means that the listener requires
 	// a login even before the first user exists.
 	HTTP      string
@@ -38,8 +38,8 @@ func Describe(s Settings) policy.Node {
 	if s.Kafka != nil {
 		resolved, _ := s.Kafka.Resolve(0, s.Strict)
 		for _, l := range resolved.Listeners {
-			asked, _ := l.TLSOf(resolved.Settings) // validated by Resolve
-			add(policy.Kafka, l.Name, l.Listen, l.Login() || l.TLS() && asked.Clients == tls.RequireAnyClientCert, l.TLS())
+			configured, _ := l.TLSOf(resolved.Settings) // validated by Resolve
+			add(policy.Kafka, l.Name, l.Listen, l.Login() || l.TLS() && configured.Clients == tls.RequireAnyClientCert, l.TLS())
 		}
 		if a := resolved.Authorizer; a != nil {
 			n.ACLs, n.AllowEveryone = policy.Required, a.AllowIfNone

@@ -139,7 +139,7 @@ func (s *Service) survey(ctx context.Context, planned *policy.Policy) ([]Node, e
 	defer cancel()
 	status, err := s.deps.Cluster.AwaitStatus(listing)
 	if err == nil && status.Leader == 0 {
-		err = errors.New(status.Trouble)
+		err = errors.New(status.Problem)
 	}
 	if err != nil {
 		return []Node{own}, fmt.Errorf("the cluster has no quorum, so the other nodes are unknown: %w", err)

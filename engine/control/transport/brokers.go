@@ -25,9 +25,9 @@ type brokerLink struct{ link Link }
 // Send implements peer.Link.
 func (l brokerLink) Send(to uint64, message []byte) { l.link.Send(link.Broker, to, message, false) }
 
-// Ask implements peer.Link.
-func (l brokerLink) Ask(to uint64, request []byte) ([]byte, error) {
-	return l.link.Ask(link.Broker, to, request)
+// Request implements peer.Link.
+func (l brokerLink) Request(to uint64, request []byte) ([]byte, error) {
+	return l.link.Request(link.Broker, to, request)
 }
 
 // Open implements peer.Link.

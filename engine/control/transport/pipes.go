@@ -53,6 +53,6 @@ func (h pipeHandler) Pipe(_ uint64, c net.Conn) {
 
 func (pipeHandler) Stream(uint64, []byte, int64, io.Reader) error { return errors.ErrUnsupported }
 func (pipeHandler) Message(uint64, []byte)                        {}
-func (pipeHandler) Ask(uint64, []byte) []byte                     { return nil }
+func (pipeHandler) HandleRequest(uint64, []byte) []byte           { return nil }
 func (pipeHandler) Lost(uint64, bool)                             {}
 func (pipeHandler) Gone(uint64)                                   {}

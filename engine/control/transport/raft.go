@@ -23,7 +23,7 @@ type Link interface {
 	Handle(p link.Protocol, h link.Handler)
 	Send(p link.Protocol, to uint64, message []byte, urgent bool)
 	Stream(p link.Protocol, to uint64, head []byte, size int64, r io.Reader) error
-	Ask(p link.Protocol, to uint64, request []byte) ([]byte, error)
+	Request(p link.Protocol, to uint64, request []byte) ([]byte, error)
 	Open(p link.Protocol, to uint64) (net.Conn, error)
 }
 
@@ -67,10 +67,10 @@ func (r *Raft) DialKafka(to uint64) (net.Conn, error) { return r.link.Open(link.
 
 // Request sends a request to another node and waits for the response.
 func (r *Raft) Request(to uint64, request []byte) ([]byte, error) {
-	return r.link.Ask(link.Raft, to, request)
+	return r.link.Request(link.Raft, to, request)
 }
 
-// RequestAsync implements ensemble.Deps.Ask. The ensemble has at most one request in flight per
+// RequestAsync implements ensemble.Deps.Request. The ensemble has at most one request in flight per
 // node.
 func (r *Raft) RequestAsync(to uint64, request []byte, done func([]byte, error)) {
 	r.running.Go(func() {
@@ -141,8 +141,8 @@ func (r *Raft) TimeoutFactor() int {
 	return 1
 }
 
-// Ask implements link.Handler.
-func (r *Raft) Ask(from uint64, request []byte) []byte {
+// HandleRequest implements link.Handler.
+func (r *Raft) HandleRequest(from uint64, request []byte) []byte {
 	e := r.ensemble.Load()
 	if e == nil {
 		return nil
@@ -151,7 +151,7 @@ func (r *Raft) Ask(from uint64, request []byte) []byte {
 		return b
 	}
 	response := make(chan []byte, 1)
-	e.Answer(from, request, func(b []byte) { response <- b })
+	e.HandleRequest(from, request, func(b []byte) { response <- b })
 	return <-response
 }
 

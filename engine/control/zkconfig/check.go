@@ -27,12 +27,12 @@ func RequiredDir(f *zoocfg.Config) string {
 // Ignored lists the zoo.cfg keys and JVM flags that have no effect. The configuration f may be nil.
 // If strict is false, the list also includes the security settings. That is the case for a data
 // directory created by cairn's first release, which ignored them (see datadir.Identity.Strict).
-func Ignored(f *zoocfg.Config, strict bool) (list []settings.Unkept) {
+func Ignored(f *zoocfg.Config, strict bool) (list []settings.IgnoredSetting) {
 	if f == nil {
 		return nil
 	}
-	for _, u := range f.Unkept {
-		list = append(list, settings.Unkept(u))
+	for _, u := range f.Ignored {
+		list = append(list, settings.IgnoredSetting(u))
 	}
 	if strict {
 		return list
@@ -46,8 +46,8 @@ func Ignored(f *zoocfg.Config, strict bool) (list []settings.Unkept) {
 		required: f.Security.Required, "authProvider.*": f.Security.SASL || f.Security.X509,
 	} {
 		if set {
-			list = append(list, settings.Unkept{
-				Name: name, Grave: true,
+			list = append(list, settings.IgnoredSetting{
+				Name: name, Fatal: true,
 				Why: "the data directory was created by the first release, which ignored this setting: start with --heed-settings to enforce it",
 			})
 		}
@@ -63,7 +63,7 @@ func CheckIgnored(f *zoocfg.Config, strict bool, log *slog.Logger) error {
 	byReason := map[string][]string{}
 	var errs []error
 	for _, u := range Ignored(f, strict) {
-		if u.Grave && strict {
+		if u.Fatal && strict {
 			errs = append(errs, fmt.Errorf("%s: %s", u.Name, u.Why))
 		}
 		byReason[u.Why] = append(byReason[u.Why], u.Name)

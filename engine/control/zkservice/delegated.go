@@ -15,7 +15,7 @@ import (
 //
 // The error wraps policy.ErrNoListener.
 func (s *Service) Admits(p *policy.Principal) error {
-	if p.Owner || p.User != nil && s.users.RoleOf(*p.User) == access.Admin || p.Reaches(s.Addr()) {
+	if p.Owner || p.User != nil && s.users.RoleOf(*p.User) == auth.Admin || p.Reaches(s.Addr()) {
 		return nil
 	}
 	if !p.Reaches(s.SecureAddr()) {

@@ -85,12 +85,12 @@ type Service struct {
 	binder   bind.Binder
 	observer *observe.Observer
 
-	client *door.Door
-	secure *door.Door // the TLS-only listener; nil without secureClientPort
+	client *listen.Listener
+	secure *listen.Listener // the TLS-only listener; nil without secureClientPort
 
 	spool      *spool.Spool
 	policy     *policy.Live
-	users      *access.Users
+	users      *auth.Users
 	server     *zkserver.Server
 	keys       *keystore.Keys     // nil if zoo.cfg names no key store or trust store
 	stopReload context.CancelFunc // set together with keys
@@ -112,7 +112,7 @@ func Check(cfg Config) (warnings []string, err error) {
 // be opened, Listen passes the error to the listenError callback and returns the callback's result.
 func Listen(cfg Config, binder bind.Binder, observer *observe.Observer, listenError func(address string, err error) error) (*Service, error) {
 	s := &Service{cfg: cfg, binder: binder, observer: observer}
-	listen := func(network, address string) (net.Listener, error) {
+	open := func(network, address string) (net.Listener, error) {
 		l, err := binder.Listen(network, address)
 		if err != nil {
 			return nil, listenError(address, err)
@@ -120,13 +120,13 @@ func Listen(cfg Config, binder bind.Binder, observer *observe.Observer, listenEr
 		return l, nil
 	}
 	security, secureAddress := cfg.security()
-	slots := zkserver.NewPlaces(s.serverConfig().Limits)
+	slots := zkserver.NewSlots(s.serverConfig().Limits)
 	// On a port that accepts both TLS and plaintext, a connection counts against the regular
 	// connection limit only once the client has sent data.
-	s.client = zkserver.NewDoor(door.Config{Address: cfg.Listen, Listen: listen, Places: slots, Logins: cfg.Logins, Open: !security.TLS.Unified}, s.serverConfig().Limits, observer, s.Server)
+	s.client = zkserver.NewListener(listen.Config{Address: cfg.Listen, Listen: open, Slots: slots, Logins: cfg.Logins, Open: !security.TLS.Unified}, s.serverConfig().Limits, observer, s.Server)
 	var err error
 	if secureAddress != "" {
-		s.secure = zkserver.NewSecureDoor(door.Config{Address: secureAddress, Listen: listen, Places: slots, Logins: cfg.Logins}, s.serverConfig().Limits, observer, s.Server)
+		s.secure = zkserver.NewSecureListener(listen.Config{Address: secureAddress, Listen: open, Slots: slots, Logins: cfg.Logins}, s.serverConfig().Limits, observer, s.Server)
 		err = binder.OpenEarly(s.secure)
 	}
 	if err == nil {
@@ -230,7 +230,7 @@ func (s *Service) serverConfig() zkserver.Config {
 			DataDir: c.DataDir, DataLogDir: c.DataDir, TickTime: 2 * time.Second,
 			MaxClientConnections: c.Limits.ConnectionsPerAddressMax,
 			MinSessionTimeout:    4 * time.Second, MaxSessionTimeout: 40 * time.Second,
-			ServerID: int64(c.NodeID), CommandURL: "/commands", ListenBacklog: -1, Carrier: s.spool,
+			ServerID: int64(c.NodeID), CommandURL: "/commands", ListenBacklog: -1, Dumper: s.spool,
 		},
 	}
 	if c.File != nil {
@@ -249,7 +249,7 @@ func (s *Service) serverConfig() zkserver.Config {
 	return cfg
 }
 
-func address(d *door.Door) net.Addr {
+func address(d *listen.Listener) net.Addr {
 	if d == nil {
 		return nil
 	}

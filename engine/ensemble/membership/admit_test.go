@@ -16,7 +16,7 @@ func TestOnlyARecentApplicantWithAValidAddressIsAdmitted(t *testing.T) {
 		admitted, logged bool
 	}{{valid, applicantTimeout, true, false}, {valid, applicantTimeout + 1, false, false}, {"", 0, false, false}, {"no port", 0, false, true}} {
 		n := lead(t)
-		n.noteApplicant(&Question{Server: 4, Line: c.line})
+		n.noteApplicant(&Request{Server: 4, Line: c.line})
 		n.facts.Now += c.age
 		first, second := n.admitApplicant(0), n.admitApplicant(0)
 		if (first.Propose != nil) != c.admitted || second.Propose != nil || (n.changes.refused[4] != "") != c.logged {
@@ -32,9 +32,9 @@ func TestEmptyDiskNeverGetsAUsedRaftID(t *testing.T) {
 		{Server: 2, Raft: added, Disk: "old"}: false,
 		{Server: 2, Raft: added}:              true,
 	} {
-		n, q := lead(t), &Question{Server: 2, Disk: "new"}
+		n, q := lead(t), &Request{Server: 2, Disk: "new"}
 		n.roster.Members[1], n.roster.Given = member, 7
-		if reused && n.replaceDisk(&Question{Server: 2}).Propose != nil {
+		if reused && n.replaceDisk(&Request{Server: 2}).Propose != nil {
 			t.Error("a disk without a name claims the ID")
 		}
 		first, concurrent := n.replaceDisk(q), n.replaceDisk(q)

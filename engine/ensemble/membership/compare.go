@@ -86,7 +86,7 @@ type Comparison struct {
 
 	pending  map[uint64]bool  // servers with an outstanding request
 	tried    map[uint64]bool  // servers to which a request has ended, even with an error
-	answered map[uint64]bool  // servers whose log is known, or that have none to compare
+	known    map[uint64]bool  // servers whose log is known, or that have none to compare
 	complete bool             // see LogState.Complete
 	bounds   map[uint64]bound // by server
 
@@ -128,10 +128,10 @@ func (m *Members) Mute() bool {
 	if m.Fenced() {
 		return true
 	}
-	if c.over || m.deps.Ask == nil || m.Limbo() || m.raft.Alone() {
+	if c.over || m.deps.Request == nil || m.Limbo() || m.raft.Alone() {
 		return false
 	}
-	c.askForLogs()
+	c.requestLogs()
 	c.over = c.MayVoteFor(m.raft.LastTerm, m.raft.Log.Last())
 	if c.over && m.raft.Log.Last() < c.required().promised {
 		c.forks = true // the only voter continues without entries that it has lost
@@ -143,7 +143,7 @@ func (m *Members) Mute() bool {
 func (c *Comparison) MayVoteFor(term, index uint64) bool {
 	required := c.required()
 	switch {
-	case c.over || c.m.deps.Ask == nil || c.m.raft.Alone():
+	case c.over || c.m.deps.Request == nil || c.m.raft.Alone():
 		return true
 	case index < required.promised && !c.m.raft.VotesAlone():
 		return false // no timeout applies, because the entries would certainly be lost
@@ -158,7 +158,7 @@ func (c *Comparison) CaughtUp() { c.over, c.forks = true, false }
 
 // connectionClosed is called when the connection from a server has closed.
 func (c *Comparison) connectionClosed(server uint64) {
-	if r := c.m.raft; c.over && c.m.Hears(server) && (r.Leads() || r.Leader() == server) {
+	if r := c.m.raft; c.over && c.m.IsAlive(server) && (r.Leads() || r.Leader() == server) {
 		c.closedAt = max(r.Now, 1)
 	}
 }
@@ -178,26 +178,26 @@ func (c *Comparison) compared() bool {
 		return false // any server may know of a promise
 	}
 	enough := func(voters []uint64) bool {
-		return len(c.unanswered(voters)) < max(quorum.Majority(len(voters))-1, 1)
+		return len(c.unknownServers(voters)) < max(quorum.Majority(len(voters))-1, 1)
 	}
 	return c.complete || (enough(c.m.raft.Conf.Voters) && enough(c.m.raft.Conf.VotersOutgoing))
 }
 
-// unanswered returns the servers of the other voters whose logs are not known.
-func (c *Comparison) unanswered(voters []uint64) []uint64 {
-	return slices.DeleteFunc(each(voters), func(server uint64) bool { return server == c.m.cfg.Server || c.answered[server] })
+// unknownServers returns the servers of the other voters whose logs are not known.
+func (c *Comparison) unknownServers(voters []uint64) []uint64 {
+	return slices.DeleteFunc(each(voters), func(server uint64) bool { return server == c.m.cfg.Server || c.known[server] })
 }
 
 func (c *Comparison) begin(now time.Duration) {
 	if !c.began {
-		c.began, c.since, c.pause = true, now, askInterval
-		c.pending, c.tried, c.answered = map[uint64]bool{}, map[uint64]bool{}, map[uint64]bool{}
+		c.began, c.since, c.pause = true, now, pollInterval
+		c.pending, c.tried, c.known = map[uint64]bool{}, map[uint64]bool{}, map[uint64]bool{}
 		c.bounds = map[uint64]bound{}
 	}
 }
 
-// askForLogs repeats the requests that are due, and ends the wait when its time has come.
-func (c *Comparison) askForLogs() {
+// requestLogs repeats the requests that are due, and ends the wait when its time has come.
+func (c *Comparison) requestLogs() {
 	now := c.m.raft.Now
 	c.begin(now)
 	if c.until == 0 && c.majorityReachable() {
@@ -211,30 +211,30 @@ func (c *Comparison) askForLogs() {
 	if c.until != 0 && now >= c.until && !c.expired {
 		c.expired, c.forks = true, true
 		c.m.deps.Log.Warn("stopped waiting for the other voters; if a node has lost its latest writes, they may be lost for good",
-			"not_responding", c.unanswered(c.m.raft.Conf.Voters))
+			"not_responding", c.unknownServers(c.m.raft.Conf.Voters))
 	}
 	if now < c.next {
 		return
 	}
-	c.next, c.pause = now+c.pause, min(2*c.pause, askIntervalMax)
+	c.next, c.pause = now+c.pause, min(2*c.pause, pollIntervalMax)
 	for _, server := range c.m.others() {
 		switch {
 		case c.pending[server]:
-		case !c.answered[server]:
+		case !c.known[server]:
 			c.pending[server] = true
-			c.m.deps.Ask(server, ForPromises, c.LogQuestion(server))
+			c.m.deps.Request(server, ForPromises, c.LogRequest(server))
 		case c.m.raft.Lead == 0: // for InContact
 			c.pending[server] = true
-			c.m.deps.Ask(server, ForPromises, c.m.Question(false))
+			c.m.deps.Request(server, ForPromises, c.m.EncodedRequest(false))
 		}
 	}
 }
 
 // InContact reports whether a server is reachable while there is no leader. Nodes that wait for an
-// absent voter send no raft messages, so Members.Hears would take them for unreachable too.
+// absent voter send no raft messages, so Members.IsAlive would take them for unreachable too.
 func (c *Comparison) InContact(server uint64) bool {
 	at, ok := c.contactAt[server]
-	return ok && c.m.raft.Lead == 0 && c.m.raft.Now-at < hearMax
+	return ok && c.m.raft.Lead == 0 && c.m.raft.Now-at < contactTimeout
 }
 
 // contact records a request or a response from a server.
@@ -251,13 +251,13 @@ func (c *Comparison) contact(server uint64) {
 // majorityReachable reports whether a majority of the voters has been in contact since the start.
 func (c *Comparison) majorityReachable() bool {
 	voters := c.m.raft.Conf.Voters
-	silent := slices.DeleteFunc(c.unanswered(voters), func(server uint64) bool { _, heard := c.m.heard[server]; return heard })
+	silent := slices.DeleteFunc(c.unknownServers(voters), func(server uint64) bool { _, contacted := c.m.lastContact[server]; return contacted })
 	return len(voters)-len(silent) >= quorum.Majority(len(voters))
 }
 
-// LogQuestion returns an encoded request that describes this node's log, and asks for the server's.
-func (c *Comparison) LogQuestion(server uint64) []byte {
-	q := c.m.question(false)
+// LogRequest returns an encoded request that describes this node's log, and asks for the server's.
+func (c *Comparison) LogRequest(server uint64) []byte {
+	q := c.m.newRequest(false)
 	q.Log = c.logState(server)
 	return encode(q)
 }
@@ -274,7 +274,7 @@ func (c *Comparison) logState(recipient uint64) *LogState {
 }
 
 // exchangeLogs handles the LogState in a request, and returns the one for the response.
-func (c *Comparison) exchangeLogs(q *Question) *LogState {
+func (c *Comparison) exchangeLogs(q *Request) *LogState {
 	own := c.logState(q.Server)
 	if own == nil || c.m.relation(q) == relationForeign {
 		return nil
@@ -288,21 +288,21 @@ func (c *Comparison) exchangeLogs(q *Question) *LogState {
 	return own
 }
 
-// logAnswered handles the response to a LogQuestion.
-func (c *Comparison) logAnswered(server uint64, b []byte, err error) {
+// onLogResponse handles the response to a LogRequest.
+func (c *Comparison) onLogResponse(server uint64, b []byte, err error) {
 	c.begin(c.m.raft.Now)
 	delete(c.pending, server)
 	c.tried[server] = true
-	var a Answer
+	var a Response
 	if err != nil || json.Unmarshal(b, &a) != nil {
 		return
 	}
 	if !c.m.trusts(&a) && a.Ensemble != c.m.disk.Ensemble {
-		a = Answer{}
+		a = Response{}
 	} else {
 		c.contact(server)
 	}
-	if a.Log == nil && c.answered[server] {
+	if a.Log == nil && c.known[server] {
 		return
 	}
 	if a.Log == nil && a.Raft == c.m.raft.ID {
@@ -315,8 +315,8 @@ func (c *Comparison) logAnswered(server uint64, b []byte, err error) {
 // belongs to this ensemble, or runs a release that does not describe it.
 func (c *Comparison) compare(server uint64, log *LogState) {
 	c.begin(c.m.raft.Now)
-	first := !c.answered[server]
-	c.tried[server], c.answered[server] = true, true
+	first := !c.known[server]
+	c.tried[server], c.known[server] = true, true
 	if log == nil {
 		return
 	}
@@ -368,12 +368,12 @@ func (c *Comparison) comparing() string {
 		return ""
 	}
 	return fmt.Sprintf("this server has restarted, and waits up to %v more to compare its log with servers %v before it votes",
-		(c.until - c.m.raft.Now).Round(time.Second), c.unanswered(c.m.raft.Conf.Voters))
+		(c.until - c.m.raft.Now).Round(time.Second), c.unknownServers(c.m.raft.Conf.Voters))
 }
 
-// LeadsInTerm reports whether the response to a LogQuestion comes from this ensemble's leader in the
+// LeadsInTerm reports whether the response to a LogRequest comes from this ensemble's leader in the
 // given term. Such a leader has committed an entry in that term, so a majority has its log.
 func (c *Comparison) LeadsInTerm(response []byte, term uint64) bool {
-	var a Answer
+	var a Response
 	return json.Unmarshal(response, &a) == nil && c.m.LeadsOwnEnsemble(&a) && (a.Log == nil || a.Log.Term == term)
 }

@@ -70,7 +70,7 @@ func TestHowLongARestartedNodeWaitsForAnAbsentVoter(t *testing.T) {
 		began := n.facts.Now
 		muteAt := func(d time.Duration) bool { n.facts.Now = began + d; return n.Mute() }
 		if c.at > 0 {
-			n.Hear(2)
+			n.NoteContact(2)
 		}
 		muteAt(0)
 		muteAt(c.at)
@@ -84,13 +84,13 @@ func TestHowLongARestartedNodeWaitsForAnAbsentVoter(t *testing.T) {
 func TestWhichNodeComparesNoLogs(t *testing.T) {
 	for name, change := range map[string]func(*node){
 		"caught up":       func(n *node) { n.Comparison.CaughtUp() },
-		"standalone":      func(n *node) { n.deps.Ask = nil },
+		"standalone":      func(n *node) { n.deps.Request = nil },
 		"the only member": func(n *node) { n.facts.Conf.Voters = []uint64{1} },
 	} {
 		n, comparison := restarted(t)
 		change(n)
-		if !comparison.MayVoteFor(0, 0) || n.Mute() || n.asked != nil {
-			t.Errorf("%s: it waits for %v", name, n.asked)
+		if !comparison.MayVoteFor(0, 0) || n.Mute() || n.requested != nil {
+			t.Errorf("%s: it waits for %v", name, n.requested)
 		}
 	}
 	if n := start(t); n.Mute() {

@@ -30,7 +30,7 @@ type EntriesRequest struct {
 // keys to member.json, if they have changed. The copy lets the node reach the other servers if its
 // log becomes corrupt. The tree must be up to date. The keys argument is opaque JSON, or nil.
 func (m *Members) KeepPeers(keys []byte) {
-	if m.deps.Ask == nil || !m.peersStale && bytes.Equal(keys, m.disk.Keys) {
+	if m.deps.Request == nil || !m.peersStale && bytes.Equal(keys, m.disk.Keys) {
 		return
 	}
 	m.peersStale = false
@@ -61,17 +61,17 @@ func (d *Disk) HasOthers(own uint64, configured quorum.Config) bool {
 func (m *Members) recallPeers() {
 	if c := m.disk.keptServers(); len(c.Servers) > 0 {
 		m.recalled = c
-		m.tellPeers(c, m.disk.Changed)
+		m.publishPeers(c, m.disk.Changed)
 	}
 }
 
 // Others returns the ids of all other known servers in ascending order.
 func (m *Members) Others() []uint64 { return m.others() }
 
-// SalvageQuestion returns the encoded membership request of a node whose log is corrupt. Unless
+// SalvageRequest returns the encoded membership request of a node whose log is corrupt. Unless
 // want is nil, the request also asks for the log entries that want describes.
-func (m *Members) SalvageQuestion(want *EntriesRequest) []byte {
-	q := m.question(false)
+func (m *Members) SalvageRequest(want *EntriesRequest) []byte {
+	q := m.newRequest(false)
 	q.Entries = want
 	return encode(q)
 }
@@ -80,14 +80,14 @@ func (m *Members) SalvageQuestion(want *EntriesRequest) []byte {
 // own. If this node's log is corrupt too, this node supplies entries only if member.json has a
 // saved configuration. Without the saved configuration, this node cannot tell whether requests must
 // be authenticated.
-func (m *Members) MaySupply(q *Question) bool {
+func (m *Members) MaySupply(q *Request) bool {
 	return q.Ensemble != "" && q.Ensemble == m.disk.Ensemble && slices.Contains(m.others(), q.Server) && (!m.cfg.Salvaging || m.disk.Servers != "")
 }
 
 // LeadsOwnEnsemble reports whether a response comes from the leader of this node's ensemble. Older
 // releases say only that they know of a leader, not whether they are the leader; such a response
 // counts too.
-func (m *Members) LeadsOwnEnsemble(a *Answer) bool {
+func (m *Members) LeadsOwnEnsemble(a *Response) bool {
 	return a.Led && (a.Leads == nil || *a.Leads) && m.trusts(a)
 }
 

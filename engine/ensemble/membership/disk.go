@@ -32,10 +32,10 @@ type Disk struct {
 	// Raft is the raft id. It is set together with Begun, when the node starts taking part in raft.
 	Raft  uint64 `json:"raft,omitempty"`
 	Begun bool   `json:"begun,omitempty"`
-	// Heard maps server ids to the random names (see Name) of the data directories that were empty
+	// EmptyPeers maps server ids to the random names (see Name) of the data directories that were empty
 	// at the same time as this directory. As far as this node knows, those are the ensemble's
 	// initial members. Each name is saved before this node responds to that server.
-	Heard map[uint64]string `json:"heard,omitempty"`
+	EmptyPeers map[uint64]string `json:"heard,omitempty"`
 	// Ensemble is the id of the ensemble that this data directory belongs to, once it is known.
 	Ensemble string `json:"ensemble,omitempty"`
 	// Rejoin, if set, makes the node move its log to AsideDir at the next start, and rejoin with an
@@ -180,16 +180,16 @@ func (d *Disk) Recall(server uint64, fresh bool) (bool, error) {
 	return false, nil
 }
 
-// hear saves the name of a server's empty data directory in d.Heard, and reports whether the map
+// addEmptyPeer saves the name of a server's empty data directory in d.EmptyPeers, and reports whether the map
 // changed.
-func (d *Disk) hear(server uint64, disk string) bool {
-	if d.Heard[server] == disk || disk == "" || len(d.Heard) >= quorum.ServersMax {
+func (d *Disk) addEmptyPeer(server uint64, disk string) bool {
+	if d.EmptyPeers[server] == disk || disk == "" || len(d.EmptyPeers) >= quorum.ServersMax {
 		return false
 	}
-	if d.Heard == nil {
-		d.Heard = map[uint64]string{}
+	if d.EmptyPeers == nil {
+		d.EmptyPeers = map[uint64]string{}
 	}
-	d.Heard[server] = disk
+	d.EmptyPeers[server] = disk
 	return true
 }
 

@@ -14,9 +14,9 @@ import (
 // keeps its data, and takes no part in raft until it rejoins.
 //
 // A member contacts the recovered server when it starts (compare.go), while it has no leader
-// (join.go), and while it leads without that server (askAbsent).
+// (join.go), and while it leads without that server (pollAbsent).
 
-// absentInterval is the time between a leader's requests to a server that it does not hear.
+// absentInterval is the time between a leader's requests to an unreachable server.
 const absentInterval = 5 * time.Second
 
 // ErrSuperseded is the transport's error for a request to a recovered ensemble that has since
@@ -65,34 +65,34 @@ type fencing struct {
 // Fenced reports whether this node must ignore all raft messages.
 func (m *Members) Fenced() bool { return m.disk.Fence.By != 0 }
 
-func (m *Members) askAbsent() {
+func (m *Members) pollAbsent() {
 	f, now := &m.fencing, m.raft.Now
 	if m.raft.Lead != 0 {
 		f.ledAt = max(now, 1)
 	}
 	if !m.raft.Leads() {
-		f.next = now + hearMax // a new leader has not heard its followers yet
+		f.next = now + contactTimeout // a new leader has no message from its followers yet
 	}
-	if m.deps.Ask == nil || now < f.next || f.pending > 0 {
+	if m.deps.Request == nil || now < f.next || f.pending > 0 {
 		return
 	}
 	f.next = now + absentInterval
 	for _, s := range m.servers.Servers {
-		if server := uint64(s.ID); server != m.cfg.Server && !m.Hears(server) {
+		if server := uint64(s.ID); server != m.cfg.Server && !m.IsAlive(server) {
 			f.pending++
-			m.deps.Ask(server, ForFence, m.Question(false))
+			m.deps.Request(server, ForFence, m.EncodedRequest(false))
 		}
 	}
 }
 
 // supersedes reports whether the responder's ensemble was recovered from the one with the given id.
-func (a *Answer) supersedes(ensemble string) bool {
+func (a *Response) supersedes(ensemble string) bool {
 	return a.Kin && ensemble != "" && a.Ensemble != "" && a.Ensemble != ensemble
 }
 
 // checkFence fences this node if a response shows a recovery. A node that may be serving restarts.
 func (m *Members) checkFence(server uint64, response []byte, err error) Action {
-	var a Answer
+	var a Response
 	removed := errors.Is(err, ErrSuperseded)
 	superseded := removed || (err == nil && json.Unmarshal(response, &a) == nil && a.supersedes(m.disk.Ensemble))
 	if !superseded || m.Limbo() || m.disk.Fence.Removed || (m.Fenced() && !removed) {

@@ -20,7 +20,7 @@ import (
 //     response that assigns its raft id.
 //   - Nodes with different ensemble ids exchange only membership requests (Deps.Named).
 //   - A node that joined before the ensemble had an id requests the id from the other nodes. Its
-//     request lists the data directories that it knows of (Question.Kin), and a node that knows one
+//     request lists the data directories that it knows of (Request.Kin), and a node that knows one
 //     of them too supplies the id.
 //   - A node from a different ensemble neither modifies nor serves its data. It reports both ids,
 //     and the operator decides what to do (Disk.Discard, or a recovery).
@@ -46,7 +46,7 @@ func IdentityOps(i quorum.Identity, version int32) []jute.Op {
 // nameOps returns the operations that assign an id to the ensemble, or nil if it already has an id.
 // If two such entries are committed, only the first takes effect.
 func (m *Members) nameOps(httpData bool) []jute.Op {
-	if m.identity.ID != "" || m.deps.Ask == nil || m.cfg.Unnamed {
+	if m.identity.ID != "" || m.deps.Request == nil || m.cfg.Unnamed {
 		return nil
 	}
 	id, err := generateID(m.deps.Random)
@@ -59,7 +59,7 @@ func (m *Members) nameOps(httpData bool) []jute.Op {
 
 // identityIn reads the identity from a tree. It is empty if the ensemble has no id yet.
 func identityIn(t *znode.Tree) (quorum.Identity, error) {
-	data, _, code := t.Get(quorum.PathIdentity, znode.Box())
+	data, _, code := t.Get(quorum.PathIdentity, znode.System())
 	if code == jute.OK {
 		return quorum.ParseIdentity(data)
 	}
@@ -80,7 +80,7 @@ func Renamed(t *znode.Tree, random io.Reader) (quorum.Identity, error) {
 // readIdentity loads the ensemble's id from the tree.
 func (m *Members) readIdentity(t *znode.Tree) error {
 	i, err := identityIn(t)
-	if err != nil || i.ID == "" || m.deps.Ask == nil {
+	if err != nil || i.ID == "" || m.deps.Request == nil {
 		return err
 	}
 	m.identity = i
@@ -122,7 +122,7 @@ func (m *Members) named(id string) {
 }
 
 // knownDisksMax limits how many names of data directories a membership request lists
-// (Question.Kin).
+// (Request.Kin).
 const knownDisksMax = 2 * quorum.ServersMax
 
 // knownDisks returns the random names that identify the data directories that this node knows of.
@@ -130,7 +130,7 @@ const knownDisksMax = 2 * quorum.ServersMax
 // ensemble by a name that they know too.
 func (m *Members) knownDisks() []string {
 	disks := []string{m.disk.Name}
-	for _, disk := range m.disk.Heard {
+	for _, disk := range m.disk.EmptyPeers {
 		disks = append(disks, disk)
 	}
 	for _, member := range m.roster.Members {
@@ -152,7 +152,7 @@ const (
 	relationForeign
 )
 
-func (m *Members) relation(q *Question) relation {
+func (m *Members) relation(q *Request) relation {
 	switch {
 	case q.Raft == 0 || m.identity.ID == "":
 		return relationUnknown
@@ -174,8 +174,8 @@ func (m *Members) relation(q *Question) relation {
 // Either side could be the one that is out of place. This node concludes that its own data
 // directory is the wrong one only if the other ensemble has a leader. Otherwise this node may hold
 // the last copy of the right ensemble's data while its peers are down.
-func (m *Members) fromOtherEnsemble(server uint64, a *Answer) bool {
-	if a.Standing != StandingForeign && (a.Kin || a.Ensemble == "" || m.disk.Ensemble == "" || a.Ensemble == m.disk.Ensemble) {
+func (m *Members) fromOtherEnsemble(server uint64, a *Response) bool {
+	if a.State != StateForeign && (a.Kin || a.Ensemble == "" || m.disk.Ensemble == "" || a.Ensemble == m.disk.Ensemble) {
 		return false
 	}
 	j, log := &m.joining, m.deps.Log

@@ -30,8 +30,8 @@ import (
 
 // Timing of membership requests.
 const (
-	askInterval    = 100 * time.Millisecond
-	askIntervalMax = 500 * time.Millisecond
+	pollInterval    = 100 * time.Millisecond
+	pollIntervalMax = 500 * time.Millisecond
 	// bootstrapWait is how long a majority of empty voters waits for unreachable servers before it
 	// bootstraps without them. One of those servers might hold an existing ensemble's data.
 	bootstrapWait = 3 * time.Second
@@ -46,16 +46,16 @@ const (
 
 // joining is the state of a node that is polling the other servers for its membership status.
 type joining struct {
-	since   time.Duration
-	next    time.Duration
-	pause   time.Duration
-	asked   map[uint64]bool // servers with an outstanding request
-	answers map[uint64]Answer
-	more    []uint64 // additional servers learned from responses
-	version int64    // newest configuration version seen in a response
-	said    Standing
-	older   string // explanation if this build is too old to join
-	foreign string // explanation if a server belongs to another ensemble
+	since     time.Duration
+	next      time.Duration
+	pause     time.Duration
+	inFlight  map[uint64]bool // servers with an outstanding request
+	responses map[uint64]Response
+	more      []uint64 // additional servers learned from responses
+	version   int64    // newest configuration version seen in a response
+	reported  State
+	older     string // explanation if this build is too old to join
+	foreign   string // explanation if a server belongs to another ensemble
 	// misplaced is true if the polled servers belong to another ensemble, and that ensemble has a
 	// leader. This node then concludes that its own data directory is the one that does not belong
 	// here.
@@ -71,19 +71,19 @@ type Beginning struct {
 
 // Limbo reports whether this node stays out of raft, because it has not joined yet or its log is
 // corrupt.
-func (m *Members) Limbo() bool { return !m.disk.Begun && m.deps.Ask != nil || m.cfg.Salvaging }
+func (m *Members) Limbo() bool { return !m.disk.Begun && m.deps.Request != nil || m.cfg.Salvaging }
 
-// Ask polls the other servers when a poll is due. A node that has already joined polls only if it
+// Poll polls the other servers when a poll is due. A node that has already joined polls only if it
 // has had no leader for a while, or does not know its ensemble's id.
-func (m *Members) Ask() Action {
-	m.askAbsent()
-	if m.deps.Ask == nil || m.cfg.Salvaging || !m.Limbo() && !m.outside() && !m.nameless() {
+func (m *Members) Poll() Action {
+	m.pollAbsent()
+	if m.deps.Request == nil || m.cfg.Salvaging || !m.Limbo() && !m.outside() && !m.nameless() {
 		m.joining = joining{}
 		return Action{}
 	}
 	j := &m.joining
-	if j.answers == nil {
-		*j = joining{since: m.raft.Now, pause: askInterval, asked: map[uint64]bool{}, answers: map[uint64]Answer{}}
+	if j.responses == nil {
+		*j = joining{since: m.raft.Now, pause: pollInterval, inFlight: map[uint64]bool{}, responses: map[uint64]Response{}}
 	}
 	if m.Limbo() {
 		if a, decided := m.decide(); decided {
@@ -93,23 +93,23 @@ func (m *Members) Ask() Action {
 	if m.raft.Now < j.next {
 		return Action{}
 	}
-	j.next, j.pause = m.raft.Now+j.pause, min(2*j.pause, askIntervalMax)
-	question := m.Question(false)
+	j.next, j.pause = m.raft.Now+j.pause, min(2*j.pause, pollIntervalMax)
+	request := m.EncodedRequest(false)
 	for _, server := range m.others() {
-		if !j.asked[server] && (!m.nameless() || server == m.raft.Leader()) {
-			j.asked[server] = true
-			m.deps.Ask(server, ForStanding, question)
+		if !j.inFlight[server] && (!m.nameless() || server == m.raft.Leader()) {
+			j.inFlight[server] = true
+			m.deps.Request(server, ForState, request)
 		}
 	}
 	return Action{}
 }
 
-// Question returns this node's encoded request to another server. If cluster is true, it asks for
+// EncodedRequest returns this node's encoded request to another server. If cluster is true, it asks for
 // the state of the whole ensemble; otherwise it asks for this node's membership status.
-func (m *Members) Question(cluster bool) []byte { return encode(m.question(cluster)) }
+func (m *Members) EncodedRequest(cluster bool) []byte { return encode(m.newRequest(cluster)) }
 
-func (m *Members) question(cluster bool) Question {
-	q := Question{Server: m.cfg.Server, Disk: m.disk.Name, Raft: m.disk.Raft, Rules: m.cfg.Rules, Cluster: cluster}
+func (m *Members) newRequest(cluster bool) Request {
+	q := Request{Server: m.cfg.Server, Disk: m.disk.Name, Raft: m.disk.Raft, Rules: m.cfg.Rules, Cluster: cluster}
 	if q.Ensemble = m.disk.Ensemble; q.Ensemble == "" && q.Raft != 0 {
 		q.Kin = m.knownDisks()
 	}
@@ -143,8 +143,8 @@ func (m *Members) others() []uint64 {
 	return slices.DeleteFunc(ids, func(id uint64) bool { return id == m.cfg.Server })
 }
 
-// Answered handles a server's response. A malformed response is treated as no response.
-func (m *Members) Answered(server uint64, purpose Purpose, b []byte, err error) Action {
+// HandleResponse handles a server's response. A malformed response is treated as no response.
+func (m *Members) HandleResponse(server uint64, purpose Purpose, b []byte, err error) Action {
 	if purpose == ForFence {
 		m.fencing.pending--
 	}
@@ -152,23 +152,23 @@ func (m *Members) Answered(server uint64, purpose Purpose, b []byte, err error) 
 		return act
 	}
 	if purpose == ForPromises {
-		m.Comparison.logAnswered(server, b, err)
+		m.Comparison.onLogResponse(server, b, err)
 		return Action{}
 	}
 	j := &m.joining
-	if j.answers == nil {
+	if j.responses == nil {
 		return Action{}
 	}
-	delete(j.asked, server)
-	delete(j.answers, server)
-	var a Answer
+	delete(j.inFlight, server)
+	delete(j.responses, server)
+	var a Response
 	if err != nil || json.Unmarshal(b, &a) != nil || m.nameless() && !a.Kin {
 		return Action{}
 	}
 	if !m.Limbo() && m.fromOtherEnsemble(server, &a) {
 		return Action{} // ignore a response, and its addresses, from another ensemble
 	}
-	j.answers[server] = a
+	j.responses[server] = a
 	m.learnServers(&a)
 	switch {
 	case m.Limbo():
@@ -178,7 +178,7 @@ func (m *Members) Answered(server uint64, purpose Purpose, b []byte, err error) 
 	case m.disk.Ensemble == "" && a.Kin:
 		m.setEnsemble(a.Ensemble)
 	case m.disk.Fence.Split:
-	case a.Standing == StandingRemoved && a.Given >= quorum.IncarnationOf(m.disk.Raft) && m.raft.LeaderlessFor(removedWait) && m.trusts(&a):
+	case a.State == StateRemoved && a.Given >= quorum.IncarnationOf(m.disk.Raft) && m.raft.LeaderlessFor(removedWait) && m.trusts(&a):
 		m.disk.reportUnrecovered(a.End, m.raft.Log.Committed())
 		return m.Rejoin(fmt.Errorf("%w (reported by server %d)", ErrRemoved, server))
 	}
@@ -187,7 +187,7 @@ func (m *Members) Answered(server uint64, purpose Purpose, b []byte, err error) 
 
 // learnServers takes the server ids and addresses from a response, so that those servers are polled
 // too.
-func (m *Members) learnServers(a *Answer) {
+func (m *Members) learnServers(a *Response) {
 	c, err := quorum.ParseConfig(a.Servers)
 	if err != nil || len(c.Servers) == 0 {
 		return
@@ -201,35 +201,35 @@ func (m *Members) learnServers(a *Answer) {
 	// configuration that this node has seen, or if it has no version.
 	if newest := max(j.version, m.servers.Version); c.Version < 0 || c.Version > newest {
 		j.version = max(j.version, c.Version)
-		m.tellPeers(c, a.Changed)
+		m.publishPeers(c, a.Changed)
 	}
 }
 
 // trusts reports whether a response comes from this node's own ensemble.
-func (m *Members) trusts(a *Answer) bool { return a.Kin || m.disk.Ensemble == "" && a.Ensemble == "" }
+func (m *Members) trusts(a *Response) bool { return a.Kin || m.disk.Ensemble == "" && a.Ensemble == "" }
 
 // logStatus logs why this node cannot join yet, once for each reason.
-func (j *joining) logStatus(cfg *Config, log *slog.Logger, server uint64, a Answer) {
-	if j.said == a.Standing {
+func (j *joining) logStatus(cfg *Config, log *slog.Logger, server uint64, a Response) {
+	if j.reported == a.State {
 		return
 	}
-	switch a.Standing {
-	case StandingStranger:
+	switch a.State {
+	case StateUnknownServer:
 		if cfg.Admit {
 			log.Info("waiting to be admitted to the ensemble", "server", cfg.Server, "asks", server)
 			break
 		}
 		log.Warn("this server is not a member of the ensemble yet: add it with reconfig", "server", cfg.Server, "says", server)
-	case StandingOccupied:
+	case StateOccupied:
 		log.Error("cannot join: another running node has the same server id", "server", cfg.Server, "says", server)
-	case StandingOlder:
+	case StateOlder:
 		j.older = fmt.Sprintf("the tree has rules version %d, and this build (%s) supports up to version %d: start the build that server %d runs (%s)",
 			a.Rules, cfg.Build, cfg.Rules, server, a.Build)
 		log.Error("this server cannot join: "+j.older, "server", cfg.Server)
 	default:
 		return
 	}
-	j.said = a.Standing
+	j.reported = a.State
 }
 
 // Waits returns a message for operators that explains what keeps this node out of its ensemble, or
@@ -246,19 +246,19 @@ func (m *Members) Waits() string {
 
 // why explains what a node that has not joined is waiting for.
 func (j *joining) why(admit bool, others []uint64) string {
-	switch said := j.said; {
-	case said == StandingStranger && admit:
+	switch reported := j.reported; {
+	case reported == StateUnknownServer && admit:
 		return "this server has asked to join; the leader's log output says why it was not admitted"
-	case said == StandingStranger:
+	case reported == StateUnknownServer:
 		return "add it with reconfig, or with `cairn cluster add`"
-	case said == StandingOccupied:
+	case reported == StateOccupied:
 		return "another running node has the same server id"
-	case said == StandingOlder:
+	case reported == StateOlder:
 		return j.older
 	}
 	silent := 0
 	for _, server := range others {
-		if _, ok := j.answers[server]; !ok {
+		if _, ok := j.responses[server]; !ok {
 			silent++
 		}
 	}
@@ -270,14 +270,14 @@ func (j *joining) why(admit bool, others []uint64) string {
 func (m *Members) decide() (a Action, decided bool) {
 	founder := quorum.RaftID(m.cfg.Server, 0)
 	for _, server := range m.others() {
-		a := m.joining.answers[server]
+		a := m.joining.responses[server]
 		if m.joining.left(&m.disk, &a, m.raft.Now) {
 			continue
 		}
-		switch a.Standing {
-		case StandingFounder:
+		switch a.State {
+		case StateFounder:
 			return m.begin(Beginning{founder, m.cfg.Voters, m.cfg.Learners}, a.Ensemble), true
-		case StandingMember:
+		case StateMember:
 			if a.Raft != 0 && quorum.ServerOf(a.Raft) == m.cfg.Server && len(a.Founders) > 0 {
 				m.joining.listed = true
 				return m.begin(Beginning{a.Raft, a.Founders, a.Learners}, a.Ensemble), true
@@ -293,11 +293,11 @@ func (m *Members) decide() (a Action, decided bool) {
 // left reports whether to ignore a response because it comes from the ensemble that this node has
 // left: the operator discarded this node's copy of that ensemble's data. Such responses are ignored
 // as long as there may be a different ensemble to join, such as a recovered ensemble.
-func (j *joining) left(disk *Disk, a *Answer, now time.Duration) bool {
+func (j *joining) left(disk *Disk, a *Response, now time.Duration) bool {
 	if disk.Left == "" || a.Ensemble != disk.Left {
 		return false
 	}
-	for _, other := range j.answers {
+	for _, other := range j.responses {
 		if other.Ensemble != "" && other.Ensemble != disk.Left {
 			return true
 		}
@@ -321,11 +321,11 @@ func (m *Members) mayBootstrap() bool {
 		if server == m.cfg.Server {
 			continue
 		}
-		a, answered := m.joining.answers[server]
+		a, responded := m.joining.responses[server]
 		switch {
-		case !answered:
+		case !responded:
 			all = false
-		case a.Standing != StandingEmpty:
+		case a.State != StateEmpty:
 			return false // an ensemble already exists
 		case slices.Contains(voters, server):
 			empty++
@@ -337,16 +337,16 @@ func (m *Members) mayBootstrap() bool {
 // begin durably records this node's raft id, and returns the action that starts raft. The ensemble
 // argument is the id of the ensemble being joined, or empty if that is not known yet.
 func (m *Members) begin(b Beginning, ensemble string) Action {
-	for server, a := range m.joining.answers {
-		if a.Standing == StandingEmpty && a.Disk != "" {
-			m.disk.hear(server, a.Disk)
+	for server, a := range m.joining.responses {
+		if a.State == StateEmpty && a.Disk != "" {
+			m.disk.addEmptyPeer(server, a.Disk)
 		}
 	}
 	if quorum.IncarnationOf(b.ID) != 0 {
 		// This node was given its raft id after bootstrap, so it is joining an existing ensemble.
 		// The other empty servers that it met while polling are therefore not initial members;
 		// forget them.
-		m.disk.Heard = nil
+		m.disk.EmptyPeers = nil
 	}
 	m.disk.Raft, m.disk.Begun, m.disk.Ensemble, m.disk.Left = b.ID, true, ensemble, ""
 	m.named(ensemble)
@@ -368,7 +368,7 @@ func (m *Members) Began(b *Beginning) {
 // Rejoin records in member.json that this node must abandon its log and rejoin as a new member at
 // the next start. It returns the action that stops this node's ensemble.
 func (m *Members) Rejoin(cause error) Action {
-	if m.deps.Ask == nil {
+	if m.deps.Request == nil {
 		return Action{End: cause}
 	}
 	m.disk.Rejoin = cause.Error()

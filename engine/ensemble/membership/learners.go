@@ -16,8 +16,8 @@ type Learner struct {
 	Votes bool
 	// Observer reports whether the server is configured as an observer.
 	Observer bool
-	// Heard reports whether a message arrived from the server recently.
-	Heard bool
+	// Active reports whether a message arrived from the server recently.
+	Active bool
 	// Synced reports whether the server is in sync: reachable, replicating, and close to the commit
 	// index.
 	Synced bool
@@ -44,8 +44,8 @@ func (m *Members) look() (all []Learner) {
 			return
 		}
 		server := quorum.ServerOf(p.ID)
-		l := Learner{Server: server, Votes: slices.Contains(m.raft.Conf.Voters, p.ID), Observer: m.Observes(p.ID), Heard: m.Hears(server)}
-		l.Synced = l.Heard && p.Streams && p.Match+nearEntries >= committed
+		l := Learner{Server: server, Votes: slices.Contains(m.raft.Conf.Voters, p.ID), Observer: m.Observes(p.ID), Active: m.IsAlive(server)}
+		l.Synced = l.Active && p.Streams && p.Match+nearEntries >= committed
 		if i := slices.IndexFunc(all, func(other Learner) bool { return other.Server == server }); i >= 0 {
 			// Raft briefly has two ids for a server whose data directory was replaced. Keep the
 			// newer id, which is higher and so comes later.
@@ -78,9 +78,9 @@ type Build struct {
 // stays valid. Reports expire because a silent member may come back with a different build.
 const buildReportIntervals = 4
 
-// Say stores the build that a member has reported, and returns true if it differs from the previous
+// ReportBuild stores the build that a member has reported, and returns true if it differs from the previous
 // report.
-func (m *Members) Say(server uint64, rules uint32, name string) bool {
+func (m *Members) ReportBuild(server uint64, rules uint32, name string) bool {
 	old, ok := m.builds[server]
 	if m.builds == nil {
 		m.builds = map[uint64]Build{}

@@ -52,10 +52,10 @@ type Config struct {
 type Deps struct {
 	Log    *slog.Logger
 	Random io.Reader
-	// Ask sends a request to another server. The caller passes the response to Members.Answered
-	// with the same purpose. If Ask is nil, a node with an empty directory bootstraps from its
+	// Request sends a request to another server. The caller passes the response to Members.HandleResponse
+	// with the same purpose. If Request is nil, a node with an empty directory bootstraps from its
 	// configuration without contacting other servers.
-	Ask func(server uint64, purpose Purpose, question []byte)
+	Request func(server uint64, purpose Purpose, request []byte)
 	// Named is called with the id of the ensemble that this node's data directory belongs to,
 	// whenever the id is learned or changes.
 	Named func(ensemble string)
@@ -108,13 +108,13 @@ type Members struct {
 	recalled   quorum.Config // from member.json; used while a corrupt log leaves no tree
 	peersStale bool          // the servers saved in member.json may be out of date
 
-	joining    joining
-	fencing    fencing
-	promises   promises
-	changes    changes
-	applicants applicants               // non-members that have asked to join
-	heard      map[uint64]time.Duration // time of the last message from each server
-	builds     map[uint64]Build         // builds reported to this leader in its term
+	joining     joining
+	fencing     fencing
+	promises    promises
+	changes     changes
+	applicants  applicants               // non-members that have asked to join
+	lastContact map[uint64]time.Duration // time of the last message from each server
+	builds      map[uint64]Build         // builds reported to this leader in its term
 
 	nextLearn time.Duration // when the Learners method next refreshes its result
 	liveness  liveness
@@ -151,7 +151,7 @@ const (
 // New returns a Members initialized from member.json. Call Read to load the membership from the
 // tree.
 func New(cfg Config, deps Deps, raft *Raft, disk Disk) *Members {
-	m := &Members{cfg: cfg, deps: deps, raft: raft, disk: disk, heard: map[uint64]time.Duration{}}
+	m := &Members{cfg: cfg, deps: deps, raft: raft, disk: disk, lastContact: map[uint64]time.Duration{}}
 	m.Comparison.m, m.Incidents = m, Incidents{server: cfg.Server, raft: raft, disk: &m.disk}
 	m.Succession = Succession{raft: raft, duty: deps.Duty, noBroker: cfg.NoBroker}
 	m.named(disk.Ensemble)
@@ -185,7 +185,7 @@ func (m *Members) Read(t *znode.Tree) error {
 		// address yet.
 		return nil
 	}
-	m.tellPeers(roster.WithLeavers(servers), roster.Changed)
+	m.publishPeers(roster.WithLeavers(servers), roster.Changed)
 	return nil
 }
 
@@ -193,21 +193,21 @@ func (m *Members) Read(t *znode.Tree) error {
 // the server configuration. The result named known is false until a new ensemble's first leader has
 // written the roster.
 func In(t *znode.Tree) (roster quorum.Roster, servers quorum.Config, known bool, err error) {
-	data, _, code := t.Get(quorum.PathRoster, znode.Box())
+	data, _, code := t.Get(quorum.PathRoster, znode.System())
 	if code == jute.NoNode {
 		return roster, servers, false, nil
 	}
 	if roster, err = quorum.ParseRoster(data); err != nil {
 		return roster, servers, true, err
 	}
-	text, _, _ := t.Get(znode.PathConfig, znode.Box())
+	text, _, _ := t.Get(znode.PathConfig, znode.System())
 	if servers, err = quorum.ParseConfig(string(text)); err != nil {
 		err = fmt.Errorf("%s: %w", znode.PathConfig, err)
 	}
 	return roster, servers, true, err
 }
 
-func (m *Members) tellPeers(c quorum.Config, changed bool) {
+func (m *Members) publishPeers(c quorum.Config, changed bool) {
 	if m.deps.Peers != nil {
 		m.deps.Peers(c, changed)
 	}
@@ -222,20 +222,20 @@ func (m *Members) Roster() quorum.Roster { return m.roster }
 // Ensemble returns the id of the ensemble that this node's data directory belongs to.
 func (m *Members) Ensemble() string { return m.disk.Ensemble }
 
-// Hear notes the arrival of a message from a server.
-func (m *Members) Hear(server uint64) { m.heard[server] = m.raft.Now }
+// NoteContact notes the arrival of a message from a server.
+func (m *Members) NoteContact(server uint64) { m.lastContact[server] = m.raft.Now }
 
 // Silence returns the time since the last message from a server, or since the start of the
 // monotonic clock if there was none.
-func (m *Members) Silence(server uint64) time.Duration { return m.raft.Now - m.heard[server] }
+func (m *Members) Silence(server uint64) time.Duration { return m.raft.Now - m.lastContact[server] }
 
-// hearMax is how long after its last message a server counts as alive.
-const hearMax = 2 * time.Second
+// contactTimeout is how long after its last message a server counts as alive.
+const contactTimeout = 2 * time.Second
 
-// Hears reports whether a message arrived from a server within hearMax.
-func (m *Members) Hears(server uint64) bool {
-	at, ok := m.heard[server]
-	return ok && m.raft.Now-at < hearMax
+// IsAlive reports whether a message arrived from a server within contactTimeout.
+func (m *Members) IsAlive(server uint64) bool {
+	at, ok := m.lastContact[server]
+	return ok && m.raft.Now-at < contactTimeout
 }
 
 // Tend returns the leader's next step in reconciling raft's membership with the configuration. The
@@ -314,7 +314,7 @@ func (m *Members) follow() Action {
 // data directories (the roster), the configuration, and the ensemble id.
 func (m *Members) proposeInitial() Action {
 	disks := map[uint64]string{m.cfg.Server: m.disk.Name}
-	for server, disk := range m.disk.Heard {
+	for server, disk := range m.disk.EmptyPeers {
 		disks[server] = disk
 	}
 	roster := quorum.Found(m.raft.Conf.Voters, m.raft.Conf.Learners, disks)
@@ -380,7 +380,7 @@ func (m *Members) Settled() bool {
 // raft id. This directory then counts as a copy, and the node must rejoin as a new member.
 func (m *Members) StandForDisk() Action {
 	own, ok := m.roster.Member(m.cfg.Server)
-	if m.deps.Ask == nil || m.Limbo() || !ok || own.Raft != m.raft.ID || own.Disk == m.disk.Name {
+	if m.deps.Request == nil || m.Limbo() || !ok || own.Raft != m.raft.ID || own.Disk == m.disk.Name {
 		return Action{}
 	}
 	if own.Disk != "" {

@@ -22,10 +22,10 @@ import (
 // node is one node's members under hand-made facts.
 type node struct {
 	*Members
-	t     *testing.T
-	facts Raft
-	tree  *znode.Tree
-	asked []uint64
+	t         *testing.T
+	facts     Raft
+	tree      *znode.Tree
+	requested []uint64
 	logs
 }
 
@@ -62,7 +62,7 @@ func start(t *testing.T) *node {
 	n.facts = Raft{Now: time.Second, ID: 1, Log: &n.logs}
 	voters := []uint64{1, 2, 3}
 	n.Members = New(Config{Server: 1, Voters: voters, Servers: config(voters...), Rules: 3, Heartbeat: 50 * time.Millisecond, Beat: time.Second}, Deps{
-		Log: silent, Random: random, Ask: func(server uint64, _ Purpose, _ []byte) { n.asked = append(n.asked, server) },
+		Log: silent, Random: random, Request: func(server uint64, _ Purpose, _ []byte) { n.requested = append(n.requested, server) },
 	}, &n.facts, disk)
 	return n
 }
@@ -73,7 +73,7 @@ func lead(t *testing.T) *node {
 	n := start(t)
 	n.disk.Begun, n.disk.Raft = true, 1
 	n.facts.Lead, n.facts.Ready, n.facts.Conf = 1, true, raftlog.ConfState{Voters: []uint64{1, 2, 3}}
-	n.progress = []Progress{{ID: 1, Match: 9}, {ID: 2, Match: 9, Heard: true}, {ID: 3, Match: 9, Heard: true}}
+	n.progress = []Progress{{ID: 1, Match: 9}, {ID: 2, Match: 9, Active: true}, {ID: 3, Match: 9, Active: true}}
 	n.last = 9
 	n.apply(n.Tend(0, false))
 	return n
@@ -96,38 +96,38 @@ func (n *node) apply(a Action) {
 	}
 }
 
-func (n *node) hears(server uint64, a Answer) Action {
-	return n.Answered(server, ForStanding, encode(a), nil)
+func (n *node) receives(server uint64, a Response) Action {
+	return n.HandleResponse(server, ForState, encode(a), nil)
 }
 
 func TestAnEmptyDirectoryBeginsAsTheOthersSay(t *testing.T) {
 	for _, c := range []struct {
-		name    string
-		answers []Answer // of the servers 2 and 3
-		wait    time.Duration
-		id      uint64 // 0: it waits
+		name      string
+		responses []Response // of the servers 2 and 3
+		wait      time.Duration
+		id        uint64 // 0: it waits
 	}{
-		{"all are empty", []Answer{{Standing: StandingEmpty}, {Standing: StandingEmpty}}, 0, 1},
-		{"most are empty, a moment ago", []Answer{{Standing: StandingEmpty}}, 0, 0},
-		{"most are empty, for long", []Answer{{Standing: StandingEmpty}}, bootstrapWait, 1},
-		{"one has begun and knows it", []Answer{{Standing: StandingFounder}}, 0, 1},
-		{"another disk had its place", []Answer{{Standing: StandingMember, Raft: quorum.RaftID(1, 2), Founders: []uint64{2, 3}}}, 0, quorum.RaftID(1, 2)},
-		{"somebody has begun without it", []Answer{{Standing: StandingEmpty}, {Standing: StandingStranger}}, bootstrapWait, 0},
+		{"all are empty", []Response{{State: StateEmpty}, {State: StateEmpty}}, 0, 1},
+		{"most are empty, a moment ago", []Response{{State: StateEmpty}}, 0, 0},
+		{"most are empty, for long", []Response{{State: StateEmpty}}, bootstrapWait, 1},
+		{"one has begun and knows it", []Response{{State: StateFounder}}, 0, 1},
+		{"another disk had its place", []Response{{State: StateMember, Raft: quorum.RaftID(1, 2), Founders: []uint64{2, 3}}}, 0, quorum.RaftID(1, 2)},
+		{"somebody has begun without it", []Response{{State: StateEmpty}, {State: StateUnknownServer}}, bootstrapWait, 0},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			n := start(t)
-			if a := n.Ask(); a.Begin != nil || !slices.Equal(n.asked, []uint64{2, 3}) {
-				t.Fatalf("%+v, and it asked %v", a, n.asked)
+			if a := n.Poll(); a.Begin != nil || !slices.Equal(n.requested, []uint64{2, 3}) {
+				t.Fatalf("%+v, and it asked %v", a, n.requested)
 			}
 			var a Action
-			for i, answer := range c.answers {
-				if a = n.hears(uint64(2+i), answer); a.Begin != nil {
+			for i, response := range c.responses {
+				if a = n.receives(uint64(2+i), response); a.Begin != nil {
 					break
 				}
 			}
 			n.facts.Now += c.wait
 			if a.Begin == nil {
-				a = n.Ask()
+				a = n.Poll()
 			}
 			id := uint64(0)
 			if a.Begin != nil {
@@ -143,34 +143,34 @@ func TestAnEmptyDirectoryBeginsAsTheOthersSay(t *testing.T) {
 func TestWhoAsksIsTold(t *testing.T) {
 	for _, c := range []struct {
 		name     string
-		question Question
+		request  Request
 		tree     Tree
 		alive    bool // the server that the question names
-		standing Standing
+		state    State
 		proposes bool
 	}{
-		{name: "a stranger", question: Question{Server: 9, Disk: "x"}, standing: StandingStranger},
-		{name: "an older build", question: Question{Server: 9, Disk: "x", Rules: 1}, tree: Tree{Rules: 2}, standing: StandingOlder},
-		{name: "a place that is taken", question: Question{Server: 2, Disk: "x"}, alive: true, standing: StandingOccupied},
-		{name: "a lost disk", question: Question{Server: 2, Disk: "x"}, standing: StandingWait, proposes: true},
-		{name: "a raft id that is gone", question: Question{Server: 2, Disk: "x", Raft: quorum.RaftID(2, 7)}, tree: Tree{Serving: true}, standing: StandingRemoved},
-		{name: "the same, and this tree may be old", question: Question{Server: 2, Disk: "x", Raft: quorum.RaftID(2, 7)}, standing: StandingWait},
-		{name: "a wrong tree", question: Question{Server: 9, Disk: "x"}, tree: Tree{Wrong: true}, standing: StandingWait},
+		{name: "a stranger", request: Request{Server: 9, Disk: "x"}, state: StateUnknownServer},
+		{name: "an older build", request: Request{Server: 9, Disk: "x", Rules: 1}, tree: Tree{Rules: 2}, state: StateOlder},
+		{name: "a place that is taken", request: Request{Server: 2, Disk: "x"}, alive: true, state: StateOccupied},
+		{name: "a lost disk", request: Request{Server: 2, Disk: "x"}, state: StateWait, proposes: true},
+		{name: "a raft id that is gone", request: Request{Server: 2, Disk: "x", Raft: quorum.RaftID(2, 7)}, tree: Tree{Serving: true}, state: StateRemoved},
+		{name: "the same, and this tree may be old", request: Request{Server: 2, Disk: "x", Raft: quorum.RaftID(2, 7)}, state: StateWait},
+		{name: "a wrong tree", request: Request{Server: 9, Disk: "x"}, tree: Tree{Wrong: true}, state: StateWait},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			n := lead(t)
 			n.facts.ReadySince, n.facts.Now = time.Second, time.Minute
-			n.progress[1].Heard = c.alive
-			if c.question.Raft != 0 {
-				c.question.Ensemble = n.Ensemble()
+			n.progress[1].Active = c.alive
+			if c.request.Raft != 0 {
+				c.request.Ensemble = n.Ensemble()
 			}
-			b, act := n.Answer(&c.question, c.tree)
-			var a Answer
+			b, act := n.HandleRequest(&c.request, c.tree)
+			var a Response
 			if err := json.Unmarshal(b, &a); err != nil {
 				t.Fatal(err)
 			}
-			if a.Standing != c.standing || (act.Propose != nil) != c.proposes {
-				t.Fatalf("%s, %+v", a.Standing, act)
+			if a.State != c.state || (act.Propose != nil) != c.proposes {
+				t.Fatalf("%s, %+v", a.State, act)
 			}
 		})
 	}
@@ -180,7 +180,7 @@ func TestWhoAsksIsTold(t *testing.T) {
 func TestTheLeaderLetsRaftFollow(t *testing.T) {
 	n := lead(t)
 	q := jute.ReconfigRequest{Joining: "server.4=" + config(4).Servers[0].Text(), Leaving: "1", CurConfigID: -1}
-	n.noteApplicant(&Question{Server: 4})
+	n.noteApplicant(&Request{Server: 4})
 	e := &znode.Entry{Kind: znode.KindReconfig, Data: q.Append(nil)}
 	if !n.Reconfigure(e, 0, false) {
 		t.Fatal(jute.Code(e.Ops[0].Version))
@@ -198,7 +198,7 @@ func TestTheLeaderLetsRaftFollow(t *testing.T) {
 		t.Fatalf("one change at a time: %+v", a)
 	}
 	n.facts.Conf.Learners = []uint64{added}
-	n.progress = append(n.progress, Progress{ID: added, Match: 9, Heard: true})
+	n.progress = append(n.progress, Progress{ID: added, Match: 9, Active: true})
 	n.Changed()
 	if a := next(); !slices.Equal(a.Change.Promote, []uint64{added}) {
 		t.Fatalf("it has the log, and does not vote: %+v", a)
@@ -214,14 +214,14 @@ func TestForgottenPromisesRestrictTheVote(t *testing.T) {
 	n := start(t)
 	n.disk.Begun, n.disk.Raft, n.last = true, 1, 5
 	n.facts.Conf.Voters = []uint64{1, 2, 3}
-	if !n.Mute() || len(n.asked) != 2 {
-		t.Fatalf("it votes before it has asked: %v", n.asked)
+	if !n.Mute() || len(n.requested) != 2 {
+		t.Fatalf("it votes before it has asked: %v", n.requested)
 	}
-	n.Answered(2, ForPromises, encode(Answer{Raft: 1, Promised: 5}), nil)
+	n.HandleResponse(2, ForPromises, encode(Response{Raft: 1, Promised: 5}), nil)
 	if n.Comparison.MayVoteFor(1, 9) || len(n.Incidents.Unreported()) > 0 {
 		t.Fatalf("one response of two: %+v", n.Incidents.Unreported())
 	}
-	n.Answered(3, ForPromises, encode(Answer{Raft: 1, Promised: 6}), nil)
+	n.HandleResponse(3, ForPromises, encode(Response{Raft: 1, Promised: 6}), nil)
 	n.facts.Now += time.Hour
 	if !n.Mute() || n.Comparison.MayVoteFor(1, 5) || !n.Comparison.MayVoteFor(1, 6) {
 		t.Fatal("it must vote only for a log that has entry 6")
@@ -251,7 +251,7 @@ func TestHowManyVotersMustRespond(t *testing.T) {
 				t.Fatalf("%d voters: it votes after %d responses", voters, responses)
 			}
 			id := uint64(responses + 2)
-			n.Answered(id, ForPromises, encode(Answer{Log: &LogState{Raft: id, Votes: true, Term: 2, Index: 7}}), nil)
+			n.HandleResponse(id, ForPromises, encode(Response{Log: &LogState{Raft: id, Votes: true, Term: 2, Index: 7}}), nil)
 		}
 		if !n.Mute() || n.Comparison.MayVoteFor(2, 6) || n.Comparison.MayVoteFor(1, 8) || !n.Comparison.MayVoteFor(2, 7) {
 			t.Fatalf("%d voters: it must vote only for a log that reaches entry 7 of term 2", voters)
@@ -277,7 +277,7 @@ func TestADamagedFileIsNamed(t *testing.T) {
 // request, because one of them may be the leader when the server is removed.
 func TestAnOldRequestDoesNotUndoARemoval(t *testing.T) {
 	n := lead(t)
-	n.noteApplicant(&Question{Server: 4, Line: config(4).Servers[0].Text()})
+	n.noteApplicant(&Request{Server: 4, Line: config(4).Servers[0].Text()})
 	n.apply(n.proposeServers(config(1, 2, 3, 4), 1, "added by another leader"))
 	n.apply(n.proposeServers(config(1, 2, 3), 2, "removed"))
 	if a := n.admitApplicant(3); a.Propose != nil {

@@ -49,28 +49,28 @@ const promisesMax = 4 * quorum.ServersMax
 // Uncommitted entries do not count, because the next leader may legitimately truncate them.
 func (m *Members) Promises() map[uint64]uint64 {
 	p := &m.promises
-	if !m.raft.Ready || m.deps.Ask == nil || m.raft.Alone() || m.raft.Now < p.next {
+	if !m.raft.Ready || m.deps.Request == nil || m.raft.Alone() || m.raft.Now < p.next {
 		return nil
 	}
 	p.next = m.raft.Now + m.cfg.Beat
-	told := map[uint64]uint64{}
+	promises := map[uint64]uint64{}
 	committed := m.raft.Log.Committed()
 	m.raft.Log.Each(func(of Progress) {
 		index := min(of.Match, committed)
-		if index > 0 && len(told) < quorum.ServersMax {
-			told[of.ID] = index
+		if index > 0 && len(promises) < quorum.ServersMax {
+			promises[of.ID] = index
 		}
 	})
-	m.Promise(told)
-	return told
+	m.Promise(promises)
+	return promises
 }
 
 // Promise stores the highest index that each raft id has acknowledged, as reported by the leader. A
 // restarting member later asks for its index, to check that its log was not rolled back.
-func (m *Members) Promise(told map[uint64]uint64) {
+func (m *Members) Promise(promises map[uint64]uint64) {
 	p := &m.promises
 	var commit uint64
-	for id, index := range told {
+	for id, index := range promises {
 		if p.known == nil || len(p.known) > promisesMax {
 			p.known = map[uint64]uint64{}
 		}

@@ -42,7 +42,7 @@ type Log interface {
 // Progress is the leader's view of a member's replication.
 type Progress struct {
 	ID, Match uint64 // Match is the last index that the member has acknowledged
-	Heard     bool   // active within the last election timeout
+	Active    bool   // active within the last election timeout
 	Streams   bool   // in raft's StateReplicate
 }
 
@@ -106,7 +106,7 @@ func (r *Raft) peers() quorum.Peers {
 	r.Log.Each(func(p Progress) { known[p.ID] = p })
 	committed := r.Log.Committed()
 	return quorum.Peers{
-		Live: func(id uint64) bool { p, ok := known[id]; return ok && (id == r.ID || p.Heard) },
+		Live: func(id uint64) bool { p, ok := known[id]; return ok && (id == r.ID || p.Active) },
 		Near: func(id uint64) bool { return known[id].near(committed) },
 	}
 }

@@ -21,7 +21,7 @@ func (m *Members) Reconfigure(e *znode.Entry, stamp int64, reconfiguring bool) b
 		e.Data, e.Ops = nil, []jute.Op{{Type: jute.OpError, Version: int32(code)}}
 		return false
 	}
-	e.Data, e.Ops = []byte(servers.Lines()), RosterOps(m.roster.Follow(m.servers, servers, stamp).Heed(m.servers, servers))
+	e.Data, e.Ops = []byte(servers.Lines()), RosterOps(m.roster.Follow(m.servers, servers, stamp).Apply(m.servers, servers))
 	return true
 }
 

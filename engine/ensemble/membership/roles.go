@@ -43,7 +43,7 @@ func (m *Members) sampleLiveness() {
 	w.last = m.raft.Now
 	for _, s := range m.servers.Servers {
 		id := uint64(s.ID)
-		if id == m.cfg.Server || m.Hears(id) {
+		if id == m.cfg.Server || m.IsAlive(id) {
 			w.seen[id] = seen{there: w.seen[id].there + step}
 		} else {
 			w.seen[id] = seen{away: w.seen[id].away + step}
@@ -118,7 +118,7 @@ func (m *Members) seats() (all []quorum.Seat) {
 		duty := m.Succession.Duty(uint64(s.ID))
 		all = append(all, quorum.Seat{
 			Broker: duty.Broker, NoBroker: duty.Witness || (m.cfg.NoBroker && uint64(s.ID) == m.cfg.Server),
-			Server: s.ID, Votes: !s.Observer, Leads: member.Raft == m.raft.ID, Told: member.Observes,
+			Server: s.ID, Votes: !s.Observer, Leads: member.Raft == m.raft.ID, Pinned: member.Observes,
 			Ready: listens && peers.Live(member.Raft) && peers.Near(member.Raft), Away: at.away, There: at.there,
 		})
 	}
@@ -130,7 +130,7 @@ func (m *Members) seats() (all []quorum.Seat) {
 // has recently sent any message therefore also counts as alive.
 func (m *Members) peers() quorum.Peers {
 	peers := m.raft.peers()
-	heard := peers.Live
-	peers.Live = func(id uint64) bool { return heard(id) || m.roster.Has(id) && m.Hears(quorum.ServerOf(id)) }
+	contacted := peers.Live
+	peers.Live = func(id uint64) bool { return contacted(id) || m.roster.Has(id) && m.IsAlive(quorum.ServerOf(id)) }
 	return peers
 }

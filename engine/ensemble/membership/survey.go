@@ -12,36 +12,36 @@ import (
 // Survey is what a running node finds out about the other servers before an admin repairs it.
 type Survey struct {
 	// Own describes this node like a response.
-	Own   Answer
+	Own   Response
 	Fence Fence
 	// Voters and Outgoing are the raft ids of the voters. Outgoing is set during a change.
 	Voters, Outgoing []uint64
 	// Others has each other server's response, or nil if there is none.
-	Others map[uint64]*Answer
+	Others map[uint64]*Response
 }
 
 // Survey returns a Survey without responses, and the request for each server.
 func (m *Members) Survey() (_ Survey, requests map[uint64][]byte) {
 	s := Survey{
-		Own:   Answer{Ensemble: m.disk.Ensemble, Led: m.raft.Lead != 0, Log: m.Comparison.logState(m.cfg.Server)},
+		Own:   Response{Ensemble: m.disk.Ensemble, Led: m.raft.Lead != 0, Log: m.Comparison.logState(m.cfg.Server)},
 		Fence: m.disk.Fence, Voters: slices.Clone(m.raft.Conf.Voters), Outgoing: slices.Clone(m.raft.Conf.VotersOutgoing),
-		Others: map[uint64]*Answer{},
+		Others: map[uint64]*Response{},
 	}
 	requests = map[uint64][]byte{}
 	for _, server := range m.others() {
 		if _, member := m.servers.Server(int64(server)); member || len(m.servers.Servers) == 0 {
-			s.Others[server], requests[server] = nil, m.Comparison.LogQuestion(server)
+			s.Others[server], requests[server] = nil, m.Comparison.LogRequest(server)
 		}
 	}
 	return s, requests
 }
 
 // Absent returns the servers that have not responded.
-func (s Survey) Absent() []uint64 { return s.find(func(a *Answer) bool { return a == nil }) }
+func (s Survey) Absent() []uint64 { return s.find(func(a *Response) bool { return a == nil }) }
 
 // Rivals returns the servers that belong to another ensemble, which has a leader.
 func (s Survey) Rivals() []uint64 {
-	return s.find(func(a *Answer) bool { return a != nil && a.Led && !s.isPeer(a) })
+	return s.find(func(a *Response) bool { return a != nil && a.Led && !s.isPeer(a) })
 }
 
 // Newest returns the server with the newest log of this ensemble, or 0 if that is this node.
@@ -60,8 +60,8 @@ func (s Survey) Newest() (newest uint64) {
 
 // CheckRecovery returns nil if this node may become the only voter.
 func (s Survey) CheckRecovery() error {
-	led := s.find(func(a *Answer) bool { return s.isPeer(a) && a.Led })
-	recovered := s.find(func(a *Answer) bool { return a != nil && a.supersedes(s.Own.Ensemble) })
+	led := s.find(func(a *Response) bool { return s.isPeer(a) && a.Led })
+	recovered := s.find(func(a *Response) bool { return a != nil && a.supersedes(s.Own.Ensemble) })
 	switch {
 	case s.Own.Led:
 		return errors.New("the cluster has a quorum, and needs no recovery")
@@ -95,7 +95,7 @@ func (s Survey) CheckRejoin() error {
 }
 
 func (s Survey) hasMajority(voters []uint64) bool {
-	votes := func(a *Answer) bool {
+	votes := func(a *Response) bool {
 		return s.isPeer(a) && a.Log != nil && !a.Log.Abstains && slices.Contains(voters, a.Log.Raft)
 	}
 	count := len(s.find(votes))
@@ -105,8 +105,8 @@ func (s Survey) hasMajority(voters []uint64) bool {
 	return count >= quorum.Majority(len(voters))
 }
 
-func (s Survey) isPeer(a *Answer) bool { return a != nil && a.Ensemble == s.Own.Ensemble }
+func (s Survey) isPeer(a *Response) bool { return a != nil && a.Ensemble == s.Own.Ensemble }
 
-func (s Survey) find(matches func(*Answer) bool) []uint64 {
+func (s Survey) find(matches func(*Response) bool) []uint64 {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(s.Others)), func(server uint64) bool { return !matches(s.Others[server]) })
 }

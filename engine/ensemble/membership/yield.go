@@ -66,7 +66,7 @@ func (s *Succession) yield(leaving func(id uint64) bool) uint64 {
 	var best Progress
 	s.raft.Log.Each(func(p Progress) {
 		votes := p.ID != s.raft.ID && slices.Contains(s.raft.Conf.Voters, p.ID) && !leaving(p.ID)
-		caughtUp := p.Heard && p.Streams && p.Match >= s.index
+		caughtUp := p.Active && p.Streams && p.Match >= s.index
 		resigned := p.ID == s.previous && s.raft.Now-s.raft.ReadySince < returnPause
 		better := p.Match > best.Match || best.ID == s.previous
 		if votes && caughtUp && !resigned && better && s.CanControl(p.ID, p.Match) {

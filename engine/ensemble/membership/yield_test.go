@@ -26,7 +26,7 @@ func (l *progressLog) Each(f func(Progress)) {
 func leadingWitness() (*Members, *progressLog) {
 	m, log := newestOf(3, 3), &progressLog{last: 5000}
 	for id := uint64(1); id <= 3; id++ {
-		log.members = append(log.members, Progress{ID: id, Match: log.last, Heard: true, Streams: true})
+		log.members = append(log.members, Progress{ID: id, Match: log.last, Active: true, Streams: true})
 	}
 	m.Succession.noBroker, m.Succession.raft = true, m.raft
 	m.Succession.duty = func(server int64) quorum.Duty { return quorum.Duty{Broker: server < 3, Witness: server == 3} }
@@ -40,15 +40,15 @@ func TestLeaderWithoutBrokerYields(t *testing.T) {
 		want   uint64
 	}{
 		"both have caught up":    {func(*Members, *Progress, *Progress) {}, 1},
-		"the first is offline":   {func(_ *Members, a, _ *Progress) { a.Heard = false }, 2},
-		"the other lags":         {func(_ *Members, a, b *Progress) { a.Heard, b.Match = false, b.Match-1 }, 0},
-		"the other is restoring": {func(_ *Members, a, b *Progress) { a.Heard, b.Streams = false, false }, 0},
+		"the first is offline":   {func(_ *Members, a, _ *Progress) { a.Active = false }, 2},
+		"the other lags":         {func(_ *Members, a, b *Progress) { a.Active, b.Match = false, b.Match-1 }, 0},
+		"the other is restoring": {func(_ *Members, a, b *Progress) { a.Active, b.Streams = false, false }, 0},
 		"the leader has Kafka":   {func(m *Members, _, _ *Progress) { m.Succession.noBroker = false }, 0},
 		"no server has Kafka":    {func(m *Members, _, _ *Progress) { m.Succession.duty = nil }, 0},
 		"the first is demoted":   {func(m *Members, _, _ *Progress) { m.servers = m.servers.Voting([]int64{2, 3}) }, 2},
-		"the first has resigned": {func(m *Members, _, b *Progress) { m.Succession.previous, b.Heard = 1, false }, 0},
+		"the first has resigned": {func(m *Members, _, b *Progress) { m.Succession.previous, b.Active = 1, false }, 0},
 		"only it remains, later": {func(m *Members, _, b *Progress) {
-			m.Succession.previous, b.Heard, m.raft.Now = 1, false, m.raft.Now+returnPause
+			m.Succession.previous, b.Active, m.raft.Now = 1, false, m.raft.Now+returnPause
 		}, 1},
 		"another remains, later": {func(m *Members, _, _ *Progress) { m.Succession.previous, m.raft.Now = 1, m.raft.Now+returnPause }, 2},
 	} {
@@ -63,7 +63,7 @@ func TestLeaderWithoutBrokerYields(t *testing.T) {
 // Writes wait during each attempt, so a node that has stopped appending gets no second one.
 func TestFailedYieldIsRetriedAfterProgress(t *testing.T) {
 	m, log := leadingWitness()
-	log.members[1].Heard = false
+	log.members[1].Active = false
 	m.Succession.index, log.last = log.last, log.last+1
 	if first, second := m.Succession.yield(m.Goes), m.Succession.yield(m.Goes); first != 1 || second != 0 {
 		t.Fatalf("two attempts at once transfer to %d and %d", first, second)

@@ -36,7 +36,7 @@ func (r Roles) withBrokers() ([]int64, string) {
 			if out == nil || out.Leads || s.Away > out.Away {
 				out = s
 			}
-		case in == nil && !s.Votes && !s.Told && s.Ready && s.Broker:
+		case in == nil && !s.Votes && !s.Pinned && s.Ready && s.Broker:
 			in = s
 		}
 	}

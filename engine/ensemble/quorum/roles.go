@@ -26,7 +26,7 @@ type Seat struct {
 	Server int64
 	Votes  bool // configured as a voter
 	Leads  bool
-	Told   bool // an operator made the server an observer, so never promote it
+	Pinned bool // an operator made the server an observer, so never promote it
 	// Ready means that the server is a live learner that has caught up, so it can be promoted.
 	Ready bool
 	// Away is how long the server has been unreachable, or 0 if it is reachable. The There field is
@@ -153,7 +153,7 @@ func (r Roles) spread() ([]int64, string) {
 	for i := range r.Seats {
 		a := &r.Seats[i]
 		at, known := rack[a.Server]
-		if !known || a.Votes || a.Told || !a.Ready || a.There < r.ThereMin {
+		if !known || a.Votes || a.Pinned || !a.Ready || a.There < r.ThereMin {
 			continue
 		}
 		for j := range r.Seats {
@@ -181,7 +181,7 @@ func (r Roles) spread() ([]int64, string) {
 func (r Roles) choose(voters []int64, n int) (chosen []int64) {
 	var ready []int64
 	for _, s := range r.Seats {
-		if !s.Votes && !s.Told && s.Ready {
+		if !s.Votes && !s.Pinned && s.Ready {
 			ready = append(ready, s.Server)
 		}
 	}

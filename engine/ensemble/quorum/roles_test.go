@@ -21,7 +21,7 @@ func seats(text string) Roles {
 	for i, word := range strings.Fields(text) {
 		what, rack, known := strings.Cut(word, ".")
 		has := func(letters string) bool { return strings.ContainsAny(what, letters) }
-		s := Seat{Server: int64(i + 1), Votes: has("vL"), Leads: has("L"), Told: has("t"), There: time.Hour}
+		s := Seat{Server: int64(i + 1), Votes: has("vL"), Leads: has("L"), Pinned: has("t"), There: time.Hour}
 		s.Ready = !s.Votes && !has("xXn")
 		switch {
 		case has("x"):
@@ -102,13 +102,13 @@ func TestRolesSettle(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		racks := rapid.IntRange(1, 4).Draw(t, "racks")
 		var c Config
-		away, told, rack := map[int64]time.Duration{}, map[int64]bool{}, map[int64]string{}
+		away, reported, rack := map[int64]time.Duration{}, map[int64]bool{}, map[int64]string{}
 		leader := int64(1)
 		add := func() {
 			id := int64(len(c.Servers) + 1)
 			c.Servers = append(c.Servers, Server{ID: id, Observer: id > 1})
 			rack[id] = fmt.Sprint(rapid.IntRange(1, racks).Draw(t, "rack"))
-			told[id] = id > 1 && rapid.IntRange(0, 9).Draw(t, "told") == 0
+			reported[id] = id > 1 && rapid.IntRange(0, 9).Draw(t, "told") == 0
 		}
 		live := func(c Config) (n int) {
 			for _, s := range c.Servers {
@@ -122,7 +122,7 @@ func TestRolesSettle(t *testing.T) {
 			r := Roles{AwayMax: awayMax, ThereMin: thereMin, Rack: func(id int64) (string, bool) { _, gone := away[id]; return rack[id], !gone }}
 			for _, s := range c.Servers {
 				gone, is := away[s.ID]
-				seat := Seat{Server: s.ID, Votes: !s.Observer, Leads: s.ID == leader, Told: told[s.ID], Away: gone, Ready: s.Observer && !is}
+				seat := Seat{Server: s.ID, Votes: !s.Observer, Leads: s.ID == leader, Pinned: reported[s.ID], Away: gone, Ready: s.Observer && !is}
 				if !is {
 					seat.There = time.Hour
 				}
@@ -137,7 +137,7 @@ func TestRolesSettle(t *testing.T) {
 				t.Fatalf("%s: %v are to vote, and %v are away", why, votes, away)
 			}
 			for _, id := range votes {
-				if told[id] {
+				if reported[id] {
 					t.Fatalf("%s: server %d was told to observe", why, id)
 				}
 			}
@@ -186,7 +186,7 @@ func TestRolesSettle(t *testing.T) {
 		can, votes := map[string]int{}, map[string]int{}
 		may := 0
 		for _, s := range c.Servers {
-			if !told[s.ID] {
+			if !reported[s.ID] {
 				can[rack[s.ID]]++
 				may++
 			}

@@ -17,10 +17,10 @@ type Roster struct {
 	// bits (see RaftID).
 	Given   uint32   `json:"given"`
 	Members []Member `json:"members"`
-	// Founders and FoundingLearners are the raft ids of the initial voters and learners. Every node
+	// Founders and BootstrapLearners are the raft ids of the initial voters and learners. Every node
 	// that starts with an empty log starts from this membership.
-	Founders         []uint64 `json:"founders"`
-	FoundingLearners []uint64 `json:"founding_learners,omitempty"`
+	Founders          []uint64 `json:"founders"`
+	BootstrapLearners []uint64 `json:"founding_learners,omitempty"`
 	// Changed reports whether the configuration was modified since bootstrap.
 	Changed bool `json:"changed,omitempty"`
 }
@@ -66,7 +66,7 @@ func IncarnationOf(raft uint64) uint32 { return uint32(raft >> 32) }
 // bootstraps. The disks argument maps server ids to the names of their data directories, where
 // those are known.
 func Found(voters, learners []uint64, disks map[uint64]string) Roster {
-	r := Roster{Founders: voters, FoundingLearners: learners}
+	r := Roster{Founders: voters, BootstrapLearners: learners}
 	for _, id := range slices.Concat(voters, learners) {
 		r.Members = append(r.Members, Member{Server: ServerOf(id), Raft: id, Disk: disks[ServerOf(id)]})
 	}
@@ -162,10 +162,10 @@ func (r Roster) Follow(was, c Config, nowMs int64) Roster {
 	return r
 }
 
-// Heed returns the roster updated for an operator's change from the old configuration (the first
+// Apply returns the roster updated for an operator's change from the old configuration (the first
 // argument) to the new configuration c. It sets Member.Observes, which prevents automatic
 // promotion, for servers that the operator made observers. It clears that field for voters.
-func (r Roster) Heed(was, c Config) Roster {
+func (r Roster) Apply(was, c Config) Roster {
 	r = r.Clone()
 	for i := range r.Members {
 		m := &r.Members[i]
@@ -219,7 +219,7 @@ func (r Roster) Replace(server uint64, disk string) Roster {
 // Alone returns the roster for an ensemble that is recovered from a single server's data. Every
 // configured server gets a new raft id that no data directory has claimed yet.
 func (r Roster) Alone(c Config) Roster {
-	next := Roster{Given: r.Given, Changed: true, Founders: r.Founders, FoundingLearners: r.FoundingLearners}
+	next := Roster{Given: r.Given, Changed: true, Founders: r.Founders, BootstrapLearners: r.BootstrapLearners}
 	for _, s := range c.Servers {
 		m := Member{Server: uint64(s.ID)}
 		m.Raft = next.give(m.Server)

@@ -9,7 +9,7 @@ import (
 	"cairn/platform/vfs"
 )
 
-// distrustScript is a box whose snapshots 2 and 4 are wrong, and which is brought the right one at
+// distrustScript is a node whose snapshots 2 and 4 are wrong, and which is brought the right one at
 // 6 while its log goes on to 8. done tells whether the log says that the snapshots are to be
 // trusted again.
 func distrustScript(dir string, fs vfs.FS, file []byte) (noted, done bool, err error) {
@@ -62,7 +62,7 @@ func distrustScript(dir string, fs vfs.FS, file []byte) (noted, done bool, err e
 	return true, true, l.Flush()
 }
 
-// Once a box has noted that its snapshots are wrong, every start knows it, until the right one is
+// Once a node has noted that its snapshots are wrong, every start knows it, until the right one is
 // there and no start can fall back to a wrong one; with an error at every operation too.
 func TestDistrust(t *testing.T) {
 	file := sent(t, SnapshotMeta{SnapshotID: SnapshotID{Index: 6, Term: 1}}, "right")

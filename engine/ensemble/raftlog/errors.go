@@ -14,8 +14,8 @@ var (
 	ErrCorrupt = errors.New("corrupt")
 	// ErrClosed is returned after Close.
 	ErrClosed = errors.New("raft log closed")
-	// ErrNoRoom means that the device is full. The appended records stay queued for a later Flush.
-	ErrNoRoom = errors.New("no space left for the raft log")
+	// ErrNoSpace means that the device is full. The appended records stay queued for a later Flush.
+	ErrNoSpace = errors.New("no space left for the raft log")
 	// ErrTooLarge means that a payload exceeds Config.PayloadBytesMax.
 	ErrTooLarge = errors.New("payload too large")
 )

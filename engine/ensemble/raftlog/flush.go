@@ -14,7 +14,7 @@ import (
 // Flush writes everything appended before the call as one batch, and makes it durable. It is called
 // by the device's flush scheduler (package syncer, class Raft).
 //
-// ErrNoRoom means that the device is full: nothing is lost, and a later Flush retries. Any other
+// ErrNoSpace means that the device is full: nothing is lost, and a later Flush retries. Any other
 // error is permanent and is returned by every later Flush and Append. After a failed flush the
 // kernel may have dropped the dirty pages, so a retry could succeed without writing them.
 func (l *Log) Flush() error {
@@ -27,7 +27,7 @@ func (l *Log) Flush() error {
 	frames, ends := taken.bytes, taken.ends
 	if len(ends) > 0 {
 		began := l.deps.Clock.Now().Mono
-		if err := l.writeOrWait(frames, ends); errors.Is(err, ErrNoRoom) {
+		if err := l.writeOrWait(frames, ends); errors.Is(err, ErrNoSpace) {
 			l.putBack(frames, ends, drop, rewrite)
 			return err
 		} else if err != nil {
@@ -90,7 +90,7 @@ func (l *Log) write(frames []byte, ends []int) error {
 		began = end
 	}
 	if err := l.writeBatch(); vfs.FoundNoSpace(err) && l.wal != nil {
-		return fmt.Errorf("%w: write a batch of size %d after record %d: %w", ErrNoRoom, len(ends), synced.Seq, err)
+		return fmt.Errorf("%w: write a batch of size %d after record %d: %w", ErrNoSpace, len(ends), synced.Seq, err)
 	} else if err != nil {
 		return fmt.Errorf("write a batch of size %d after record %d: %w", len(ends), synced.Seq, err)
 	}

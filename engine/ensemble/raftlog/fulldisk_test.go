@@ -69,7 +69,7 @@ func fillAndEmpty(t *testing.T, dir, others string, rng *rand.Rand) (waited int)
 		switch err := l.Flush(); {
 		case err == nil:
 			flushed = last
-		case !errors.Is(err, ErrNoRoom):
+		case !errors.Is(err, ErrNoSpace):
 			t.Fatal(err)
 		default:
 			waited++

@@ -10,7 +10,7 @@ import (
 	"cairn/platform/vfs"
 )
 
-// sent is the file of a snapshot of that stream, as another box sends it.
+// sent is the file of a snapshot of that stream, as another node sends it.
 func sent(t testing.TB, m SnapshotMeta, stream string) []byte {
 	t.Helper()
 	l, _ := open(t, tempDir(t), 0)
@@ -40,7 +40,7 @@ func into(s *string) func(SnapshotMeta, io.Reader) error {
 	}
 }
 
-// A snapshot of another box takes the place of the log, and what the log held beyond the snapshot's
+// A snapshot of another node takes the place of the log, and what the log held beyond the snapshot's
 // index under another term is gone, whether the power goes before the log is told or after.
 func TestAReceivedSnapshotTakesThePlaceOfTheLog(t *testing.T) {
 	meta := SnapshotMeta{SnapshotID{Index: 3, Term: 5}, ConfState{Voters: []uint64{1, 2, 3}}}
@@ -106,7 +106,7 @@ func TestADamagedSnapshotIsNotReceived(t *testing.T) {
 	}
 }
 
-// A snapshot that this box has been writing may end after a newer one came: the newer stays the
+// A snapshot that this node has been writing may end after a newer one came: the newer stays the
 // newest.
 func TestTheNewerSnapshotStays(t *testing.T) {
 	l, _ := open(t, tempDir(t), 0)

@@ -27,7 +27,7 @@ func reopen(t testing.TB, dir string, segment int) (*Log, *Recovered, error) {
 	return l, r, err
 }
 
-// receive takes a snapshot of another box, without telling the log to go on from it.
+// receive takes a snapshot of another node, without telling the log to go on from it.
 func receive(t testing.TB, l *Log, index, term uint64) {
 	t.Helper()
 	file := sent(t, SnapshotMeta{SnapshotID{index, term}, ConfState{Voters: []uint64{1}}}, "the tree")

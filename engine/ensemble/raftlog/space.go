@@ -45,11 +45,11 @@ func (l *Log) BallastLacks() int64 { return l.ballast.Lacks() }
 // writeOrWait writes the frames. If the device is full, it rolls back the partial write, which was
 // never acknowledged. It then frees space and retries. To free space, it releases disk space that
 // the log reserved in advance (the ballast), or deletes the older of the two snapshots. It returns
-// ErrNoRoom if there is nothing left to free. The caller holds fileMu.
+// ErrNoSpace if there is nothing left to free. The caller holds fileMu.
 func (l *Log) writeOrWait(frames []byte, ends []int) error {
 	for {
 		err := l.write(frames, ends)
-		if !errors.Is(err, ErrNoRoom) {
+		if !errors.Is(err, ErrNoSpace) {
 			return err
 		}
 		if err := l.rewind(); err != nil {

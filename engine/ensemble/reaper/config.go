@@ -1,4 +1,4 @@
-package keeper
+package reaper
 
 import (
 	"fmt"
@@ -19,19 +19,19 @@ type Config struct {
 	// ContainerNeverUsed is the age at which a container that never had a child is deleted
 	// (znode.container.maxNeverUsedIntervalMs). 0, the default in ZooKeeper 3.9.5, means never.
 	ContainerNeverUsed time.Duration
-	// BoxLease is how long a node may be silent before its own session expires. That session owns
+	// NodeLease is how long a node may be silent before its own session expires. That session owns
 	// the ephemeral znodes that announce the node to the cluster (its registration).
-	BoxLease time.Duration
-	// BoxSilence is how long another node may be silent before the leader assumes that the node's
+	NodeLease time.Duration
+	// NodeSilence is how long another node may be silent before the leader assumes that the node's
 	// reports of active client sessions are being lost. It must exceed the interval between
 	// reports.
-	BoxSilence time.Duration
-	// BoxAnswers is how long a partitioned node may keep responding to its clients' pings. During
+	NodeSilence time.Duration
+	// NodeResponsive is how long a partitioned node may keep responding to its clients' pings. During
 	// that time the clients believe that their sessions are alive.
-	BoxAnswers time.Duration
-	// SelfBox is this node's id, or 0 for none. Unlike the other nodes' sessions (see BoxLease),
+	NodeResponsive time.Duration
+	// SelfID is this node's id, or 0 for none. Unlike the other nodes' sessions (see NodeLease),
 	// this node's own session never expires while the process runs.
-	SelfBox uint64
+	SelfID uint64
 	// ProposalsMax limits the number of entries that one Step returns.
 	ProposalsMax int
 }
@@ -42,9 +42,9 @@ func Default() Config {
 		Tick:                   2 * time.Second,
 		ContainerCheckInterval: time.Minute,
 		ContainersPerMinute:    10000,
-		BoxLease:               1500 * time.Millisecond,
-		BoxSilence:             500 * time.Millisecond,
-		BoxAnswers:             2 * time.Second,
+		NodeLease:              1500 * time.Millisecond,
+		NodeSilence:            500 * time.Millisecond,
+		NodeResponsive:         2 * time.Second,
 		ProposalsMax:           256,
 	}
 }
@@ -60,10 +60,10 @@ func (c Config) Validate() error {
 		return fmt.Errorf("the limit on znode deletions per minute (znode.container.maxPerMinute) is %d, but must be at least 1", c.ContainersPerMinute)
 	case c.ContainerNeverUsed < 0:
 		return fmt.Errorf("the expiry age for unused containers (znode.container.maxNeverUsedIntervalMs) is %v, but must not be negative", c.ContainerNeverUsed)
-	case c.BoxLease < time.Millisecond:
-		return fmt.Errorf("node lease is %v, but must be at least 1 ms", c.BoxLease)
-	case c.BoxSilence < time.Millisecond || c.BoxAnswers < 0:
-		return fmt.Errorf("BoxSilence (%v) must be at least 1 ms, and BoxAnswers (%v) must not be negative", c.BoxSilence, c.BoxAnswers)
+	case c.NodeLease < time.Millisecond:
+		return fmt.Errorf("node lease is %v, but must be at least 1 ms", c.NodeLease)
+	case c.NodeSilence < time.Millisecond || c.NodeResponsive < 0:
+		return fmt.Errorf("BoxSilence (%v) must be at least 1 ms, and BoxAnswers (%v) must not be negative", c.NodeSilence, c.NodeResponsive)
 	case c.ProposalsMax < 1:
 		return fmt.Errorf("the limit on expiry proposals per step (ProposalsMax) is %d, but must be at least 1", c.ProposalsMax)
 	}

@@ -1,4 +1,4 @@
-package keeper
+package reaper
 
 import (
 	"slices"
@@ -35,12 +35,12 @@ func (l *leases) find(nodeID uint64) (int, bool) {
 }
 
 func (l *leases) open(s znode.SessionInfo, until time.Duration, self uint64) {
-	i, found := l.find(s.Box)
+	i, found := l.find(s.NodeID)
 	if !found {
 		l.list = slices.Insert(l.list, i, lease{})
 	}
 	l.list[i] = lease{
-		nodeID: s.Box, incarnation: s.Incarnation, session: s.ID, until: until, self: s.Box == self && self != 0,
+		nodeID: s.NodeID, incarnation: s.Incarnation, session: s.ID, until: until, self: s.NodeID == self && self != 0,
 	}
 }
 
@@ -48,7 +48,7 @@ func (l *leases) close(session int64) {
 	l.list = slices.DeleteFunc(l.list, func(a lease) bool { return a.session == session })
 }
 
-func (l *leases) heard(nodeID uint64, until time.Duration, gone bool) {
+func (l *leases) renew(nodeID uint64, until time.Duration, gone bool) {
 	if i, found := l.find(nodeID); found && !l.list[i].over {
 		l.list[i].until, l.list[i].gone = until, gone
 	}
@@ -66,7 +66,7 @@ func (l *leases) expired(propose []*znode.Entry, most int, now, again time.Durat
 		}
 		a.over, a.until = true, now+again
 		propose = append(propose, &znode.Entry{
-			Kind: znode.KindExpireBox, Flags: znode.FlagInternal, Box: a.nodeID, Incarnation: a.incarnation,
+			Kind: znode.KindExpireNode, Flags: znode.FlagInternal, NodeID: a.nodeID, Incarnation: a.incarnation,
 		})
 	}
 	return propose

@@ -1,4 +1,4 @@
-package keeper
+package reaper
 
 import "time"
 
@@ -7,25 +7,25 @@ import "time"
 // clients' sessions therefore count from the time by which the node must have stopped serving, not
 // from its last report.
 type liveness struct {
-	began   time.Duration // when this node became the leader; no node counts as silent before then
-	silence time.Duration
-	answers time.Duration
-	self    uint64
-	heard   map[uint64]time.Duration
+	began       time.Duration // when this node became the leader; no node counts as silent before then
+	silence     time.Duration
+	responsive  time.Duration
+	self        uint64
+	lastContact map[uint64]time.Duration
 }
 
 func newLiveness(cfg Config, now time.Duration) liveness {
-	return liveness{began: now, silence: cfg.BoxSilence, answers: cfg.BoxAnswers, self: cfg.SelfBox, heard: map[uint64]time.Duration{}}
+	return liveness{began: now, silence: cfg.NodeSilence, responsive: cfg.NodeResponsive, self: cfg.SelfID, lastContact: map[uint64]time.Duration{}}
 }
 
 // last returns the time of the last message from a node.
-func (v *liveness) last(nodeID uint64) time.Duration { return max(v.heard[nodeID], v.began) }
+func (v *liveness) last(nodeID uint64) time.Duration { return max(v.lastContact[nodeID], v.began) }
 
-// hear notes that a message arrived from a node. It returns true if the node had been silent for so
+// noteContact notes that a message arrived from a node. It returns true if the node had been silent for so
 // long that its reports of active sessions must have been lost.
-func (v *liveness) hear(nodeID uint64, now time.Duration) (back bool) {
+func (v *liveness) noteContact(nodeID uint64, now time.Duration) (back bool) {
 	back = now-v.last(nodeID) > v.silence
-	v.heard[nodeID] = now
+	v.lastContact[nodeID] = now
 	return back
 }
 
@@ -38,5 +38,5 @@ func (v *liveness) until(nodeID uint64, now time.Duration) time.Duration {
 	if nodeID == 0 || nodeID == v.self || now-v.last(nodeID) <= v.silence {
 		return 0
 	}
-	return v.last(nodeID) + v.answers
+	return v.last(nodeID) + v.responsive
 }

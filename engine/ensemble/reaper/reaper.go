@@ -1,4 +1,4 @@
-package keeper
+package reaper
 
 import (
 	"time"
@@ -8,69 +8,131 @@ import (
 	"cairn/platform/clock"
 )
 
-// reaper scans the tree for expired container and TTL znodes, like ZooKeeper's ContainerManager. A
-// full scan starts every check interval and proceeds in steps. Each step examines a few thousand
-// znodes and proposes a batch of deletions, within the rate limit.
-type reaper struct {
-	next   time.Duration // time of the next step
-	round  time.Duration // start time of the current full scan, or 0 between scans
-	cursor uint32
+// Tree is the subset of znode.Tree needed to find expired znodes. The caller of Reaper.Step holds
+// the tree's read lock.
+type Tree interface {
+	TimeMs() int64
+	// Reapable scans part of the tree for expired container and TTL znodes; see
+	// znode.Tree.Reapable.
+	Reapable(cursor uint32, scan, most int, nowMs, neverUsedMs int64) (ops []jute.Op, next uint32)
 }
 
-const (
-	reapScan  = 8 << 10 // znodes scanned per step
-	reapBatch = 256     // znodes deleted per entry
-)
-
-// step continues the scan, and returns an entry to propose or nil.
-func (r *reaper) step(cfg Config, now clock.Now, tree Tree) *znode.Entry {
-	if now.Mono < r.next {
-		return nil
-	}
-	if r.round == 0 {
-		r.round = now.Mono
-	}
-	most := min(reapBatch, max(1, cfg.ContainersPerMinute/60))
-	neverUsedMs := cfg.ContainerNeverUsed.Milliseconds()
-	ops, cursor := r.scan(now, tree, most, neverUsedMs)
-	r.cursor = cursor
-	pause := time.Duration(len(ops)) * time.Minute / time.Duration(cfg.ContainersPerMinute)
-	if cursor == 0 {
-		// If the scan took longer than the check interval, the next scan starts right away.
-		r.next = max(r.round+cfg.ContainerCheckInterval, now.Mono+max(pause, time.Millisecond))
-		r.round = 0
-	} else {
-		r.next = now.Mono + pause
-	}
-	if len(ops) == 0 {
-		return nil
-	}
-	return &znode.Entry{Kind: znode.KindReap, Flags: znode.FlagInternal, Ops: ops, NeverUsedMs: neverUsedMs}
+// Reaper holds the leader's expiry timers. It is idle until its Lead method is called, and its
+// Follow method makes it idle again.
+type Reaper struct {
+	cfg     Config
+	leading bool
+	sessions
+	leases     leases
+	containers containerScan
 }
 
-// agingTree is a Tree that can measure each znode's age separately, as znode.Tree does.
-type agingTree interface {
-	ReapableAt(cursor uint32, scan, most int, neverUsedMs int64, nowMs func(mtime, keepMs int64) int64) ([]jute.Op, uint32)
-}
+// New returns an idle Reaper. The Config must be valid.
+func New(cfg Config) *Reaper { return &Reaper{cfg: cfg} }
 
-// scan examines the next znodes. Their age is measured by the cluster's time, because one wrong
-// timestamp moves the tree's time ahead for good. Only a znode that was modified after such a
-// timestamp ages by the tree's time.
-func (r *reaper) scan(now clock.Now, tree Tree, most int, neverUsedMs int64) ([]jute.Op, uint32) {
-	latest := max(now.UnixMilli(), tree.TimeMs())
-	aging, ok := tree.(agingTree)
-	if !ok || now.Basis == nil {
-		return tree.Reapable(r.cursor, reapScan, most, latest, neverUsedMs)
-	}
-	return aging.ReapableAt(r.cursor, reapScan, most, neverUsedMs, func(mtime, keepMs int64) int64 {
-		switch {
-		case !now.Known():
-			return mtime
-		case mtime > latest && now.Age(mtime) > clock.Millis(keepMs): // the tree's time was set back
-			return mtime + keepMs + 1
-		case mtime > now.UnixMilli():
-			return latest
+// Lead starts the expiry timers when this node becomes the leader. Every client session's timeout
+// restarts in full, because the previous leader's record of activity is lost (as in ZooKeeper's
+// LeaderSessionTracker).
+//
+// The silence argument is how long this node had no contact with a leader. That time is deducted
+// from the timeout of each node's own session (Config.NodeLease), but at least half of that timeout
+// remains.
+func (k *Reaper) Lead(now clock.Now, open []znode.SessionInfo, silence time.Duration) {
+	k.leading = true
+	k.sessions = newSessions(k.cfg, now.Mono)
+	k.leases = leases{}
+	k.containers = containerScan{next: now.Mono + k.cfg.ContainerCheckInterval}
+	for _, s := range open {
+		if !s.IsNode() {
+			k.sessions.open(s, now.Mono)
+			continue
 		}
-		return now.UnixMilli() - now.Grace(clock.Millis(keepMs)).Milliseconds()
-	})
+		lastContact := now.Mono - min(silence, k.cfg.NodeLease/2)
+		k.leases.open(s, lastContact+k.cfg.NodeLease, k.cfg.SelfID)
+	}
+}
+
+// Follow discards all expiry timers. It is called when this node stops being the leader.
+func (k *Reaper) Follow() { *k = Reaper{cfg: k.cfg} }
+
+// Leading reports whether the expiry timers are running, which is the case between Lead and Follow.
+func (k *Reaper) Leading() bool { return k.leading }
+
+// Opened restarts the expiry timer of a session that an applied entry created or moved. The session
+// may be a client's session or a node's own session.
+func (k *Reaper) Opened(now clock.Now, s znode.SessionInfo) {
+	switch {
+	case !k.leading:
+	case s.IsNode():
+		k.leases.open(s, now.Mono+k.cfg.NodeLease, k.cfg.SelfID)
+	default:
+		k.sessions.open(s, now.Mono)
+	}
+}
+
+// Closed removes the timer of a session that an applied entry has closed (see
+// znode.Outcome.Closed).
+func (k *Reaper) Closed(id int64) {
+	k.sessions.close(id)
+	k.leases.close(id)
+}
+
+// Touch records activity on a session. It returns false if the session is unknown or about to
+// expire, in which case its requests must be rejected.
+func (k *Reaper) Touch(now clock.Now, id int64) bool {
+	return k.leading && k.sessions.touch(id, now.Mono)
+}
+
+// Renew is called for each response of a node, and postpones the expiry of that node's own session
+// (Config.NodeLease). As long as a node's messages arrive, its reports of active client sessions are
+// assumed to arrive too.
+func (k *Reaper) Renew(now clock.Now, nodeID uint64) {
+	if k.leading {
+		k.leases.renew(nodeID, now.Mono+k.cfg.NodeLease, false)
+		k.sessions.noteContact(nodeID, now.Mono)
+	}
+}
+
+// Gone is called when a node's connection has closed. It makes that node's own session expire now
+// instead of after Config.NodeLease.
+func (k *Reaper) Gone(now clock.Now, nodeID uint64) {
+	if k.leading {
+		k.leases.renew(nodeID, now.Mono, true)
+	}
+}
+
+// SetLease changes Config.NodeLease. A running timer uses the new value when it is next restarted.
+func (k *Reaper) SetLease(lease time.Duration) { k.cfg.NodeLease = lease }
+
+// RenewLeases restarts the expiry timers of the nodes' own sessions, except for nodes that are gone.
+func (k *Reaper) RenewLeases(now clock.Now) {
+	for i := range k.leases.list {
+		if a := &k.leases.list[i]; !a.over && !a.gone {
+			a.until = now.Mono + k.cfg.NodeLease
+		}
+	}
+}
+
+// Step returns the entries to propose now, and the monotonic time at which to call Step again (0
+// for never). The caller must timestamp the entries. If Step returns ProposalsMax entries, call it
+// again immediately.
+func (k *Reaper) Step(now clock.Now, tree Tree) (propose []*znode.Entry, wake time.Duration) {
+	if !k.leading {
+		return nil, 0
+	}
+	propose = k.leases.expired(propose, k.cfg.ProposalsMax, now.Mono, k.cfg.NodeLease)
+	propose = k.sessions.expired(propose, k.cfg.ProposalsMax, now.Mono)
+	if len(propose) < k.cfg.ProposalsMax {
+		if e := k.containers.step(k.cfg, now, tree); e != nil {
+			propose = append(propose, e)
+		}
+	}
+	wake = k.containers.next
+	if at := k.sessions.wake(); at != 0 {
+		wake = min(wake, at)
+	}
+	if at := k.leases.wake(); at != 0 {
+		wake = min(wake, at)
+	}
+	return propose, max(wake, now.Mono)
 }

@@ -1,4 +1,4 @@
-package keeper
+package reaper
 
 import (
 	"slices"
@@ -47,7 +47,7 @@ func (s *sessions) open(info znode.SessionInfo, now time.Duration) {
 		s.leave(info.ID, t)
 	}
 	t.timeout = time.Duration(info.TimeoutMs) * time.Millisecond
-	t.nodeID, t.closing = info.Box, false
+	t.nodeID, t.closing = info.NodeID, false
 	s.enter(info.ID, t, s.bucketOf(now+t.timeout))
 }
 
@@ -121,7 +121,7 @@ func (s *sessions) expired(propose []*znode.Entry, most int, now time.Duration) 
 			continue
 		}
 		propose = append(propose, &znode.Entry{
-			Kind: znode.KindExpireSession, Flags: znode.FlagInternal, Session: id, Box: t.nodeID,
+			Kind: znode.KindExpireSession, Flags: znode.FlagInternal, Session: id, NodeID: t.nodeID,
 		})
 	}
 	s.due = slices.Delete(s.due, 0, n)
@@ -131,11 +131,11 @@ func (s *sessions) expired(propose []*znode.Entry, most int, now time.Duration) 
 	return propose
 }
 
-// hear is called for each message from a node. If the node had been unreachable, the timeouts of
+// noteContact is called for each message from a node. If the node had been unreachable, the timeouts of
 // all its clients' sessions restart, because the node may have been serving those clients until
 // now.
-func (s *sessions) hear(nodeID uint64, now time.Duration) {
-	if !s.liveness.hear(nodeID, now) {
+func (s *sessions) noteContact(nodeID uint64, now time.Duration) {
+	if !s.liveness.noteContact(nodeID, now) {
 		return
 	}
 	for id, t := range s.byID {
@@ -187,7 +187,7 @@ func (s *sessions) wake() time.Duration {
 
 // Buckets returns the sessions grouped by expiry time, for the four-letter word "dump". The times
 // are monotonic clock readings. Both the times and the ids in each group are in ascending order.
-func (k *Keeper) Buckets() (at []time.Duration, ids [][]int64) {
+func (k *Reaper) Buckets() (at []time.Duration, ids [][]int64) {
 	var ticks []int64
 	for tick := range k.buckets {
 		ticks = append(ticks, tick)

@@ -57,13 +57,13 @@ type poll struct {
 
 // comparison holds the tree digests that the members have reported for one raft index.
 type comparison struct {
-	index   uint64
-	since   time.Duration
-	said    map[uint64]uint64 // server → digest
-	told    []uint64          // servers already reported as diverged
-	right   uint64
-	decided bool
-	open    bool // still undecided, or has reports that poll.step has not seen
+	index    uint64
+	since    time.Duration
+	digests  map[uint64]uint64 // server → digest
+	notified []uint64          // servers already reported as diverged
+	right    uint64
+	decided  bool
+	open     bool // still undecided, or has reports that poll.step has not seen
 }
 
 // PollWait is how long a comparison of tree digests waits for the remaining voters if no majority
@@ -78,9 +78,9 @@ func (p *poll) record(now time.Duration, index, server, digest uint64) {
 		return
 	}
 	if index > q.index {
-		*q = comparison{index: index, since: now, said: make(map[uint64]uint64)}
+		*q = comparison{index: index, since: now, digests: make(map[uint64]uint64)}
 	}
-	q.said[server] = digest
+	q.digests[server] = digest
 	q.open, p.open = true, true
 }
 
@@ -105,9 +105,9 @@ func (p *poll) step(now time.Duration, self uint64, voters []uint64) (found []Fi
 		if !q.decided {
 			continue
 		}
-		for server, digest := range q.said {
-			if digest != q.right && !slices.Contains(q.told, server) {
-				q.told = append(q.told, server)
+		for server, digest := range q.digests {
+			if digest != q.right && !slices.Contains(q.notified, server) {
+				q.notified = append(q.notified, server)
 				found = append(found, Finding{Server: server, Index: q.index, Right: q.right})
 			}
 		}
@@ -119,14 +119,14 @@ func (p *poll) step(now time.Duration, self uint64, voters []uint64) (found []Fi
 // decide determines the correct tree digest, if there are enough reports. That is the digest of a
 // majority of the voters or, failing that, the leader's own digest.
 func (q *comparison) decide(self uint64, voters []uint64, waited bool) {
-	own, known := q.said[self]
+	own, known := q.digests[self]
 	if q.decided || !known {
 		return
 	}
-	heard, most := 0, make(map[uint64]int)
+	reported, most := 0, make(map[uint64]int)
 	for _, server := range voters {
-		if digest, ok := q.said[server]; ok {
-			heard++
+		if digest, ok := q.digests[server]; ok {
+			reported++
 			most[digest]++
 		}
 	}
@@ -136,7 +136,7 @@ func (q *comparison) decide(self uint64, voters []uint64, waited bool) {
 			return
 		}
 	}
-	if waited || heard == len(voters) {
+	if waited || reported == len(voters) {
 		q.right, q.decided = own, true
 	}
 }

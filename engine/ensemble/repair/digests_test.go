@@ -33,14 +33,14 @@ func TestDigests(t *testing.T) {
 	}
 }
 
-// Box 1 leads; boxes 1 to 5 vote and box 6 observes, or as many of them as the row says.
+// Node 1 leads; nodes 1 to 5 vote and node 6 observes, or as many of them as the row says.
 func TestPoll(t *testing.T) {
 	const at = 3 * DigestEvery
 	for name, row := range map[string]struct {
-		voters uint64
-		said   map[uint64]uint64
-		after  time.Duration
-		want   string
+		voters   uint64
+		reported map[uint64]uint64
+		after    time.Duration
+		want     string
 	}{
 		"all agree":                        {3, map[uint64]uint64{1: 7, 2: 7, 3: 7, 6: 7}, PollWait, "[]"},
 		"one differs":                      {3, map[uint64]uint64{1: 7, 2: 8, 3: 7}, 0, "[{2 3072 7}]"},
@@ -58,11 +58,11 @@ func TestPoll(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			var p poll
 			var voters []uint64
-			for box := uint64(1); box <= row.voters; box++ {
-				voters = append(voters, box)
+			for nodeID := uint64(1); nodeID <= row.voters; nodeID++ {
+				voters = append(voters, nodeID)
 			}
-			for box, digest := range row.said {
-				p.record(time.Hour, at, box, digest)
+			for nodeID, digest := range row.reported {
+				p.record(time.Hour, at, nodeID, digest)
 			}
 			if got := fmt.Sprint(p.step(time.Hour+row.after, 1, voters)); got != row.want {
 				t.Errorf("found %s, want %s", got, row.want)
@@ -77,9 +77,9 @@ func TestPoll(t *testing.T) {
 	// any more.
 	var p poll
 	voters := []uint64{1, 2, 3}
-	for box := uint64(1); box <= 2; box++ {
-		p.record(0, at, box, 7)
-		p.record(0, at+DigestEvery*digestsKept, box, 70)
+	for nodeID := uint64(1); nodeID <= 2; nodeID++ {
+		p.record(0, at, nodeID, 7)
+		p.record(0, at+DigestEvery*digestsKept, nodeID, 70)
 	}
 	p.step(0, 1, voters)
 	p.record(0, at, 3, 9)

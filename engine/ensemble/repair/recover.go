@@ -22,7 +22,7 @@ const gapMin = 1 << 16
 
 // Recovery describes the result of recovering an ensemble from a single server's data.
 type Recovery struct {
-	Box          uint64   `json:"Box"`
+	NodeID       uint64   `json:"Box"`
 	RaftID       uint64   `json:"RaftID"`
 	Zxid         int64    `json:"Zxid"`    // the tree's zxid after the recovery
 	Entries      uint64   `json:"Entries"` // log entries that were kept although they may not be committed
@@ -58,7 +58,7 @@ func (s *Survivor) Recover() (Recovery, error) {
 		return Recovery{}, errors.New("this directory has no raft log to recover from")
 	}
 	id := raftlog.SnapshotID{Index: s.Found.Snapshot.Index, Term: max(s.Found.HardState.Term, s.Found.Snapshot.Term)}
-	out := Recovery{Box: s.Server}
+	out := Recovery{NodeID: s.Server}
 	for i := range s.Found.Entries {
 		e := &s.Found.Entries[i]
 		id.Index, id.Term = e.Index, max(id.Term, e.Term)

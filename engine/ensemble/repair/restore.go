@@ -76,8 +76,8 @@ const (
 
 // NewRestore starts a restore. The id must be random and non-zero. The last argument is the error
 // to report if the restore times out without any other error.
-func NewRestore(id uint64, now time.Duration, unanswered error) (*Restore, Next) {
-	return &Restore{id: id, failAt: now + restoreTimeout, cause: unanswered}, Read
+func NewRestore(id uint64, now time.Duration, noResponse error) (*Restore, Next) {
+	return &Restore{id: id, failAt: now + restoreTimeout, cause: noResponse}, Read
 }
 
 // Read accepts the next frame, or io.EOF after the last one.

@@ -37,7 +37,7 @@ func backup(t *testing.T) (frames [][]byte) {
 		b, more = cut.Next(nil, 1000)
 		all.Write(b)
 	}
-	next := carry.Frames(strings.NewReader(all.String()))
+	next := dump.Frames(strings.NewReader(all.String()))
 	for {
 		frame, err := next()
 		if err == io.EOF {
@@ -143,7 +143,7 @@ func TestAWrongTreeIsReplaced(t *testing.T) {
 	facts := &membership.Raft{Now: time.Second, ID: 2, Lead: 1, Conf: raftlog.ConfState{Voters: []uint64{1, 2, 3}}}
 	trees := NewTrees(2, facts)
 	trees.Note(DigestEvery, 7)
-	if trees.Told(3, DigestEvery, 8) || trees.Told(1, DigestEvery, 7) || !trees.Told(1, DigestEvery, 8) {
+	if trees.AcceptsDivergence(3, DigestEvery, 8) || trees.AcceptsDivergence(1, DigestEvery, 7) || !trees.AcceptsDivergence(1, DigestEvery, 8) {
 		t.Fatal("the leader's word counts, and only if the tree has that digest")
 	}
 	trees.Distrust(DigestEvery, 8, DigestEvery+5, false)

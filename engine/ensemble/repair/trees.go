@@ -14,7 +14,7 @@ import (
 //
 //  1. Every DigestEvery entries, each node records its tree's digest (Note) and sends it to the
 //     leader.
-//  2. The leader compares the digests (Said, Judge), and notifies any node that has diverged. If
+//  2. The leader compares the digests (ReportDigest, Judge), and notifies any node that has diverged. If
 //     the leader itself has diverged, it transfers leadership.
 //  3. The diverged node stops serving (Distrust), and repeatedly requests a snapshot from the
 //     leader (Wants).
@@ -31,11 +31,11 @@ type Trees struct {
 
 // divergence is the repair state of a node whose tree has diverged.
 type divergence struct {
-	want      Want
-	nextAsk   time.Duration
-	noted     bool // the divergence is recorded on disk
-	came      *Snapshot
-	installed raftlog.SnapshotID // a snapshot that raft has installed in the meantime
+	want        Want
+	nextRequest time.Duration
+	noted       bool // the divergence is recorded on disk
+	came        *Snapshot
+	installed   raftlog.SnapshotID // a snapshot that raft has installed in the meantime
 }
 
 // Want is the request for a snapshot that a node sends to the leader after its tree has diverged
@@ -83,9 +83,9 @@ func (t *Trees) Differs(index, digest uint64) bool {
 	return ok && own != digest
 }
 
-// Said runs on the leader, and stores a tree digest that a member has reported. The applied
+// ReportDigest runs on the leader, and stores a tree digest that a member has reported. The applied
 // argument is the leader's applied index.
-func (t *Trees) Said(server, index, digest, applied uint64) {
+func (t *Trees) ReportDigest(server, index, digest, applied uint64) {
 	if !t.raft.Leads() || t.divergence != nil || !t.raft.Has(server) || !digestDue(index) || index > applied+DigestEvery {
 		return
 	}
@@ -119,10 +119,10 @@ func (t *Trees) Judge() []Finding {
 // digests that other members reported.
 func (t *Trees) ChangeRole() { t.poll = poll{} }
 
-// Told reports whether to act on a message that says that this node's tree has diverged. The
+// AcceptsDivergence reports whether to act on a message that says that this node's tree has diverged. The
 // message must come from the leader, and must still apply: this node's tree may have been replaced
 // since the message was sent.
-func (t *Trees) Told(server, index, right uint64) bool {
+func (t *Trees) AcceptsDivergence(server, index, right uint64) bool {
 	return server == t.raft.Leader() && t.divergence == nil && t.Differs(index, right)
 }
 
@@ -150,10 +150,10 @@ func (t *Trees) Noted() {
 // leader may not have a usable snapshot yet.
 func (t *Trees) Wants(pause time.Duration) (w Want, due bool) {
 	d := t.divergence
-	if d == nil || d.came != nil || !t.raft.Follows() || t.raft.Now < d.nextAsk {
+	if d == nil || d.came != nil || !t.raft.Follows() || t.raft.Now < d.nextRequest {
 		return w, false
 	}
-	d.nextAsk = t.raft.Now + pause
+	d.nextRequest = t.raft.Now + pause
 	return d.want, true
 }
 
@@ -169,7 +169,7 @@ func (t *Trees) Came(s *Snapshot) {
 // log. The next call to Wants requests a newer snapshot.
 func (t *Trees) Useless(applied uint64) {
 	d := t.divergence
-	d.came, d.want.Least, d.nextAsk = nil, applied, 0
+	d.came, d.want.Least, d.nextRequest = nil, applied, 0
 }
 
 // Installed is called when raft has replaced this node's tree with a snapshot.

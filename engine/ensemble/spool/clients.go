@@ -16,8 +16,8 @@ import (
 // close the result. Each call has its own file, so that a slow reader holds up no other backup.
 func (s *Spool) SnapshotClients(ctx context.Context) (*zkadmin.Snapshot, error) {
 	select {
-	case s.turn <- struct{}{}:
-		defer func() { <-s.turn }()
+	case s.writing <- struct{}{}:
+		defer func() { <-s.writing }()
 	case <-ctx.Done():
 		return nil, context.Cause(ctx)
 	}

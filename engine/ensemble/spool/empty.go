@@ -31,14 +31,14 @@ func (s *Spool) Fill(b *znode.Backup) (zxid int64, err error) {
 		return 0, err
 	}
 	defer func() { err = errors.Join(err, file.drop()) }()
-	if err := carry.Write(vfs.Appender(file.f), b); err != nil {
+	if err := dump.Write(vfs.Appender(file.f), b); err != nil {
 		return 0, err
 	}
 	r, err := file.reader()
 	if err != nil {
 		return 0, err
 	}
-	return s.propose(carry.Frames(r))
+	return s.propose(dump.Frames(r))
 }
 
 // awaitAlone waits until the node has elected itself and is serving.

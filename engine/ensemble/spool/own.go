@@ -15,10 +15,10 @@ import (
 	"cairn/engine/ensemble/znode"
 )
 
-// Room is a subtree of /cairn that is included in backups. /cairn holds cairn's internal znodes,
-// and most of them are not backed up. The children of a Room hold data that users created through
+// Subtree is a subtree of /cairn that is included in backups. /cairn holds cairn's internal znodes,
+// and most of them are not backed up. The children of a Subtree hold data that users created through
 // APIs other than ZooKeeper's, such as Kafka ACLs.
-type Room struct {
+type Subtree struct {
 	Path string
 	// Users is true for the subtree that holds user accounts. Accounts are backed up only on
 	// request. A restore never deletes an account, because the account may belong to the user who
@@ -31,17 +31,17 @@ type Room struct {
 }
 
 // own returns the internal znodes (under /cairn) to include in a backup: the children of the
-// subtrees in Config.Rooms. User accounts are included only if the users argument is true.
-func (s *Spool) own(users bool) (own []carry.Own, err error) {
-	for _, subtree := range s.cfg.Rooms {
+// subtrees in Config.Subtrees. User accounts are included only if the users argument is true.
+func (s *Spool) own(users bool) (own []dump.Own, err error) {
+	for _, subtree := range s.cfg.Subtrees {
 		if subtree.Users && !users {
 			continue
 		}
 		for child, data := range s.children(subtree.Path, &err) {
-			own = append(own, carry.Own{Path: child, Data: data})
+			own = append(own, dump.Own{Path: child, Data: data})
 		}
 	}
-	slices.SortFunc(own, func(a, b carry.Own) int { return bytes.Compare([]byte(a.Path), []byte(b.Path)) })
+	slices.SortFunc(own, func(a, b dump.Own) int { return bytes.Compare([]byte(a.Path), []byte(b.Path)) })
 	return own, err
 }
 
@@ -61,15 +61,15 @@ func (s *Spool) children(subtree string, err *error) map[string][]byte {
 }
 
 // mayPutOwn checks that the /cairn znodes from a backup may be restored. It returns an error if a
-// znode is outside the subtrees in Config.Rooms, or if its subtree requires admin authentication
-// and the cluster does not enforce that (Room.Guarded).
-func (s *Spool) mayPutOwn(own []carry.Own) error {
+// znode is outside the subtrees in Config.Subtrees, or if its subtree requires admin authentication
+// and the cluster does not enforce that (Subtree.Guarded).
+func (s *Spool) mayPutOwn(own []dump.Own) error {
 	for _, o := range own {
-		i := slices.IndexFunc(s.cfg.Rooms, func(r Room) bool { return path.Dir(o.Path) == r.Path && path.Clean(o.Path) == o.Path })
+		i := slices.IndexFunc(s.cfg.Subtrees, func(r Subtree) bool { return path.Dir(o.Path) == r.Path && path.Clean(o.Path) == o.Path })
 		if i < 0 {
 			return &zkadmin.Refusal{Status: http.StatusBadRequest, Err: fmt.Errorf("the backup contains %.100q, which is internal cluster state and cannot be restored", o.Path)}
 		}
-		if guarded := s.cfg.Rooms[i].Guarded; guarded != nil && !guarded() {
+		if guarded := s.cfg.Subtrees[i].Guarded; guarded != nil && !guarded() {
 			return &zkadmin.Refusal{Status: http.StatusForbidden, Err: errors.New("the backup contains ACLs or users, but this cluster does not require authentication: " +
 				"create an admin first (cairn user create NAME --role admin), so that only admins can restore permissions")}
 		}
@@ -88,11 +88,11 @@ const (
 )
 
 // putOwn restores the internal znodes from a backup, such as Kafka ACLs. It restores each subtree
-// in Config.Rooms for which the backup has at least one znode. It leaves the other subtrees
+// in Config.Subtrees for which the backup has at least one znode. It leaves the other subtrees
 // unchanged instead of emptying them, because deleting all ACLs could open the cluster to every
 // client.
-func (s *Spool) putOwn(own []carry.Own) error {
-	for _, subtree := range s.cfg.Rooms {
+func (s *Spool) putOwn(own []dump.Own) error {
+	for _, subtree := range s.cfg.Subtrees {
 		want := map[string][]byte{}
 		for _, o := range own {
 			if path.Dir(o.Path) == subtree.Path {
@@ -109,7 +109,7 @@ func (s *Spool) putOwn(own []carry.Own) error {
 	return nil
 }
 
-func (s *Spool) fill(subtree Room, want map[string][]byte) (err error) {
+func (s *Spool) fill(subtree Subtree, want map[string][]byte) (err error) {
 	for range ownTries {
 		err = nil
 		ops := []jute.Op{{Type: znode.OpEnsure, Path: subtree.Path}}

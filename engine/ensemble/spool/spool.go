@@ -18,13 +18,13 @@ import (
 )
 
 // Spool runs backups and restores through temporary files in one directory. It implements
-// zkadmin.Carrier.
+// zkadmin.Dumper.
 type Spool struct {
 	cfg Config
-	// turn holds a value while SnapshotClients writes its file, because the ensemble writes one
+	// writing holds a value while SnapshotClients writes its file, because the ensemble writes one
 	// backup at a time. It protects serial, which numbers the files.
-	turn   chan struct{}
-	serial int64
+	writing chan struct{}
+	serial  int64
 
 	mu      sync.Mutex // protects the fields below; no I/O is done while it is held
 	busy    map[string]bool
@@ -42,8 +42,8 @@ type Config struct {
 	// function because the Spool outlives the ensemble: it is opened first and closed last, so that
 	// closing the ensemble ends the operations in progress.
 	Ensemble func() *ensemble.Ensemble
-	// Rooms lists the subtrees of /cairn that backups include in addition to the users' znodes.
-	Rooms []Room
+	// Subtrees lists the subtrees of /cairn that backups include in addition to the users' znodes.
+	Subtrees []Subtree
 }
 
 // Open creates the spool directory, and deletes any files left by the previous process.
@@ -60,7 +60,7 @@ func Open(cfg Config) (*Spool, error) {
 			return nil, fmt.Errorf("empty the spool directory: %w", err)
 		}
 	}
-	return &Spool{cfg: cfg, turn: make(chan struct{}, 1), busy: map[string]bool{}}, nil
+	return &Spool{cfg: cfg, writing: make(chan struct{}, 1), busy: map[string]bool{}}, nil
 }
 
 // Close waits for the operations in progress. The ensemble must already be closed.
@@ -98,7 +98,7 @@ func (s *Spool) begin(name string) (end func(), err error) {
 // can make a file in ZooKeeper's format larger.
 func (s *Spool) UploadBytesMax() int64 { return 2 * s.cfg.TreeBytesMax }
 
-// Snapshot implements zkadmin.Carrier.
+// Snapshot implements zkadmin.Dumper.
 func (s *Spool) Snapshot(ctx context.Context, format string) (*zkadmin.Snapshot, error) {
 	end, err := s.begin("snapshot")
 	if err != nil {
@@ -122,11 +122,11 @@ func (s *Spool) snapshot(ctx context.Context, format string, end func()) (*zkadm
 	switch {
 	case err != nil:
 	case format == zkadmin.FormatZooKeeper:
-		file, err = s.convert(file, "snapshot.zookeeper", carry.WriteZooKeeper)
+		file, err = s.convert(file, "snapshot.zookeeper", dump.WriteZooKeeper)
 	default:
-		var own []carry.Own
+		var own []dump.Own
 		if own, err = s.own(format == zkadmin.FormatCairnUsers); err == nil {
-			err = carry.WriteOwn(w, own)
+			err = dump.WriteOwn(w, own)
 		}
 	}
 	if err != nil {
@@ -148,12 +148,12 @@ func (s *Spool) snapshot(ctx context.Context, format string, end func()) (*zkadm
 
 // backup writes a backup to w. It is aborted if the client disconnects.
 func (s *Spool) backup(ctx context.Context, w io.Writer) (ensemble.BackupInfo, error) {
-	type answer struct {
+	type response struct {
 		info ensemble.BackupInfo
 		err  error
 	}
-	done := make(chan answer, 1)
-	s.cfg.Ensemble().Backup(&cancelled{ctx, w}, func(info ensemble.BackupInfo, err error) { done <- answer{info, err} })
+	done := make(chan response, 1)
+	s.cfg.Ensemble().Backup(&cancelled{ctx, w}, func(info ensemble.BackupInfo, err error) { done <- response{info, err} })
 	a := <-done
 	return a.info, a.err
 }
@@ -178,7 +178,7 @@ func (s *Spool) convert(from *spooled, name string, write func(io.Writer, *znode
 	if err != nil {
 		return from, err
 	}
-	b, _, err := carry.Read(r, s.cfg.TreeBytesMax)
+	b, _, err := dump.Read(r, s.cfg.TreeBytesMax)
 	if err != nil {
 		return from, err
 	}
@@ -189,7 +189,7 @@ func (s *Spool) convert(from *spooled, name string, write func(io.Writer, *znode
 	return to, errors.Join(write(vfs.Appender(to.f), b), from.drop())
 }
 
-// Restore implements zkadmin.Carrier.
+// Restore implements zkadmin.Dumper.
 func (s *Spool) Restore(body io.Reader) (zkadmin.Restored, error) {
 	end, err := s.begin("restore")
 	if err != nil {
@@ -222,7 +222,7 @@ func (s *Spool) restore(body io.Reader, file **spooled) (zkadmin.Restored, error
 	if err != nil {
 		return zkadmin.Restored{}, err
 	}
-	zxid, err := s.propose(carry.Frames(r))
+	zxid, err := s.propose(dump.Frames(r))
 	if err == nil {
 		err = s.putOwn(report.Own)
 	}
@@ -235,12 +235,12 @@ func (s *Spool) restore(body io.Reader, file **spooled) (zkadmin.Restored, error
 // check validates the whole upload, and replaces *file with a file that holds the same tree in
 // cairn's backup format. The tree that check builds in memory is discarded, because each node
 // builds its own tree during the restore.
-func (s *Spool) check(file **spooled) (carry.Report, error) {
+func (s *Spool) check(file **spooled) (dump.Report, error) {
 	r, err := (*file).reader()
 	if err != nil {
-		return carry.Report{}, err
+		return dump.Report{}, err
 	}
-	b, report, err := carry.Read(r, s.cfg.TreeBytesMax)
+	b, report, err := dump.Read(r, s.cfg.TreeBytesMax)
 	if err != nil {
 		return report, err
 	}
@@ -250,7 +250,7 @@ func (s *Spool) check(file **spooled) (carry.Report, error) {
 	}
 	from := *file
 	*file = to
-	return report, errors.Join(carry.Write(vfs.Appender(to.f), b), from.drop())
+	return report, errors.Join(dump.Write(vfs.Appender(to.f), b), from.drop())
 }
 
 // propose restores a backup through the raft log, and waits for the result. Each call of the frames
@@ -276,7 +276,7 @@ var refusals = []struct {
 	{ensemble.ErrTooLarge, http.StatusRequestEntityTooLarge},
 	{znode.ErrSnapshot, http.StatusBadRequest},
 	{zkdata.ErrDamaged, http.StatusBadRequest},
-	{carry.ErrUnknown, http.StatusBadRequest},
+	{dump.ErrUnknown, http.StatusBadRequest},
 	{ensemble.ErrNoBackup, http.StatusBadRequest},
 	{ensemble.ErrOvertaken, http.StatusConflict},
 	{ensemble.ErrFull, http.StatusTooManyRequests},

@@ -10,5 +10,5 @@
 //
 // The package is pure. It reads the streams that it is given, and limits the memory that malicious
 // input can consume. It starts no goroutine, opens no file and knows nothing about cairn's own
-// tree; package carry converts between the two.
+// tree; package dump converts between the two.
 package zkdata

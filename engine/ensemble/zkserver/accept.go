@@ -148,7 +148,7 @@ func (c *conn) countRequest(h jute.RequestHeader, now time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.tally.received++
-	c.tally.lastHeard = now
+	c.tally.lastContact = now
 	if h.Xid >= 0 {
 		c.tally.lastCxid = int64(h.Xid)
 	}
@@ -245,7 +245,7 @@ func (c *conn) acceptWrite(r *jute.Reader, kind znode.Kind) error {
 	}
 	s := &slot{request: *q, state: slotSubmitted, frame: c.frame, weight: weight(&entry, len(c.frame)), auditRecord: auditRecord}
 	c.frame = nil // the proposed entry points into this buffer, so it must not be reused
-	if asks, err := c.admit(s); !asks {
+	if admitted, err := c.admit(s); !admitted {
 		return err
 	}
 	w := ensemble.Write{Entry: entry, From: c, Local: local}
@@ -274,7 +274,7 @@ func (c *conn) admit(s *slot) (bool, error) {
 	}
 	if waited {
 		s.times.waited = c.s.deps.Clock.Now().Mono - s.began
-		if asks, err := c.afterThrottle(s.times.waited); !asks {
+		if admitted, err := c.afterThrottle(s.times.waited); !admitted {
 			c.s.inflight.leave(s.weight)
 			return false, err
 		}
@@ -398,7 +398,7 @@ func (c *conn) acceptSync(r *jute.Reader) error {
 		return c.read()
 	}
 	s := &slot{request: c.request, state: slotSubmitted, fresh: true, weight: int64(c.request.size) + 256}
-	if asks, err := c.admit(s); !asks {
+	if admitted, err := c.admit(s); !admitted {
 		return err
 	}
 	c.s.deps.Ensemble.ReadIndex(func(_ uint64, err error) {

@@ -19,8 +19,8 @@ func BenchmarkGetData(b *testing.B) {
 	request := append(h.Append(nil), watchBody("/bench", false)...)
 	request = append(binary.BigEndian.AppendUint32(nil, uint32(len(request))), request...)
 	c.send(5, jute.OpGetData, watchBody("/bench", false))
-	answer := 4 + len(c.read())
-	exchange(b, c.conn, request, answer)
+	response := 4 + len(c.read())
+	exchange(b, c.conn, request, response)
 }
 
 func BenchmarkEcho(b *testing.B) {
@@ -29,14 +29,14 @@ func BenchmarkEcho(b *testing.B) {
 		b.Fatal(err)
 	}
 	defer l.Close()
-	const request, answer = 4 + 8 + 4 + 6 + 1, 4 + 16 + 4 + 100 + jute.StatSize
+	const request, response = 4 + 8 + 4 + 6 + 1, 4 + 16 + 4 + 100 + jute.StatSize
 	go func() {
 		c, err := l.Accept()
 		if err != nil {
 			return
 		}
 		defer c.Close()
-		in, out := make([]byte, 64*request), make([]byte, 64*answer)
+		in, out := make([]byte, 64*request), make([]byte, 64*response)
 		for have := 0; ; {
 			n, err := c.Read(in[have:])
 			if err != nil {
@@ -45,7 +45,7 @@ func BenchmarkEcho(b *testing.B) {
 			have += n
 			whole := have / request
 			have -= whole * request
-			if _, err := c.Write(out[:whole*answer]); err != nil {
+			if _, err := c.Write(out[:whole*response]); err != nil {
 				return
 			}
 		}
@@ -55,10 +55,10 @@ func BenchmarkEcho(b *testing.B) {
 		b.Fatal(err)
 	}
 	defer c.Close()
-	exchange(b, c, make([]byte, request), answer)
+	exchange(b, c, make([]byte, request), response)
 }
 
-func exchange(b *testing.B, c net.Conn, request []byte, answer int) {
+func exchange(b *testing.B, c net.Conn, request []byte, response int) {
 	for _, depth := range []int{1, 64} {
 		name := map[int]string{1: "one", 64: "pipelined"}[depth]
 		b.Run(name, func(b *testing.B) {
@@ -66,7 +66,7 @@ func exchange(b *testing.B, c net.Conn, request []byte, answer int) {
 			for range depth {
 				many = append(many, request...)
 			}
-			in := make([]byte, depth*answer)
+			in := make([]byte, depth*response)
 			b.ReportAllocs()
 			for done := 0; done < b.N; done += depth {
 				if _, err := c.Write(many); err != nil {

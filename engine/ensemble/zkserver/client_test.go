@@ -21,7 +21,7 @@ type quiet struct{}
 
 func (quiet) Printf(string, ...any) {}
 
-func (b *box) zk(t testing.TB) *zk.Conn {
+func (b *node) zk(t testing.TB) *zk.Conn {
 	t.Helper()
 	c, _, err := zk.Connect([]string{b.address}, longSessionMs*time.Millisecond, zk.WithLogger(quiet{}))
 	if err != nil {
@@ -119,7 +119,7 @@ func TestGoZookeeperLocks(t *testing.T) {
 	}
 }
 
-func (b *box) word(t testing.TB, word string) string {
+func (b *node) word(t testing.TB, word string) string {
 	t.Helper()
 	c, err := timetest.Dial("tcp", b.address)
 	if err != nil {

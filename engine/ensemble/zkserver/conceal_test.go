@@ -14,7 +14,7 @@ import (
 	"cairn/engine/ensemble/znode"
 )
 
-func (b *box) writeInternal(t *testing.T, op jute.Op) {
+func (b *node) writeInternal(t *testing.T, op jute.Op) {
 	t.Helper()
 	done := make(chan jute.Code, 1)
 	b.e.Propose(ensemble.Write{Entry: znode.Entry{Kind: znode.KindOp, Flags: znode.FlagInternal, Ops: []jute.Op{op}}},
@@ -26,16 +26,16 @@ func (b *box) writeInternal(t *testing.T, op jute.Op) {
 
 // observeSecrets returns everything that a super user can learn by sending every request about the
 // paths at and around /cairn/secret.
-func (b *box) observeSecrets(t *testing.T) (seen []string) {
+func (b *node) observeSecrets(t *testing.T) (seen []string) {
 	t.Helper()
-	ask := func(op jute.OpCode, path string) {
+	request := func(op jute.OpCode, path string) {
 		c := b.connect(t, 4000)
 		defer c.conn.Close()
 		c.must(jute.XidAuth, jute.OpAuth, (&jute.AuthPacket{Scheme: "digest", Auth: []byte("super:pw")}).Append(nil))
-		text, _ := c.told(op, everything[op].body(path))
+		text, _ := c.reported(op, everything[op].body(path))
 		if op == jute.OpSetWatches || op == jute.OpSetWatches2 || op == jute.OpExists {
 			for _, kind := range []jute.WatcherType{jute.WatcherData, jute.WatcherChildren} {
-				more, _ := c.told(jute.OpCheckWatches, typeBody(path, int32(kind)))
+				more, _ := c.reported(jute.OpCheckWatches, typeBody(path, int32(kind)))
 				text += more
 			}
 		}
@@ -47,16 +47,16 @@ func (b *box) observeSecrets(t *testing.T) (seen []string) {
 		}
 		for _, path := range []string{"/cairn", "/cairn/secret", "/cairn/secret/users/anna", "//cairn/secret", "/zookeeper/quota/cairn/zookeeper_stats"} {
 			if op != jute.OpDelete || !znode.InCairnQuota(path) { // a client may remove such a quota
-				ask(op, path)
+				request(op, path)
 			}
 		}
 	}
-	ask(jute.OpGetAllChildrenNumber, "/")
+	request(jute.OpGetAllChildrenNumber, "/")
 	c := b.connect(t, 4000)
 	for _, path := range []string{"/cairn/secret/users/anna", "/cairn/secret/users/bert"} {
 		q := jute.SetWatchesRequest{RelativeZxid: 1 << 60, Data: []string{path}, Child: []string{path}}
-		first, _ := c.told(jute.OpSetWatches, q.Append(nil))
-		second, _ := c.told(jute.OpRemoveWatches, typeBody(path, int32(jute.WatcherAny)))
+		first, _ := c.reported(jute.OpSetWatches, q.Append(nil))
+		second, _ := c.reported(jute.OpRemoveWatches, typeBody(path, int32(jute.WatcherAny)))
 		seen = append(seen, "restored watches "+first+second)
 	}
 	s := b.Stats()
@@ -72,7 +72,7 @@ func TestNothingRevealsTheSecretSubtree(t *testing.T) {
 		b.writeInternal(t, jute.Op{Type: znode.OpEnsure, Path: "/zookeeper/quota/cairn/" + name})
 	}
 	const quota = "/zookeeper/quota/cairn/secret"
-	if _, code := b.stranger(t, jute.OpCreate, createBody(quota, nil, jute.Persistent)); code != jute.NoAuth {
+	if _, code := b.unauthenticated(t, jute.OpCreate, createBody(quota, nil, jute.Persistent)); code != jute.NoAuth {
 		t.Errorf("create %s: %v", quota, code)
 	}
 	watcher := b.connect(t, 40_000)
@@ -80,12 +80,12 @@ func TestNothingRevealsTheSecretSubtree(t *testing.T) {
 	watcher.must(2, jute.OpAddWatch, typeBody("/cairn/secret/users/anna", jute.AddWatchPersistent))
 	watcher.must(3, jute.OpGetChildren, watchBody("/cairn", true))
 	before := b.observeSecrets(t)
-	quiet, _ := watcher.told(jute.OpSync, pathBody("/"))
+	quiet, _ := watcher.reported(jute.OpSync, pathBody("/"))
 
 	b.writeInternal(t, jute.Op{Type: znode.OpEnsure, Path: "/cairn/secret/users/anna", Data: make([]byte, 5000)})
 	b.writeInternal(t, jute.Op{Type: jute.OpSetData, Path: "/cairn/secret/users/anna", Data: make([]byte, 6000), Version: -1})
 
-	if got, _ := watcher.told(jute.OpSync, pathBody("/")); got != quiet {
+	if got, _ := watcher.reported(jute.OpSync, pathBody("/")); got != quiet {
 		t.Errorf("a watch has fired:\n%s", got)
 	}
 	for i, after := range b.observeSecrets(t) {
@@ -105,7 +105,7 @@ func TestNothingRevealsTheSecretSubtree(t *testing.T) {
 }
 
 func TestGuessesOfTheSuperDigestAreLimited(t *testing.T) {
-	b := startWith(t, func(c *Config) { c.SuperDigest = Digest(crypto.SHA1, "super:pw") }, func(d *Deps) { d.Users = access.New(new(access.Memory)) })
+	b := startWith(t, func(c *Config) { c.SuperDigest = Digest(crypto.SHA1, "super:pw") }, func(d *Deps) { d.Users = auth.New(new(auth.Memory)) })
 	isSuper := func(from, password string) bool {
 		return slices.Contains(b.digestIDs("super:"+password, netip.MustParseAddr(from)), jute.ID{Scheme: jute.SchemeSuper})
 	}

@@ -114,7 +114,7 @@ type Deps struct {
 	TLS *authority.Policy
 	// Users holds the cluster's user accounts. If it is nil, clients cannot log in to an account or
 	// use SASL.
-	Users *access.Users
+	Users *auth.Users
 	// Policy is the cluster's security policy; nil means none.
 	Policy *policy.Live
 	// DirSizes returns the bytes used by snapshots and by the log, for the dirs and conf commands.

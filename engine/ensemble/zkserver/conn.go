@@ -98,7 +98,7 @@ type tally struct {
 	lastCxid       int64
 	lastResponse   time.Duration
 	lastLatency    int64
-	lastHeard      time.Duration
+	lastContact    time.Duration
 }
 
 func newConn(s *Server, nc net.Conn, remote netip.AddrPort) *conn {
@@ -107,7 +107,7 @@ func newConn(s *Server, nc net.Conn, remote netip.AddrPort) *conn {
 	c.writable.L, c.readable.L = &c.mu, &c.mu
 	c.runDirect, c.runQueue, c.before = c.respondDirect, c.respondQueued, c.respondBeforeWrite
 	c.access.Store(newAccess(remote.Addr(), s.cfg.SkipACL))
-	c.tally.lastHeard, c.tally.lastCxid, c.connectedAt = now.Mono, -1, now.Mono
+	c.tally.lastContact, c.tally.lastCxid, c.connectedAt = now.Mono, -1, now.Mono
 	return c
 }
 
@@ -322,15 +322,15 @@ func (c *conn) log(reason error) {
 		return
 	}
 	c.s.stats.dropped.Inc()
-	said := []any{"remote", c.remote.String(), "session", sessionName(c.session.Load()), "reason", reason}
+	text := []any{"remote", c.remote.String(), "session", sessionName(c.session.Load()), "reason", reason}
 	if c.session.Load() == 0 { // no session: any host can trigger this log line, so rate-limit it
 		times, due := c.s.failed.Due("closed "+c.remote.Addr().String(), c.s.deps.Clock.Now().Mono)
 		if !due {
 			return
 		}
-		said = append(said, "times", times)
+		text = append(text, "times", times)
 	}
-	log.Info("connection closed", said...)
+	log.Info("connection closed", text...)
 }
 
 func sessionName(id int64) string { return fmt.Sprintf("0x%x", uint64(id)) }

@@ -40,5 +40,5 @@ func (s *Server) canLogIn(p *policy.Principal) bool {
 		return false
 	}
 	user, ok := s.deps.Users.Find(p.User.Name)
-	return ok && (p.Certified || user.ZooKeeper() || user.Role() == access.Admin)
+	return ok && (p.Certified || user.ZooKeeper() || user.Role() == auth.Admin)
 }

@@ -9,7 +9,7 @@ import (
 // connection when it ends. If the server is closed, ServeConn returns ErrClosed, and the caller
 // must close the connection.
 //
-// Deprecated: use [Server.Serve] with a listener of package door, which enforces connection limits.
+// Deprecated: use [Server.Serve] with a listener of package listen, which enforces connection limits.
 func (s *Server) ServeConn(nc net.Conn, remote netip.AddrPort) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -68,7 +68,7 @@ func (c *conn) serveWord(name string) error {
 	c.tally.received++
 	c.paused = true // no further request will be read
 	c.mu.Unlock()
-	if _, err := io.WriteString(c.nc, c.s.admin.Answer(name, argument)); err != nil {
+	if _, err := io.WriteString(c.nc, c.s.admin.Respond(name, argument)); err != nil {
 		return fmt.Errorf("respond to %s: %w", name, err)
 	}
 	c.linger()

@@ -29,21 +29,21 @@ const superDigest = "super:D/InIHSb7yEEbrWz8b9l71RjZJU="
 // longSessionMs is the session timeout of tests in real time, whose raw clients send no pings.
 const longSessionMs = 40_000
 
-// box is a server on a real ensemble of one.
-type box struct {
+// node is a server on a real ensemble of one.
+type node struct {
 	*Server
 	address string
 	e       *ensemble.Ensemble
 }
 
-// start opens a box. Sessions may have timeouts from 100 ms on, so that tests need not wait long.
-func start(t testing.TB, change func(*Config)) *box {
+// start opens a node. Sessions may have timeouts from 100 ms on, so that tests need not wait long.
+func start(t testing.TB, change func(*Config)) *node {
 	t.Helper()
 	return startWith(t, change, func(*Deps) {})
 }
 
 // startWith is start with other things around the server.
-func startWith(t testing.TB, change func(*Config), around func(*Deps)) *box {
+func startWith(t testing.TB, change func(*Config), around func(*Deps)) *node {
 	t.Helper()
 	clk := clock.System()
 	rt := mailbox.NewThreads(clk)
@@ -89,13 +89,13 @@ func startWith(t testing.TB, change func(*Config), around func(*Deps)) *box {
 		e.Close()
 		sync.Close()
 	})
-	return &box{Server: s, address: d.Address().String(), e: e}
+	return &node{Server: s, address: d.Address().String(), e: e}
 }
 
 // opened is a door to the server on loopback.
-func opened(t testing.TB, l limits.ZooKeeper, o *observe.Observer, s *Server) *door.Door {
+func opened(t testing.TB, l limits.ZooKeeper, o *observe.Observer, s *Server) *listen.Listener {
 	t.Helper()
-	d := NewDoor(door.Config{Address: "127.0.0.1:0", Listen: timetest.Listen, Open: true}, l, o, func() *Server { return s })
+	d := NewListener(listen.Config{Address: "127.0.0.1:0", Listen: timetest.Listen, Open: true}, l, o, func() *Server { return s })
 	if err := d.Open(); err != nil {
 		t.Fatal(err)
 	}
@@ -123,7 +123,7 @@ type client struct {
 	order   []int32             // xids as they arrived, events as -1
 }
 
-func (b *box) dial(t testing.TB) *client {
+func (b *node) dial(t testing.TB) *client {
 	t.Helper()
 	c, err := timetest.Dial("tcp", b.address)
 	if err != nil {
@@ -135,7 +135,7 @@ func (b *box) dial(t testing.TB) *client {
 }
 
 // connect dials and opens a session.
-func (b *box) connect(t testing.TB, timeoutMs int32) *client {
+func (b *node) connect(t testing.TB, timeoutMs int32) *client {
 	t.Helper()
 	c := b.dial(t)
 	c.handshake(&jute.ConnectRequest{TimeoutMs: timeoutMs, Passwd: make([]byte, 16), HasReadOnly: true})

@@ -9,11 +9,11 @@ import (
 	"cairn/engine/ensemble/jute"
 )
 
-func localTrio(t *testing.T, upgrade bool) (n *trio, here, there *box) {
+func localTrio(t *testing.T, upgrade bool) (n *trio, here, there *node) {
 	t.Helper()
 	n = startTrio(t, func(e *ensemble.Config, c *Config) { e.LocalSessions, c.UpgradeSessions = true, upgrade })
 	leader, follower := n.roles()
-	return n, n.boxes[follower], n.boxes[leader]
+	return n, n.nodes[follower], n.nodes[leader]
 }
 
 // again is the request of a client that comes back with its session.
@@ -81,7 +81,7 @@ func TestLocalSessionIsUpgraded(t *testing.T) {
 		moved.must(2, jute.OpCloseSession, nil)
 		moved.closed()
 		eventually(t, func() bool {
-			return here.e.Status().Ephemerals == 0 && here.e.Status().Sessions == 0 && n.boxes[1].e.LocalSessions()+n.boxes[2].e.LocalSessions()+n.boxes[3].e.LocalSessions() == 0
+			return here.e.Status().Ephemerals == 0 && here.e.Status().Sessions == 0 && n.nodes[1].e.LocalSessions()+n.nodes[2].e.LocalSessions()+n.nodes[3].e.LocalSessions() == 0
 		})
 	})
 }

@@ -73,7 +73,7 @@ func (s *Server) quorum(status *ensemble.Status) *zkadmin.Quorum {
 		q.LeaderUptime = s.deps.Clock.Now().Mono - status.LeadsSince
 	}
 	for _, l := range s.deps.Ensemble.Learners() {
-		q.Learners = append(q.Learners, zkadmin.Learner{Server: int64(l.Server), Votes: l.Votes, Observer: l.Observer, Heard: l.Heard, Synced: l.Synced})
+		q.Learners = append(q.Learners, zkadmin.Learner{Server: int64(l.Server), Votes: l.Votes, Observer: l.Observer, Active: l.Active, Synced: l.Synced})
 	}
 	return q
 }
@@ -83,7 +83,7 @@ func (s *Server) quorum(status *ensemble.Status) *zkadmin.Quorum {
 func (s *Server) servers() quorum.Config {
 	var text string
 	_ = s.view(func(t *znode.Tree, _ *ensemble.Watches) {
-		if data, _, code := t.Get(znode.PathConfig, znode.Box()); code == jute.OK {
+		if data, _, code := t.Get(znode.PathConfig, znode.System()); code == jute.OK {
 			text = string(data)
 		}
 	})

@@ -116,9 +116,9 @@ func (c *conn) queuedDirect(n int) { c.s.outboxes.Add(int64(n)) }
 // overflows reports whether the connection has too many unsent bytes. The argument is the size of
 // the latest response. That response does not count against the per-connection limit, because a
 // getChildren response can be arbitrarily large. The caller holds c.mu.
-func (c *conn) overflows(answer int) bool {
+func (c *conn) overflows(response int) bool {
 	waits := len(c.out) + c.sending
-	return waits-answer > c.s.cfg.Limits.OutboxBytesMax || waits > outboxShare && c.s.outboxes.Load() > c.s.cfg.Limits.OutboxesBytesMax
+	return waits-response > c.s.cfg.Limits.OutboxBytesMax || waits > outboxShare && c.s.outboxes.Load() > c.s.cfg.Limits.OutboxesBytesMax
 }
 
 // sendDirect sends the connection's unsent bytes from the reader goroutine, unless a send is

@@ -26,7 +26,7 @@ func TestQuotasOfEveryServer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := startTrio(t, func(e *ensemble.Config, _ *Config) { e.Flags |= znode.FlagEnforceQuota })
 		_, follower := n.roles()
-		c := n.boxes[follower].connect(t, 20000)
+		c := n.nodes[follower].connect(t, 20000)
 		for _, path := range []string{"/count", "/bytes", "/soft"} {
 			c.must(1, jute.OpCreate, createBody(path, nil, 0))
 		}
@@ -43,7 +43,7 @@ func TestQuotasOfEveryServer(t *testing.T) {
 		c.must(1, jute.OpCreate, createBody("/count/a", nil, 0))
 		c.must(2, jute.OpCreate, createBody("/count/a/b", nil, jute.Ephemeral))
 		c.must(3, jute.OpCreate, createBody("/bytes/a", []byte("12345"), 0))
-		for _, b := range n.boxes {
+		for _, b := range n.nodes {
 			c := b.connect(t, 20000)
 			refused(c, jute.OpCreate, createBody("/count/c", nil, 0))
 			refused(c, jute.OpCreate, createBody("/count/c", nil, jute.EphemeralSequential))
@@ -63,7 +63,7 @@ func TestQuotasOfEveryServer(t *testing.T) {
 		c.must(21, jute.OpCreate, createBody("/count/c", nil, 0)) // there is room again
 
 		exceeded := map[string]uint64{"soft": 0, "hard": 0}
-		for id, b := range n.boxes {
+		for id, b := range n.nodes {
 			c := b.connect(t, 20000)
 			c.must(1, jute.OpSync, pathBody("/"))
 			for path, want := range map[string]string{"/count": "count=3,bytes=0", "/bytes": "count=2,bytes=10", "/soft": "count=4,bytes=3"} {

@@ -11,12 +11,12 @@ import (
 )
 
 // readOnlyTrio is three servers, one of which is cut off and read-only.
-func readOnlyTrio(t *testing.T) (n *trio, alone *box, global *client) {
+func readOnlyTrio(t *testing.T) (n *trio, alone *node, global *client) {
 	t.Helper()
 	n = startTrio(t, func(e *ensemble.Config, _ *Config) { e.ReadOnlyMode = true })
 	leader, id := n.roles()
-	alone = n.boxes[id]
-	c := n.boxes[leader].connect(t, 20000)
+	alone = n.nodes[id]
+	c := n.nodes[leader].connect(t, 20000)
 	c.must(1, jute.OpCreate, createBody("/v", []byte("data"), 0))
 	c.must(2, jute.OpAuth, (&jute.AuthPacket{Scheme: "digest", Auth: []byte("u:p")}).Append(nil))
 	own := jute.CreateRequest{Path: "/own", Data: []byte("secret"), ACL: []jute.ACL{{Perms: jute.PermAll, ID: jute.ID{Scheme: "auth"}}}}
@@ -166,11 +166,11 @@ func TestNoReadOnlyServerUnlessAskedFor(t *testing.T) {
 		n := startTrio(t, nil)
 		_, id := n.roles()
 		n.isolate(id)
-		eventually(t, func() bool { return !n.boxes[id].e.Serving() })
-		c := n.boxes[id].dial(t)
+		eventually(t, func() bool { return !n.nodes[id].e.Serving() })
+		c := n.nodes[id].dial(t)
 		c.write(readOnlyRequest(5000).Append(nil))
 		c.closed()
-		if got := n.boxes[id].word(t, "isro"); got != "null" {
+		if got := n.nodes[id].word(t, "isro"); got != "null" {
 			t.Errorf("%q", got)
 		}
 	})

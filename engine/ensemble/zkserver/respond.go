@@ -142,7 +142,7 @@ func (c *conn) end(q *request, start int, direct bool) {
 	c.tally.sent++
 	c.tally.lastOp, c.tally.lastResponse, c.tally.lastLatency = q.op, now, ms
 	c.tally.latency.Add(ms)
-	c.s.stats.answered(q, now, size-4)
+	c.s.stats.recordResponse(q, now, size-4)
 	if q.op.IsWrite() {
 		c.wrote = true
 	}

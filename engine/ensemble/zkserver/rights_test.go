@@ -14,8 +14,8 @@ import (
 	"cairn/platform/listen"
 )
 
-// asked is a request about a node, what a client without rights to it is answered, and one with.
-type asked struct {
+// requested is a request about a node, what a client without rights to it is answered, and one with.
+type requested struct {
 	body          func(path string) []byte
 	without, with jute.Code
 }
@@ -41,7 +41,7 @@ func several(types ...jute.OpCode) func(string) []byte {
 
 // everything has an entry for each request that a client may send. Requests without a path are about
 // the client itself.
-var everything = map[jute.OpCode]asked{
+var everything = map[jute.OpCode]requested{
 	jute.OpCreate:               {one(jute.Op{Type: jute.OpCreate, ACL: open}), jute.NoAuth, jute.NodeExists},
 	jute.OpCreate2:              {one(jute.Op{Type: jute.OpCreate2, ACL: open}), jute.NoAuth, jute.NodeExists},
 	jute.OpCreateContainer:      {one(jute.Op{Type: jute.OpCreateContainer, ACL: open, Flags: int32(jute.Container)}), jute.NoAuth, jute.NodeExists},
@@ -79,9 +79,9 @@ var everything = map[jute.OpCode]asked{
 	jute.OpSASL:         {func(string) []byte { return (&jute.SASLToken{Token: []byte{}}).Append(nil) }, jute.OK, jute.OK},
 }
 
-// told is all that a client hears when it asks something: the answer, the events, and whether the
+// reported is all that a client hears when it asks something: the answer, the events, and whether the
 // connection ends. Zxids, which tell the time, are left out.
-func (c *client) told(op jute.OpCode, body []byte) (text string, code jute.Code) {
+func (c *client) reported(op jute.OpCode, body []byte) (text string, code jute.Code) {
 	c.t.Helper()
 	var both []byte // at once: the connection may end with the first answer
 	for _, h := range []jute.RequestHeader{{Xid: 77, Op: op}, {Xid: jute.XidPing, Op: jute.OpPing}} {
@@ -112,16 +112,16 @@ func (c *client) told(op jute.OpCode, body []byte) (text string, code jute.Code)
 	}
 }
 
-// stranger is told with a connection of its own.
-func (b *box) stranger(t *testing.T, op jute.OpCode, body []byte) (text string, code jute.Code) {
+// unauthenticated is told with a connection of its own.
+func (b *node) unauthenticated(t *testing.T, op jute.OpCode, body []byte) (text string, code jute.Code) {
 	t.Helper()
 	c := b.connect(t, 4000)
 	defer c.conn.Close()
-	return c.told(op, body)
+	return c.reported(op, body)
 }
 
 func TestEveryRequestWithAndWithoutRights(t *testing.T) {
-	users := access.New(new(access.Memory))
+	users := auth.New(new(auth.Memory))
 	b := startWith(t, nil, func(d *Deps) { d.Users = users })
 	owner := func() *client {
 		c := b.connect(t, longSessionMs)
@@ -153,10 +153,10 @@ func TestEveryRequestWithAndWithoutRights(t *testing.T) {
 		if op == jute.OpCloseSession || op == jute.OpCheck {
 			who = owner()
 		}
-		if _, code := b.stranger(t, op, e.body("/closed/there")); code != e.without {
+		if _, code := b.unauthenticated(t, op, e.body("/closed/there")); code != e.without {
 			t.Errorf("%v without rights: %v, want %v", op, code, e.without)
 		}
-		if _, code := who.told(op, e.body("/closed/there")); code != e.with {
+		if _, code := who.reported(op, e.body("/closed/there")); code != e.with {
 			t.Errorf("%v with rights: %v, want %v", op, code, e.with)
 		}
 	}
@@ -165,26 +165,26 @@ func TestEveryRequestWithAndWithoutRights(t *testing.T) {
 			t.Errorf("%v is nothing that a client may send", op)
 		}
 	}
-	// Without users everybody may look at what the boxes keep of Kafka; then strangers cannot even
+	// Without users everybody may look at what the nodes keep of Kafka; then strangers cannot even
 	// see whether something is there.
-	if _, code := b.stranger(t, jute.OpGetData, watchBody("/cairn/kafka/there", false)); code != jute.OK {
+	if _, code := b.unauthenticated(t, jute.OpGetData, watchBody("/cairn/kafka/there", false)); code != jute.OK {
 		t.Errorf("before there are users: %v", code)
 	}
 	old := b.connect(t, longSessionMs)
-	if err := users.Create(t.Context(), "anna", "correct horse", access.Viewer, false); err != nil {
+	if err := users.Create(t.Context(), "anna", "correct horse", auth.Viewer, false); err != nil {
 		t.Fatal(err)
 	}
 	users.Changed()
 	eventually(t, func() bool {
-		_, code := old.told(jute.OpGetData, watchBody("/cairn/kafka/there", false))
+		_, code := old.reported(jute.OpGetData, watchBody("/cairn/kafka/there", false))
 		return code == jute.NoAuth
 	})
 	for op, e := range everything {
 		if op == jute.OpSASL { // its answer is another one each time
 			continue
 		}
-		there, _ := b.stranger(t, op, e.body("/cairn/kafka/there"))
-		none, _ := b.stranger(t, op, e.body("/cairn/kafka/nones"))
+		there, _ := b.unauthenticated(t, op, e.body("/cairn/kafka/there"))
+		none, _ := b.unauthenticated(t, op, e.body("/cairn/kafka/nones"))
 		there = string(bytes.ReplaceAll([]byte(there), []byte(fmt.Sprintf("%x", "there")), []byte(fmt.Sprintf("%x", "nones"))))
 		if there != none {
 			t.Errorf("%v tells whether it is there:\n%s\n%s", op, there, none)
@@ -202,7 +202,7 @@ func TestStrangersWriteNothing(t *testing.T) {
 	}
 	before, _ := zxid()
 	for range 20 {
-		b.stranger(t, jute.OpGetData, watchBody("/", false))
+		b.unauthenticated(t, jute.OpGetData, watchBody("/", false))
 	}
 	if now, sessions := zxid(); now != before || sessions != 0 {
 		t.Errorf("strangers have moved the tree from 0x%x to 0x%x, with %d sessions", before, now, sessions)
@@ -230,7 +230,7 @@ func TestStrangersMakeRoom(t *testing.T) {
 	b := startWith(t, func(c *Config) { c.EnforceAuthSchemes = []string{jute.SchemeDigest} }, func(*Deps) {})
 	few := b.cfg.Limits
 	few.ConnectionsMax = 8
-	d := NewDoor(door.Config{Address: "127.0.0.1:0", Listen: net.Listen}, few, b.deps.Observer, func() *Server { return b.Server })
+	d := NewListener(listen.Config{Address: "127.0.0.1:0", Listen: net.Listen}, few, b.deps.Observer, func() *Server { return b.Server })
 	if err := d.Open(); err != nil {
 		t.Fatal(err)
 	}
@@ -260,13 +260,13 @@ func TestStrangersMakeRoom(t *testing.T) {
 
 // A client that must log in and has not is told nothing but that.
 func TestEveryRequestWithoutALogin(t *testing.T) {
-	b := startWith(t, func(c *Config) { c.EnforceAuthSchemes = []string{jute.SchemeSASL} }, func(d *Deps) { d.Users = access.New(new(access.Memory)) })
+	b := startWith(t, func(c *Config) { c.EnforceAuthSchemes = []string{jute.SchemeSASL} }, func(d *Deps) { d.Users = auth.New(new(auth.Memory)) })
 	for op := range lastOps {
 		if op == jute.OpAuth || op == jute.OpSASL {
 			continue
 		}
-		root, _ := b.stranger(t, op, everything[op].body("/zookeeper"))
-		none, code := b.stranger(t, op, everything[op].body("/nonekeeper"))
+		root, _ := b.unauthenticated(t, op, everything[op].body("/zookeeper"))
+		none, code := b.unauthenticated(t, op, everything[op].body("/nonekeeper"))
 		if root != none || code != jute.SessionClosedRequireSASLAuth && op != jute.OpPing {
 			t.Errorf("%v: %v\n%s\n%s", op, code, root, none)
 		}

@@ -22,7 +22,7 @@ func TestAStaleFollower(t *testing.T) {
 				e.LeaderlessMax = time.Minute // its clients are not sent away meanwhile
 			})
 			leader, follower := n.roles()
-			w, r := n.boxes[leader].connect(t, 20000), n.boxes[follower].connect(t, 20000)
+			w, r := n.nodes[leader].connect(t, 20000), n.nodes[follower].connect(t, 20000)
 			w.must(1, jute.OpCreate, createBody("/v", []byte("old"), 0))
 			r.must(1, jute.OpSync, pathBody("/v"))
 			if got := value(t, r.must(2, jute.OpGetData, watchBody("/v", false))); got != "old" {
@@ -37,18 +37,18 @@ func TestAStaleFollower(t *testing.T) {
 				}
 				return
 			}
-			answered := make(chan reply, 1)
+			responded := make(chan reply, 1)
 			go func() {
 				p, _ := r.next()
-				answered <- p
+				responded <- p
 			}()
 			select {
-			case p := <-answered:
+			case p := <-responded:
 				t.Fatalf("a follower that is cut off answered %q", value(t, p))
 			case <-time.After(300 * time.Millisecond): // without the rule it answers at once
 			}
 			n.heal()
-			if got := value(t, <-answered); got != "new" {
+			if got := value(t, <-responded); got != "new" {
 				t.Fatalf("a linearizable read saw %q", got)
 			}
 		})
@@ -62,7 +62,7 @@ func TestLinearizablePipeline(t *testing.T) {
 		n := startTrio(t, func(_ *ensemble.Config, c *Config) { c.LinearizableReads = true })
 		leader, follower := n.roles()
 		for _, id := range []uint64{leader, follower} {
-			c := n.boxes[id].connect(t, 20000)
+			c := n.nodes[id].connect(t, 20000)
 			path := fmt.Sprintf("/n%d", id)
 			c.must(1, jute.OpCreate, createBody(path, nil, 0))
 			const rounds = 150

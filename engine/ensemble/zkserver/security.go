@@ -49,18 +49,18 @@ type Security struct {
 // because all clients of a server may reconnect at once.
 const unidentifiedShare = 2
 
-// NewPlaces returns connection limits that several listeners can share.
-func NewPlaces(bounds limits.ZooKeeper) *door.Places {
-	return &door.Places{
-		Max: bounds.ConnectionsMax, PerAddressMax: bounds.ConnectionsPerAddressMax, StrangersMax: max(bounds.ConnectionsMax/unidentifiedShare, 1),
+// NewSlots returns connection limits that several listeners can share.
+func NewSlots(bounds limits.ZooKeeper) *listen.Slots {
+	return &listen.Slots{
+		Max: bounds.ConnectionsMax, PerAddressMax: bounds.ConnectionsPerAddressMax, UnauthenticatedMax: max(bounds.ConnectionsMax/unidentifiedShare, 1),
 	}
 }
 
-// NewDoor creates the plaintext client listener. The listener can be opened before the Server
+// NewListener creates the plaintext client listener. The listener can be opened before the Server
 // exists, so that a port conflict is reported early. That is why the Server is passed as a
 // function, which is not called until the listener is started.
-func NewDoor(cfg door.Config, bounds limits.ZooKeeper, o *observe.Observer, server func() *Server) *door.Door {
-	return newDoor(cfg, bounds, o, server, func(ctx context.Context, s *Server, c net.Conn) (net.Conn, error) {
+func NewListener(cfg listen.Config, bounds limits.ZooKeeper, o *observe.Observer, server func() *Server) *listen.Listener {
+	return newListener(cfg, bounds, o, server, func(ctx context.Context, s *Server, c net.Conn) (net.Conn, error) {
 		// With users, the HTTP port requires TLS of remote clients, and one login must fit all ports.
 		if unified := s.cfg.Unified || s.deps.Policy.Get().Exists() || s.members.Load(); s.deps.TLS == nil || !unified {
 			return c, nil
@@ -69,9 +69,9 @@ func NewDoor(cfg door.Config, bounds limits.ZooKeeper, o *observe.Observer, serv
 	})
 }
 
-// NewSecureDoor creates a client listener that requires TLS.
-func NewSecureDoor(cfg door.Config, bounds limits.ZooKeeper, o *observe.Observer, server func() *Server) *door.Door {
-	return newDoor(cfg, bounds, o, server, func(ctx context.Context, s *Server, c net.Conn) (net.Conn, error) {
+// NewSecureListener creates a client listener that requires TLS.
+func NewSecureListener(cfg listen.Config, bounds limits.ZooKeeper, o *observe.Observer, server func() *Server) *listen.Listener {
+	return newListener(cfg, bounds, o, server, func(ctx context.Context, s *Server, c net.Conn) (net.Conn, error) {
 		if s.deps.TLS == nil {
 			return nil, errors.New("TLS is not configured: this server has no certificate")
 		}
@@ -79,15 +79,15 @@ func NewSecureDoor(cfg door.Config, bounds limits.ZooKeeper, o *observe.Observer
 	})
 }
 
-func newDoor(cfg door.Config, bounds limits.ZooKeeper, o *observe.Observer, server func() *Server,
+func newListener(cfg listen.Config, bounds limits.ZooKeeper, o *observe.Observer, server func() *Server,
 	greet func(context.Context, *Server, net.Conn) (net.Conn, error),
-) *door.Door {
+) *listen.Listener {
 	rejected := o.Metrics.Counter(metricRejected)
 	cfg.What, cfg.Log = "ZooKeeper connection", o.Log
-	if cfg.Places == nil {
-		cfg.Places = NewPlaces(bounds)
+	if cfg.Slots == nil {
+		cfg.Slots = NewSlots(bounds)
 	}
-	cfg.Refused = func(door.Reason) { rejected.Inc() }
+	cfg.Refused = func(listen.Reason) { rejected.Inc() }
 	cfg.HandshakeTimeout = handshakeTimeoutDefault
 	cfg.Closed = func() bool { return server().deps.Policy.Get().Check(false, false) != nil }
 	cfg.Handshake = func(ctx context.Context, c net.Conn) (net.Conn, *x509.Certificate, error) {
@@ -101,7 +101,7 @@ func newDoor(cfg door.Config, bounds limits.ZooKeeper, o *observe.Observer, serv
 		}
 		return c, nil, err
 	}
-	return door.New(cfg, func(g *door.Guest) {
+	return listen.New(cfg, func(g *listen.Conn) {
 		s := server()
 		c := newConn(s, g.Conn, remoteAddress(g.Conn))
 		c.belongs, c.budget = g.Known, g.Login
@@ -114,15 +114,15 @@ var errDisplaced = errors.New("closed before its handshake completed, to make sp
 // detectTLS peeks at the first byte and performs a TLS handshake if the client starts one. A
 // plaintext request starts with a zero byte, and a four-letter word with a letter.
 func detectTLS(ctx context.Context, c net.Conn, cfg *tls.Config) (net.Conn, error) {
-	first, err := door.FirstByte(ctx, c)
+	first, err := listen.FirstByte(ctx, c)
 	if errors.Is(err, io.EOF) { // a health check is no failed login
 		return c, nil
 	}
 	if err != nil {
 		return nil, err
 	}
-	r := door.Unread(c, first)
-	if first != door.TLSFirst {
+	r := listen.Unread(c, first)
+	if first != listen.TLSFirst {
 		return r, nil
 	}
 	return admission.Handshake(ctx, r, cfg)
@@ -160,11 +160,11 @@ func (c *conn) identify() error {
 
 // addUser notes that the client has authenticated as a cluster user, and applies the user's role. A
 // client can be logged in as two users at once: one by certificate and another by password.
-func (c *conn) addUser(who access.Client) error {
+func (c *conn) addUser(who auth.Client) error {
 	now := append(slices.Clone(c.members()), member{who, c.s.deps.Users.RoleOf(who)})
 	c.who.Store(&now)
 	c.s.members.Store(true)
-	if now[len(now)-1].role == access.Admin {
+	if now[len(now)-1].role == auth.Admin {
 		c.addID(jute.ID{Scheme: jute.SchemeSuper})
 	}
 	c.restrict()
@@ -178,7 +178,7 @@ func (c *conn) addUser(who access.Client) error {
 type identified struct {
 	policyState
 	who   atomic.Pointer[[]member] // accounts logged in to; the slice is replaced, never modified
-	login *access.DigestLogin      // owned by the reader goroutine
+	login *auth.DigestLogin        // owned by the reader goroutine
 	// unauthenticated means that the client must authenticate and has not done so yet. Until it
 	// does, its session exists only on this server, and ends with the connection. The reader
 	// goroutine owns this field.
@@ -227,8 +227,8 @@ func (c *conn) promote() {
 
 // member is a cluster user, with the role that the user had at login.
 type member struct {
-	access.Client
-	role access.Role
+	auth.Client
+	role auth.Role
 }
 
 func (c *conn) members() []member {
@@ -251,7 +251,7 @@ func (c *conn) restrict() {
 	if c.s.deps.Users == nil || c.trusted {
 		return
 	}
-	barred := c.s.deps.Users.Any() && !slices.ContainsFunc(c.members(), func(m member) bool { return m.role != access.NoRole })
+	barred := c.s.deps.Users.Any() && !slices.ContainsFunc(c.members(), func(m member) bool { return m.role != auth.NoRole })
 	c.alter(func(a *znode.Access) { a.Barred = barred })
 }
 
@@ -300,9 +300,9 @@ func (c *conn) acceptSASL(r *jute.Reader) (last bool, err error) {
 	if r.Err() != nil {
 		return false, r.Err()
 	}
-	answer := &slot{request: c.request, state: slotDone, body: jute.AppendBuffer(nil, nil), noZxid: true}
+	response := &slot{request: c.request, state: slotDone, body: jute.AppendBuffer(nil, nil), noZxid: true}
 	if !c.s.servesSASL() {
-		c.park(answer)
+		c.park(response)
 		return false, nil
 	}
 	if c.login == nil {
@@ -311,9 +311,9 @@ func (c *conn) acceptSASL(r *jute.Reader) (last bool, err error) {
 			c.login.OfferPlain()
 		}
 	}
-	var said []byte
-	var who *access.Client
-	if dropped := c.budget.Do(func() { said, who, err = c.login.Step(token) }); dropped != nil {
+	var text []byte
+	var who *auth.Client
+	if dropped := c.budget.Do(func() { text, who, err = c.login.Step(token) }); dropped != nil {
 		return false, dropped
 	}
 	if err != nil {
@@ -324,15 +324,15 @@ func (c *conn) acceptSASL(r *jute.Reader) (last bool, err error) {
 		}
 		required := slices.Contains(c.s.cfg.EnforceAuthSchemes, jute.SchemeSASL)
 		if !required && c.s.cfg.AllowFailed {
-			c.park(answer)
+			c.park(response)
 			return false, nil
 		}
 		code := jute.AuthFailed
 		if required {
 			code = jute.SessionClosedRequireSASLAuth
 		}
-		answer.outcome, answer.last = failure(code), true
-		c.park(answer)
+		response.outcome, response.last = failure(code), true
+		c.park(response)
 		return true, nil
 	}
 	if who != nil {
@@ -351,8 +351,8 @@ func (c *conn) acceptSASL(r *jute.Reader) (last bool, err error) {
 			}
 		}
 	}
-	answer.body = jute.AppendBuffer(nil, said)
-	c.park(answer)
+	response.body = jute.AppendBuffer(nil, text)
+	c.park(response)
 	return false, nil
 }
 

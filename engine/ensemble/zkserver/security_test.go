@@ -13,22 +13,22 @@ import (
 	"cairn/engine/ensemble/jute"
 )
 
-// guests are users who come by their certificates and passwords.
-type guests struct {
-	*access.Users
+// conns are users who come by their certificates and passwords.
+type conns struct {
+	*auth.Users
 	*authority.Authority
-	box  *box
+	node *node
 	tree *fleeting
 }
 
 // fleeting deletes a user right after somebody has looked at it for the last time that is left.
 type fleeting struct {
-	access.Memory
+	auth.Memory
 	left atomic.Int32
 }
 
-// Get implements access.Tree.
-func (f *fleeting) Get(key string) (access.Entry, bool) {
+// Get implements auth.Tree.
+func (f *fleeting) Get(key string) (auth.Entry, bool) {
 	e, ok := f.Memory.Get(key)
 	if key == "anna" && f.left.Load() > 0 && f.left.Add(-1) == 0 {
 		_ = f.Put(context.Background(), key, nil, &e) // the test sees whether it is gone
@@ -36,10 +36,10 @@ func (f *fleeting) Get(key string) (access.Entry, bool) {
 	return e, ok
 }
 
-const guestPassword = "correct horse"
+const connPassword = "correct horse"
 
-// newGuests has the admin anna and bert, who has no role.
-func newGuests(t *testing.T) *guests {
+// newConns has the admin anna and bert, who has no role.
+func newConns(t *testing.T) *conns {
 	t.Helper()
 	a, err := authority.New("test")
 	if err != nil {
@@ -49,22 +49,22 @@ func newGuests(t *testing.T) *guests {
 	if err != nil {
 		t.Fatal(err)
 	}
-	g := &guests{Authority: a, tree: new(fleeting)}
-	g.Users = access.New(g.tree)
-	for name, role := range map[string]access.Role{"anna": access.Admin, "bert": access.NoRole} {
-		if err := g.Alter(t.Context(), name, func(u access.User) (access.User, error) {
-			return u.WithRole(role).WithZooKeeper(guestPassword).WithPassword(guestPassword)
+	g := &conns{Authority: a, tree: new(fleeting)}
+	g.Users = auth.New(g.tree)
+	for name, role := range map[string]auth.Role{"anna": auth.Admin, "bert": auth.NoRole} {
+		if err := g.Alter(t.Context(), name, func(u auth.User) (auth.User, error) {
+			return u.WithRole(role).WithZooKeeper(connPassword).WithPassword(connPassword)
 		}); err != nil {
 			t.Fatal(err)
 		}
 	}
 	policy := &authority.Policy{Own: s.Certificate, Authority: func() *authority.Authority { return a }, Users: g.Users, Clients: tls.RequestClientCert}
-	g.box = startWith(t, func(c *Config) { c.Unified = true }, func(d *Deps) { d.Users, d.TLS = g.Users, policy })
+	g.node = startWith(t, func(c *Config) { c.Unified = true }, func(d *Deps) { d.Users, d.TLS = g.Users, policy })
 	return g
 }
 
 // byCertificate is a connection of a user; nothing was said on it but TLS.
-func (g *guests) byCertificate(t *testing.T, name string) *client {
+func (g *conns) byCertificate(t *testing.T, name string) *client {
 	t.Helper()
 	id, err := g.NewCertificates(t.Context(), name, false)
 	if err != nil {
@@ -79,16 +79,16 @@ func (g *guests) byCertificate(t *testing.T, name string) *client {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := g.box.dial(t)
+	c := g.node.dial(t)
 	c.conn = tls.Client(c.conn, &tls.Config{InsecureSkipVerify: true, Certificates: []tls.Certificate{pair}}) // it is about the client
 	return c
 }
 
-// answer is the client's last message of a login by a password.
-func (g *guests) answer(t *testing.T, c *client, name string) []byte {
+// respond is the client's last message of a login by a password.
+func (g *conns) respond(t *testing.T, c *client, name string) []byte {
 	t.Helper()
 	challenge := c.must(1, jute.OpSASL, (&jute.SASLToken{Token: []byte{}}).Append(nil))
-	_, last, err := access.AnswerDigestMD5(jute.NewReader(challenge.body).Buffer(), name, guestPassword)
+	_, last, err := auth.RespondDigestMD5(jute.NewReader(challenge.body).Buffer(), name, connPassword)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -100,10 +100,10 @@ var opening = &jute.ConnectRequest{TimeoutMs: 10_000, Passwd: make([]byte, 16), 
 // Who has shown to be two users ends with either: the rights of both are on the connection.
 func TestConnectionOfTwoUsersEndsWithEither(t *testing.T) {
 	for _, gone := range []string{"anna", "bert"} {
-		g := newGuests(t)
+		g := newConns(t)
 		c := g.byCertificate(t, "anna")
 		c.handshake(opening)
-		c.must(2, jute.OpSASL, g.answer(t, c, "bert"))
+		c.must(2, jute.OpSASL, g.respond(t, c, "bert"))
 		if r := c.call(3, jute.OpGetData, watchBody("/cairn/kafka", false)); r.Err != jute.NoNode {
 			t.Errorf("an admin, after another login without a role: %v", r.Err)
 		}
@@ -117,9 +117,9 @@ func TestConnectionOfTwoUsersEndsWithEither(t *testing.T) {
 
 // A user who is deleted amid the login does not get in: nobody would end the connection.
 func TestDeletedAmidTheLogin(t *testing.T) {
-	g := newGuests(t)
-	c := g.box.connect(t, 10_000)
-	last := g.answer(t, c, "bert")
+	g := newConns(t)
+	c := g.node.connect(t, 10_000)
+	last := g.respond(t, c, "bert")
 	if err := g.Delete(t.Context(), "bert"); err != nil {
 		t.Fatal(err)
 	}

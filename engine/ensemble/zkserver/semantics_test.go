@@ -29,7 +29,7 @@ func private(path, userPassword string) []byte {
 }
 
 // reopen takes the session of another connection over.
-func (b *box) reopen(t testing.TB, of *client) *client {
+func (b *node) reopen(t testing.TB, of *client) *client {
 	t.Helper()
 	c := b.dial(t)
 	p := c.handshake(&jute.ConnectRequest{TimeoutMs: 20000, SessionID: of.session, Passwd: of.passwd, HasReadOnly: true})
@@ -118,14 +118,14 @@ func TestReadsDoNotWaitForOthersWrites(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := startTrio(t, func(e *ensemble.Config, _ *Config) { e.LeaderlessMax = time.Minute })
 		_, follower := n.roles()
-		writer, reader := n.boxes[follower].connect(t, 20000), n.boxes[follower].connect(t, 20000)
+		writer, reader := n.nodes[follower].connect(t, 20000), n.nodes[follower].connect(t, 20000)
 		n.isolate(follower)
 		writer.send(1, jute.OpCreate, createBody("/never", nil, 0))
-		eventually(t, func() bool { return n.boxes[follower].outstanding.Load() == 1 })
+		eventually(t, func() bool { return n.nodes[follower].outstanding.Load() == 1 })
 		if p := reader.call(1, jute.OpExists, watchBody("/never", false)); p.Err != jute.NoNode {
 			t.Fatalf("%+v", p)
 		}
-		if n.boxes[follower].outstanding.Load() != 1 {
+		if n.nodes[follower].outstanding.Load() != 1 {
 			t.Fatal("the write does not wait: the test shows nothing")
 		}
 	})
@@ -154,22 +154,22 @@ func TestAServerThatLagsRefuses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := startTrio(t, func(e *ensemble.Config, _ *Config) { e.LeaderlessMax = time.Minute })
 		leader, follower := n.roles()
-		w := n.boxes[leader].connect(t, 20000)
+		w := n.nodes[leader].connect(t, 20000)
 		n.isolate(follower)
 		seen := w.must(1, jute.OpCreate, createBody("/new", nil, 0)).Zxid
 		q := jute.ConnectRequest{TimeoutMs: 20000, SessionID: w.session, Passwd: w.passwd, LastZxidSeen: seen, HasReadOnly: true}
-		c := n.boxes[follower].dial(t)
+		c := n.nodes[follower].dial(t)
 		c.write(q.Append(nil))
 		c.closed()
-		if n.boxes[follower].stats.revalidated.Get() != 0 {
+		if n.nodes[follower].stats.revalidated.Get() != 0 {
 			t.Error("the leader was asked whether the session is open: it was closed for want of an answer")
 		}
-		if n.boxes[follower].e.Status().Zxid >= seen {
+		if n.nodes[follower].e.Status().Zxid >= seen {
 			t.Fatal("it does not lag: the test shows nothing")
 		}
 		n.heal()
-		eventually(t, func() bool { return n.boxes[follower].e.Status().Zxid >= seen && n.boxes[follower].e.Serving() })
-		c = n.boxes[follower].dial(t)
+		eventually(t, func() bool { return n.nodes[follower].e.Status().Zxid >= seen && n.nodes[follower].e.Serving() })
+		c = n.nodes[follower].dial(t)
 		if p := c.handshake(&q); p.SessionID != w.session {
 			t.Fatalf("it has caught up: %+v", p)
 		}
@@ -184,9 +184,9 @@ func TestASessionThatWentElsewhere(t *testing.T) {
 		n := startTrio(t, nil)
 		leader, follower := n.roles()
 		for _, way := range [][2]uint64{{follower, leader}, {leader, follower}} {
-			old := n.boxes[way[0]].connect(t, 20000)
+			old := n.nodes[way[0]].connect(t, 20000)
 			old.must(1, jute.OpCreate, createBody("/e", nil, jute.EphemeralSequential))
-			moved := n.boxes[way[1]].reopen(t, old)
+			moved := n.nodes[way[1]].reopen(t, old)
 			for xid := int32(2); xid < 5; xid++ {
 				h := jute.RequestHeader{Xid: xid, Op: jute.OpCreate}
 				body := append(h.Append(nil), createBody("/late", nil, 0)...)
@@ -247,7 +247,7 @@ func TestASessionIsATransaction(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := startTrio(t, func(e *ensemble.Config, _ *Config) { e.LeaderlessMax = time.Minute })
 		_, id := n.roles()
-		b := n.boxes[id]
+		b := n.nodes[id]
 		first := b.connect(t, 20000)
 		before := first.must(1, jute.OpSync, pathBody("/")).Zxid
 		second := b.connect(t, 20000)
@@ -296,14 +296,14 @@ func TestASyncOnAFollower(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := startTrio(t, func(e *ensemble.Config, _ *Config) { e.LeaderlessMax = time.Minute })
 		leader, follower := n.roles()
-		w, r := n.boxes[leader].connect(t, 20000), n.boxes[follower].connect(t, 20000)
+		w, r := n.nodes[leader].connect(t, 20000), n.nodes[follower].connect(t, 20000)
 		w.must(1, jute.OpCreate, createBody("/v", nil, 0))
 		for i := range int32(3) {
 			n.isolate(follower) // it falls behind for sure
 			w.must(10+i, jute.OpSetData, setBody("/v", fmt.Append(nil, i), -1))
 			r.send(10+2*i, jute.OpSync, pathBody("/v"))
 			r.send(11+2*i, jute.OpGetData, watchBody("/v", false))
-			eventually(t, func() bool { return n.boxes[follower].outstanding.Load() == 2 })
+			eventually(t, func() bool { return n.nodes[follower].outstanding.Load() == 2 })
 			n.heal()
 			if p := r.reply(); p.Xid != 10+2*i || p.Err != jute.OK || string(p.body) != string(pathBody("/v")) {
 				t.Fatalf("%+v %q", p.ReplyHeader, p.body)
@@ -325,7 +325,7 @@ func TestSocketsAreNotReadBeyondTheMaximum(t *testing.T) {
 			c.OutstandingMax = most
 		})
 		_, follower := n.roles()
-		b := n.boxes[follower]
+		b := n.nodes[follower]
 		c := b.connect(t, 20000)
 		n.isolate(follower)
 		before := b.Stats().Received

@@ -30,7 +30,7 @@ type Server struct {
 	slow     observe.Slow
 	// failed rate-limits two kinds of log line per client address: failed logins, and connections
 	// that closed without a session.
-	failed observe.Seldom
+	failed observe.LogLimiter
 	// rounds batches the read-index requests of linearizable reads.
 	rounds rounds
 
@@ -58,19 +58,19 @@ type Server struct {
 }
 
 // New creates a server. The server does not listen itself: it gets its connections from a listener
-// (see NewDoor) or through Serve.
+// (see NewListener) or through Serve.
 func New(cfg Config, deps Deps) (*Server, error) {
 	cfg = cfg.withDefaults()
 	if err := cfg.validate(deps); err != nil {
 		return nil, err
 	}
-	asked := cfg.Limits.ProposalsMax * 3 / 4
+	requested := cfg.Limits.ProposalsMax * 3 / 4
 	if most := cfg.RequestThrottle.RequestsMax; most > 0 {
-		asked = min(asked, most)
+		requested = min(requested, most)
 	}
 	s := &Server{
 		cfg: cfg, deps: deps,
-		inflight: newSemaphore(asked, cfg.Limits.ProposalsBytesMax*3/4),
+		inflight: newSemaphore(requested, cfg.Limits.ProposalsBytesMax*3/4),
 		large:    newSemaphore(cfg.Limits.ConnectionsMax, cfg.Limits.LargeFramesBytesMax),
 		conns:    make(map[uint64]*conn),
 		blue:     newBlueThrottle(cfg.ConnectionThrottle, deps.Clock.Now().Mono),

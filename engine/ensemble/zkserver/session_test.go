@@ -23,9 +23,9 @@ func TestHandshakeForms(t *testing.T) {
 		})
 	}
 	t.Run("clamped timeouts", func(t *testing.T) {
-		for ask, want := range map[int32]int32{0: 100, -5: 100, 1 << 30: 40000} {
-			if c := b.connect(t, ask); c.timeout != want {
-				t.Errorf("asked for %d, granted %d, want %d", ask, c.timeout, want)
+		for request, want := range map[int32]int32{0: 100, -5: 100, 1 << 30: 40000} {
+			if c := b.connect(t, request); c.timeout != want {
+				t.Errorf("asked for %d, granted %d, want %d", request, c.timeout, want)
 			}
 		}
 	})
@@ -51,12 +51,12 @@ func TestReattach(t *testing.T) {
 	b := start(t, nil)
 	first := b.connect(t, longSessionMs)
 	first.must(1, jute.OpCreate, createBody("/e", nil, jute.Ephemeral))
-	ask := func(passwd []byte, session int64) (jute.ConnectResponse, *client) {
+	request := func(passwd []byte, session int64) (jute.ConnectResponse, *client) {
 		c := b.dial(t)
 		return c.handshake(&jute.ConnectRequest{TimeoutMs: 5000, SessionID: session, Passwd: passwd, HasReadOnly: true}), c
 	}
 	t.Run("wrong password", func(t *testing.T) {
-		p, c := ask(make([]byte, 16), first.session)
+		p, c := request(make([]byte, 16), first.session)
 		if p.SessionID != 0 || p.TimeoutMs != 0 || !bytes.Equal(p.Passwd, make([]byte, 16)) {
 			t.Fatalf("%+v", p)
 		}
@@ -64,14 +64,14 @@ func TestReattach(t *testing.T) {
 		first.must(2, jute.OpExists, watchBody("/e", false))
 	})
 	t.Run("unknown session", func(t *testing.T) {
-		if p, c := ask(first.passwd, 12345); p.SessionID != 0 {
+		if p, c := request(first.passwd, 12345); p.SessionID != 0 {
 			t.Fatalf("%+v", p)
 		} else {
 			c.closed()
 		}
 	})
 	t.Run("right password", func(t *testing.T) {
-		p, c := ask(first.passwd, first.session)
+		p, c := request(first.passwd, first.session)
 		if p.SessionID != first.session || !bytes.Equal(p.Passwd, first.passwd) {
 			t.Fatalf("%+v", p)
 		}

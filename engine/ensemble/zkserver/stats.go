@@ -83,8 +83,8 @@ func (s *stats) init(now time.Duration, m *observe.Metrics) {
 	}
 }
 
-// answered records the latency and size of one response.
-func (s *stats) answered(q *request, now time.Duration, size int) {
+// recordResponse records the latency and size of one response.
+func (s *stats) recordResponse(q *request, now time.Duration, size int) {
 	op, took := q.op, now-q.began
 	s.sent.Add(1)
 	if n := s.requests[op]; n != nil {
@@ -173,7 +173,7 @@ func mode(s *ensemble.Status) string {
 		return "leader"
 	}
 	for _, id := range s.Learners {
-		if id == s.Box {
+		if id == s.NodeID {
 			return "observer"
 		}
 	}
@@ -206,7 +206,7 @@ func (s *Server) open() []*conn {
 func (s *Server) ResetConnectionStats() {
 	for _, c := range s.open() {
 		c.mu.Lock()
-		c.tally = tally{lastOp: c.tally.lastOp, lastHeard: c.tally.lastHeard, lastCxid: -1}
+		c.tally = tally{lastOp: c.tally.lastOp, lastContact: c.tally.lastContact, lastCxid: -1}
 		c.mu.Unlock()
 	}
 }
@@ -239,7 +239,7 @@ func (c *conn) describe(wall time.Time, mono, tick time.Duration) zkadmin.Connec
 		LastOperation: lastOp, Established: c.established, SessionTimeout: time.Duration(c.timeout.Load()),
 		LastCxid: c.tally.lastCxid, LastZxid: c.lastZxid, LastResponse: c.tally.lastResponse.Milliseconds(),
 		LastLatency: c.tally.lastLatency, Latency: c.tally.latency,
-		Expires: wall.Add(c.tally.lastHeard + allowed - mono).Truncate(tick).Add(tick),
+		Expires: wall.Add(c.tally.lastContact + allowed - mono).Truncate(tick).Add(tick),
 	}
 }
 

@@ -99,12 +99,12 @@ func TestConnectionThrottle(t *testing.T) {
 	})
 	first := b.connect(t, 20000)
 	b.connect(t, 20000)
-	ask := func(q jute.ConnectRequest) *client {
+	request := func(q jute.ConnectRequest) *client {
 		c := b.dial(t)
 		c.write(q.Append(nil))
 		return c
 	}
-	ask(jute.ConnectRequest{TimeoutMs: 20000, Passwd: make([]byte, 16)}).closed()
+	request(jute.ConnectRequest{TimeoutMs: 20000, Passwd: make([]byte, 16)}).closed()
 	if n := b.Stats().Sessions; n != 2 {
 		t.Errorf("%d sessions", n)
 	}
@@ -112,7 +112,7 @@ func TestConnectionThrottle(t *testing.T) {
 	if p := back.handshake(&jute.ConnectRequest{TimeoutMs: 20000, SessionID: first.session, Passwd: first.passwd}); p.SessionID != first.session {
 		t.Errorf("%+v", p)
 	}
-	ask(jute.ConnectRequest{TimeoutMs: 20000, SessionID: back.session, Passwd: back.passwd}).closed()
+	request(jute.ConnectRequest{TimeoutMs: 20000, SessionID: back.session, Passwd: back.passwd}).closed()
 	back.must(1, jute.OpExists, watchBody("/", false)) // who was refused took nothing from whom it was
 	mntr := b.word(t, "mntr")
 	for _, line := range []string{"zk_connection_rejected\t2\n", "zk_connection_request_count\t3\n", "zk_max_connection_token_deficit\t8\n",
@@ -143,18 +143,18 @@ func TestConnectionDropProbability(t *testing.T) {
 
 // stuck are three servers, and one of them that follows. Once that is cut off a sync there stays
 // under way.
-func stuck(t *testing.T, change func(*Config)) (*trio, *box) {
+func stuck(t *testing.T, change func(*Config)) (*trio, *node) {
 	t.Helper()
 	n := startTrio(t, func(e *ensemble.Config, c *Config) {
 		e.LeaderlessMax = time.Minute
 		change(c)
 	})
 	_, follower := n.roles()
-	return n, n.boxes[follower]
+	return n, n.nodes[follower]
 }
 
-// cutOff isolates one box.
-func (n *trio) cutOff(b *box) { n.isolate(b.e.Status().Box) }
+// cutOff isolates one node.
+func (n *trio) cutOff(b *node) { n.isolate(b.e.Status().NodeID) }
 
 // semantics 31: the bytes of large requests that are under way are bounded, and whose does not fit
 // is closed.
@@ -219,14 +219,14 @@ func TestLargeRequestsAtOnce(t *testing.T) {
 }
 
 // connectLater heals the ensemble, since a session needs it, and connects.
-func (b *box) connectLater(t *testing.T, n *trio) *client {
+func (b *node) connectLater(t *testing.T, n *trio) *client {
 	t.Helper()
 	n.heal()
 	return b.connect(t, 20000)
 }
 
 // waiting is how many requests wait to be asked.
-func (b *box) waiting() int {
+func (b *node) waiting() int {
 	b.inflight.mu.Lock()
 	defer b.inflight.mu.Unlock()
 	return b.inflight.waiting
@@ -236,9 +236,9 @@ func (b *box) waiting() int {
 // not carried out; one that closes the session is carried out.
 func TestThrottledOp(t *testing.T) {
 	t.Parallel()
-	for _, patience := range []time.Duration{0, 1, time.Hour} {
-		timetest.Run(t, fmt.Sprint(patience), func(t *testing.T) {
-			n, b := stuck(t, func(c *Config) { c.RequestThrottle = RequestThrottle{RequestsMax: 1, OpWaitMax: patience} })
+	for _, timeout := range []time.Duration{0, 1, time.Hour} {
+		timetest.Run(t, fmt.Sprint(timeout), func(t *testing.T) {
+			n, b := stuck(t, func(c *Config) { c.RequestThrottle = RequestThrottle{RequestsMax: 1, OpWaitMax: timeout} })
 			first, second, third := b.connect(t, 20000), b.connect(t, 20000), b.connect(t, 20000)
 			n.cutOff(b)
 			first.send(1, jute.OpSync, pathBody("/"))
@@ -252,7 +252,7 @@ func TestThrottledOp(t *testing.T) {
 				t.Errorf("%+v", p.ReplyHeader)
 			}
 			want, exists := jute.OK, jute.OK
-			if patience == 1 {
+			if timeout == 1 {
 				want, exists = jute.ThrottledOp, jute.NoNode
 			}
 			if p := second.reply(); p.Xid != 1 || p.Err != want {
@@ -267,7 +267,7 @@ func TestThrottledOp(t *testing.T) {
 			if p := first.call(3, jute.OpExists, watchBody("/second", false)); p.Err != exists {
 				t.Errorf("%+v, want %v", p.ReplyHeader, exists)
 			}
-			counts := fmt.Sprintf("zk_throttled_ops\t%d\n", map[bool]int{true: 1}[patience == 1])
+			counts := fmt.Sprintf("zk_throttled_ops\t%d\n", map[bool]int{true: 1}[timeout == 1])
 			if mntr := b.word(t, "mntr"); !strings.Contains(mntr, counts) {
 				t.Errorf("mntr is without %q", counts)
 			}
@@ -331,7 +331,7 @@ func TestFrameBytesMaxOfEveryServer(t *testing.T) {
 			return createBody(path, make([]byte, frame-rest), 0)
 		}
 		for id := uint64(1); id <= 3; id++ {
-			b := n.boxes[id]
+			b := n.nodes[id]
 			c, top := b.connect(t, 20000), fmt.Sprintf("/%d", id)
 			c.must(1, jute.OpCreate, create(top, most))
 			for i := range int32(30) {

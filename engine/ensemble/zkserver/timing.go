@@ -55,7 +55,7 @@ func (s *Server) logIfSlow(c *conn, q *request, now time.Duration) {
 			}
 		}
 	}
-	go s.slow.Say(took, skipped, args)
+	go s.slow.Write(took, skipped, args)
 }
 
 // sendTimed writes b to the socket. If b contains the response to a write request, it also measures

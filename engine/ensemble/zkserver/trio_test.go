@@ -20,10 +20,10 @@ import (
 // off.
 type trio struct {
 	t     testing.TB
-	boxes map[uint64]*box
+	nodes map[uint64]*node
 
 	mu    sync.Mutex
-	cut   map[uint64]bool // boxes that reach nobody
+	cut   map[uint64]bool // nodes that reach nobody
 	lines map[[2]uint64]chan []byte
 	over  chan struct{}
 }
@@ -31,24 +31,24 @@ type trio struct {
 // startTrio opens three servers and waits until all of them serve.
 func startTrio(t testing.TB, change func(*ensemble.Config, *Config)) *trio {
 	t.Helper()
-	n := &trio{t: t, boxes: map[uint64]*box{}, cut: map[uint64]bool{}, lines: map[[2]uint64]chan []byte{}, over: make(chan struct{})}
+	n := &trio{t: t, nodes: map[uint64]*node{}, cut: map[uint64]bool{}, lines: map[[2]uint64]chan []byte{}, over: make(chan struct{})}
 	t.Cleanup(func() { close(n.over) }) // the last: nothing is carried any more
 	for id := uint64(1); id <= 3; id++ {
 		b := n.open(id, change)
 		n.mu.Lock()
-		n.boxes[id] = b
+		n.nodes[id] = b
 		n.mu.Unlock()
 	}
-	eventually(t, func() bool { return n.boxes[1].e.Serving() && n.boxes[2].e.Serving() && n.boxes[3].e.Serving() })
+	eventually(t, func() bool { return n.nodes[1].e.Serving() && n.nodes[2].e.Serving() && n.nodes[3].e.Serving() })
 	return n
 }
 
-func (n *trio) open(id uint64, change func(*ensemble.Config, *Config)) *box {
+func (n *trio) open(id uint64, change func(*ensemble.Config, *Config)) *node {
 	t := n.t
 	rt := mailbox.NewThreads(clock.System())
 	sync := syncer.New(rt, syncer.Config{Name: "test"})
 	l := limits.Derive(512 << 20).ZooKeeper
-	ec := ensemble.Config{Dir: t.TempDir(), Box: id, Voters: []uint64{1, 2, 3}, Limits: l, TickTime: 50 * time.Millisecond,
+	ec := ensemble.Config{Dir: t.TempDir(), NodeID: id, Voters: []uint64{1, 2, 3}, Limits: l, TickTime: 50 * time.Millisecond,
 		SessionTimeoutMin: 100 * time.Millisecond, SessionTimeoutMax: 40 * time.Second}
 	sc := Config{Limits: l, SuperDigest: superDigest, TickTime: 50 * time.Millisecond}
 	sc.Admin.Version, sc.Admin.Words = "3.9.5-test", []string{"*"}
@@ -71,10 +71,10 @@ func (n *trio) open(id uint64, change func(*ensemble.Config, *Config)) *box {
 		_ = e.Close()
 		sync.Close()
 	})
-	return &box{Server: s, address: d.Address().String(), e: e}
+	return &node{Server: s, address: d.Address().String(), e: e}
 }
 
-// carrier is one box's Transport.
+// carrier is one node's Transport.
 type carrier struct {
 	n    *trio
 	from uint64
@@ -107,7 +107,7 @@ func (n *trio) carry(from, to uint64, line chan []byte) {
 			return
 		case message := <-line:
 			n.mu.Lock()
-			b, cut := n.boxes[to], n.cut[from] || n.cut[to]
+			b, cut := n.nodes[to], n.cut[from] || n.cut[to]
 			n.mu.Unlock()
 			if b != nil && !cut {
 				_ = b.e.Receive(from, message) // what it does not take is lost
@@ -116,7 +116,7 @@ func (n *trio) carry(from, to uint64, line chan []byte) {
 	}
 }
 
-// isolate cuts boxes off from all others, heal undoes it.
+// isolate cuts nodes off from all others, heal undoes it.
 func (n *trio) isolate(ids ...uint64) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -136,7 +136,7 @@ func (n *trio) roles() (leader, follower uint64) {
 	n.t.Helper()
 	eventually(n.t, func() bool {
 		leader, follower = 0, 0
-		for id, b := range n.boxes {
+		for id, b := range n.nodes {
 			s := b.e.Status()
 			if !s.Serving || s.Leader == 0 {
 				return false

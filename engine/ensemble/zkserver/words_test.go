@@ -13,9 +13,9 @@ import (
 
 // lines is the answer to a word as a map of what stands before and after the first tab, = or colon
 // of each line.
-func (b *box) lines(word string) map[string]string {
+func (b *node) lines(word string) map[string]string {
 	all := map[string]string{}
-	for line := range strings.Lines(b.admin.Answer(word, nil)) {
+	for line := range strings.Lines(b.admin.Respond(word, nil)) {
 		if i := strings.IndexAny(line, "\t=:"); i > 0 {
 			all[line[:i]] = strings.TrimSpace(line[i+1:])
 		}
@@ -33,16 +33,16 @@ func TestWordsOfAnEnsemble(t *testing.T) {
 			if ec.Servers, err = quorum.ParseConfig(text); err != nil {
 				t.Fatal(err)
 			}
-			sc.Admin.ServerID, sc.Admin.InitLimit, sc.Admin.SyncLimit = int64(ec.Box), 10, 5
+			sc.Admin.ServerID, sc.Admin.InitLimit, sc.Admin.SyncLimit = int64(ec.NodeID), 10, 5
 		})
 		leader, follower := n.roles()
-		lead, follow := n.boxes[leader], n.boxes[follower]
+		lead, follow := n.nodes[leader], n.nodes[follower]
 		third := 6 - leader - follower
 
 		c := follow.connect(t, 30000)
 		c.must(1, jute.OpCreate, createBody("/a", nil, jute.Persistent))
 		eventually(t, func() bool {
-			return strings.Contains(lead.admin.Answer("conf", nil), "\nserver.3=c:2889:3889:participant;0.0.0.0:2181\nversion=")
+			return strings.Contains(lead.admin.Respond("conf", nil), "\nserver.3=c:2889:3889:participant;0.0.0.0:2181\nversion=")
 		})
 		eventually(t, func() bool { return lead.lines("mntr")["zk_synced_followers"] == "2" })
 		m := lead.lines("mntr")
@@ -73,7 +73,7 @@ func TestWordsOfAnEnsemble(t *testing.T) {
 			t.Errorf("conf of server %d: %v", follower, conf)
 		}
 		dump := fmt.Sprintf("SessionTracker dump:\nGlobal Sessions(1):\n0x%x\t", c.session)
-		if got := follow.admin.Answer("dump", nil); !strings.HasPrefix(got, dump) {
+		if got := follow.admin.Respond("dump", nil); !strings.HasPrefix(got, dump) {
 			t.Errorf("%q, want %q", got, dump)
 		}
 

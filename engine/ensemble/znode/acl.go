@@ -55,7 +55,7 @@ func matches(scheme, id, expression string) bool {
 // list is freed, and its id reused, during an entry. Without the cache, a multi would take time
 // proportional to its number of ops times the list's length.
 func (x *txn) permits(id nodeID, perm int32) bool {
-	if x.acc.asked == nil && len(x.e.Ops) > 1 {
+	if x.acc.cached == nil && len(x.e.Ops) > 1 {
 		x.acc = x.acc.Remembering()
 	}
 	return x.t.permits(id, perm, x.acc)
@@ -66,14 +66,14 @@ func (x *txn) permits(id nodeID, perm int32) bool {
 func (t *Tree) permits(id nodeID, perm int32, who Access) bool {
 	acl := t.node(id).acl
 	list := t.acls.list(acl)
-	if who.asked == nil || len(list) <= aclShort {
+	if who.cached == nil || len(list) <= aclShort {
 		return Permits(list, perm, who)
 	}
-	ask := aclCheck{acl, perm}
-	permitted, known := who.asked[ask]
+	check := aclCheck{acl, perm}
+	permitted, known := who.cached[check]
 	if !known {
 		permitted = Permits(list, perm, who)
-		who.asked[ask] = permitted
+		who.cached[check] = permitted
 	}
 	return permitted
 }

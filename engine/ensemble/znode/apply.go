@@ -70,8 +70,8 @@ func (x *txn) apply() jute.Code {
 		return x.reap()
 	case KindRegister:
 		return x.register()
-	case KindExpireBox:
-		return x.expireBox()
+	case KindExpireNode:
+		return x.expireNode()
 	case KindSetRules:
 		return x.setRules()
 	case KindSetSecret:
@@ -181,7 +181,7 @@ func (x *txn) checkSession() jute.Code {
 	if s == nil {
 		return jute.SessionExpired
 	}
-	if x.e.Box != 0 && s.serverID != x.e.Box {
+	if x.e.NodeID != 0 && s.serverID != x.e.NodeID {
 		return jute.SessionMoved
 	}
 	return jute.OK

@@ -59,7 +59,7 @@ func furnished(tb testing.TB) (*Tree, *Entry) {
 	for _, path := range []string{"/zookeeper/quota/app", "/zookeeper/quota/app/zookeeper_limits", "/zookeeper/quota/app/zookeeper_stats"} {
 		do(make1(jute.OpCreate, path, 0, []byte("count=100,bytes=1000")))
 	}
-	inside := &Entry{Kind: KindRegister, Flags: FlagInternal, Box: 1, Incarnation: 3, Ops: []jute.Op{
+	inside := &Entry{Kind: KindRegister, Flags: FlagInternal, NodeID: 1, Incarnation: 3, Ops: []jute.Op{
 		{Type: OpEnsure, Path: "/cairn/kafka/brokers/ids"},
 		{Type: jute.OpCreate, Path: "/cairn/kafka/brokers/ids/1", Flags: 1, ACL: jute.OpenACL(), Data: []byte("box 1")},
 		{Type: jute.OpCreate, Path: "/cairn/secret", ACL: jute.OpenACL(), Data: []byte("hush")},
@@ -179,11 +179,11 @@ func TestBackupAndRestore(t *testing.T) {
 	if id, _ := tree.Staged(); id != 0 || tree.Restored() != 9 || tree.StagedBytes() != 0 {
 		t.Errorf("staged %d, restored %d", id, tree.Restored())
 	}
-	if s, ok := tree.BoxSession(1); !ok || s.Ephemerals != 1 || tree.SessionCount() != 1 {
+	if s, ok := tree.NodeSession(1); !ok || s.Ephemerals != 1 || tree.SessionCount() != 1 {
 		t.Errorf("%+v of %d sessions", s, tree.SessionCount())
 	}
-	// The box's session is whole: its end deletes its registration.
-	if o := tree.Apply(&Entry{Kind: KindExpireBox, Flags: FlagInternal, Box: 1, Incarnation: 3}); len(o.Changes) == 0 {
+	// The node's session is whole: its end deletes its registration.
+	if o := tree.Apply(&Entry{Kind: KindExpireNode, Flags: FlagInternal, NodeID: 1, Incarnation: 3}); len(o.Changes) == 0 {
 		t.Error("the box's ephemeral is not its own any more")
 	}
 	if err := checkTree(tree); err != nil {
@@ -220,7 +220,7 @@ func TestBackupInOrder(t *testing.T) {
 	}
 }
 
-// A box that restarts from a snapshot, at whatever entry, goes on like one that does not; and a
+// A node that restarts from a snapshot, at whatever entry, goes on like one that does not; and a
 // snapshot that was cut at any entry is that of its entry, however the restore went on meanwhile.
 func TestRestoreSurvivesSnapshots(t *testing.T) {
 	source, _ := furnished(t)

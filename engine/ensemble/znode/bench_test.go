@@ -42,10 +42,10 @@ func TestMemoryPerNode(t *testing.T) {
 	runtime.GC()
 	runtime.ReadMemStats(&after)
 	per := float64(after.HeapAlloc-before.HeapAlloc) / float64(n)
-	said := float64(tree.Bytes()) / float64(n)
-	t.Logf("%d nodes: %.0f bytes each on the heap, %.0f by Bytes; whole process %d MiB", n, per, said, after.Sys>>20)
-	if per > 280 || said < 0.85*per || said > 1.15*per {
-		t.Errorf("a node takes %.0f bytes, at most 280; Bytes says %.0f", per, said)
+	reported := float64(tree.Bytes()) / float64(n)
+	t.Logf("%d nodes: %.0f bytes each on the heap, %.0f by Bytes; whole process %d MiB", n, per, reported, after.Sys>>20)
+	if per > 280 || reported < 0.85*per || reported > 1.15*per {
+		t.Errorf("a node takes %.0f bytes, at most 280; Bytes says %.0f", per, reported)
 	}
 	runtime.KeepAlive(tree)
 }

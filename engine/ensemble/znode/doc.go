@@ -8,7 +8,7 @@
 // created it. The package does no I/O, reads no clock, starts no goroutine and takes no lock. The
 // ensemble applies entries under its write lock, and reads the tree under its read lock.
 //
-// In this package, "node" in an identifier means a znode, and Box means a server's id.
+// In this package, "node" in an identifier means a znode, and NodeID means a server's id.
 //
 // # Memory layout
 //

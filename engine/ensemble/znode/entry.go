@@ -19,7 +19,7 @@ const (
 	// KindMulti applies all of Entry.Ops atomically.
 	KindMulti Kind = 2
 	// KindCreateSession opens a session with the timeout Entry.TimeoutMs, attached to the server
-	// whose id is in Entry.Box. The outcome has the session id.
+	// whose id is in Entry.NodeID. The outcome has the session id.
 	//
 	// If Entry.Session is set, it names a local session, which only one server knows (see
 	// LocalBit). The entry then upgrades that session to a global session, and also succeeds if the
@@ -28,19 +28,19 @@ const (
 	// KindCloseSession closes the session in Entry.Session and deletes its ephemerals. An unknown
 	// session is not an error.
 	KindCloseSession Kind = 4
-	// KindMoveSession attaches Entry.Session to the server whose id is in Entry.Box. It also sets
+	// KindMoveSession attaches Entry.Session to the server whose id is in Entry.NodeID. It also sets
 	// the session's timeout, unless Entry.TimeoutMs is 0. Later writes through other servers fail
 	// with SessionMoved.
 	KindMoveSession Kind = 5
 	// KindExpireSession closes Entry.Session if it is still attached to the server whose id is in
-	// Entry.Box. A session that has moved since the expiry was proposed is evidently alive, and
+	// Entry.NodeID. A session that has moved since the expiry was proposed is evidently alive, and
 	// stays open.
 	KindExpireSession Kind = 6
 	// KindReap deletes expired container and TTL znodes. Entry.Ops has one deleteContainer op per
 	// znode, and a znode is deleted only if it is still expired. Entry.NeverUsedMs is the age at
 	// which a container that never had a child expires (0 for never).
 	KindReap Kind = 7
-	// KindRegister announces the server whose id is in Entry.Box to the cluster. It applies
+	// KindRegister announces the server whose id is in Entry.NodeID to the cluster. It applies
 	// Entry.Ops atomically under that server's own session, so the ephemerals that they create last
 	// as long as the server runs.
 	//
@@ -49,10 +49,10 @@ const (
 	// that session's ephemerals, and opens a new session. If it is lower, the entry fails with
 	// BadVersion.
 	KindRegister Kind = 8
-	// KindExpireBox closes the own session (see KindRegister) of the server whose id is in
-	// Entry.Box, because that server has gone silent. It does nothing if the server has restarted
+	// KindExpireNode closes the own session (see KindRegister) of the server whose id is in
+	// Entry.NodeID, because that server has gone silent. It does nothing if the server has restarted
 	// and registered again since, which Entry.Incarnation reveals.
-	KindExpireBox Kind = 9
+	KindExpireNode Kind = 9
 	// KindSetRules raises the version of the tree's apply semantics (see RulesVersion) to
 	// Entry.Rules. The version is never lowered.
 	KindSetRules Kind = 10
@@ -134,9 +134,9 @@ type Entry struct {
 	// KindExpireSession it is the session to expire, and for KindCreateSession the session to
 	// upgrade.
 	Session int64
-	// Box is the id of the server that the session is attached to, or that sent the request. If it
+	// NodeID is the id of the server that the session is attached to, or that sent the request. If it
 	// is 0, the check for a moved session is skipped.
-	Box uint64
+	NodeID uint64
 	// Auth holds the connection's ids: its IP address, its authenticated identities, and
 	// ("super","") for the superuser.
 	Auth []jute.ID
@@ -144,7 +144,7 @@ type Entry struct {
 	Ops []jute.Op
 
 	TimeoutMs   int32  // used by KindCreateSession and KindMoveSession; informational for KindRegister
-	Incarnation uint64 // used by KindRegister and KindExpireBox; increases with every restart of the server
+	Incarnation uint64 // used by KindRegister and KindExpireNode; increases with every restart of the server
 	NeverUsedMs int64  // used by KindReap
 	Zxid        int64  // used by KindAdvanceZxid
 	Data        []byte // used by KindSetSecret, KindReconfig, KindStage, KindSwap and KindUnstage
@@ -185,15 +185,15 @@ type Access struct {
 	// cannot read /cairn/kafka, which holds Kafka's metadata.
 	Barred bool
 
-	asked map[aclCheck]bool // cached results for long ACL lists; nil disables caching
+	cached map[aclCheck]bool // cached results for long ACL lists; nil disables caching
 }
 
 // Remembering returns a copy of the credentials that caches the results of checks against long ACL
 // lists. The copy is valid only until the tree's lock is released.
 func (a Access) Remembering() Access {
-	a.asked = make(map[aclCheck]bool)
+	a.cached = make(map[aclCheck]bool)
 	return a
 }
 
-// Box returns the credentials of cairn itself, which bypass all access checks.
-func Box() Access { return Access{Internal: true} }
+// System returns the credentials of cairn itself, which bypass all access checks.
+func System() Access { return Access{Internal: true} }

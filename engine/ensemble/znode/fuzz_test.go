@@ -13,7 +13,7 @@ func FuzzEntry(f *testing.F) {
 	f.Add((&Entry{Kind: KindMulti, Session: 1, Ops: []jute.Op{
 		{Type: jute.OpCreate, Path: "/a", ACL: jute.OpenACL()}, {Type: jute.OpDelete, Path: "/a", Version: -1},
 	}}).Marshal(nil))
-	f.Add((&Entry{Kind: KindRegister, Flags: FlagInternal, Box: 1, Incarnation: 2, Ops: []jute.Op{
+	f.Add((&Entry{Kind: KindRegister, Flags: FlagInternal, NodeID: 1, Incarnation: 2, Ops: []jute.Op{
 		{Type: OpEnsure, Path: "/cairn/kafka"}, {Type: jute.OpCreate, Path: "/cairn/x", Flags: 1},
 	}}).Marshal(nil))
 	f.Add((&Entry{Kind: KindReap, Flags: FlagInternal, Ops: []jute.Op{{Type: jute.OpDeleteContainer, Path: "/"}}}).Marshal(nil))

@@ -11,7 +11,7 @@ import (
 func TestASessionThatWasLocal(t *testing.T) {
 	tr := New()
 	id := int64(2)<<56 | LocalBit | 7
-	create := Entry{Kind: KindCreateSession, Session: id, TimeoutMs: 4000, Box: 2, Rules: 1}
+	create := Entry{Kind: KindCreateSession, Session: id, TimeoutMs: 4000, NodeID: 2, Rules: 1}
 	for range 2 {
 		if out := tr.Apply(&create); out.Err != jute.OK || out.Session != id || tr.SessionCount() != 1 {
 			t.Fatalf("%+v, %d sessions", out, tr.SessionCount())
@@ -26,7 +26,7 @@ func TestASessionThatWasLocal(t *testing.T) {
 	}
 	write := func(flags Flags, mode jute.CreateMode) jute.Code {
 		op := jute.Op{Type: jute.OpCreate, Path: "/n", ACL: jute.OpenACL(), Flags: int32(mode)}
-		out := tr.Apply(&Entry{Kind: KindOp, Flags: flags, Box: 2, Rules: 1, Ops: []jute.Op{op}})
+		out := tr.Apply(&Entry{Kind: KindOp, Flags: flags, NodeID: 2, Rules: 1, Ops: []jute.Op{op}})
 		return out.Err
 	}
 	if err := write(0, jute.Persistent); err != jute.SessionExpired {

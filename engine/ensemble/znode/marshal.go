@@ -15,7 +15,7 @@ import (
 //	kind     1 byte
 //	flags, rules                      uvarint
 //	timeMs, session                   varint
-//	server id (Box)                   uvarint
+//	server id                         uvarint
 //	auth     count uvarint, then for each: scheme, id
 //	ops      count uvarint, then for each: type varint, version varint, flags varint, path,
 //	         data, acl, ttl varint
@@ -40,7 +40,7 @@ func (e *Entry) Marshal(dst []byte) []byte {
 	dst = binary.AppendUvarint(dst, uint64(e.Rules))
 	dst = binary.AppendVarint(dst, e.TimeMs)
 	dst = binary.AppendVarint(dst, e.Session)
-	dst = binary.AppendUvarint(dst, e.Box)
+	dst = binary.AppendUvarint(dst, e.NodeID)
 	dst = binary.AppendUvarint(dst, uint64(len(e.Auth)))
 	for i := range e.Auth {
 		dst = appendText(appendText(dst, e.Auth[i].Scheme), e.Auth[i].ID)
@@ -107,7 +107,7 @@ func (e *Entry) Unmarshal(b []byte) error {
 	e.Rules = d.uint32()
 	e.TimeMs = d.varint()
 	e.Session = d.varint()
-	e.Box = d.uvarint()
+	e.NodeID = d.uvarint()
 	if n := d.count(authMin); n > 0 {
 		e.Auth = make([]jute.ID, n)
 		for i := range e.Auth {

@@ -200,8 +200,8 @@ func (s *restorer) staged(d *decoder) *restorer {
 
 func (s *restorer) session(d *decoder) {
 	v := &session{id: d.varint(), timeoutMs: d.int32(), serverID: d.uvarint(), incarnation: d.uvarint()}
-	_, boxTwice := s.t.registrations[v.serverID]
-	if d.err != nil || s.t.sessions[v.id] != nil || v.incarnation != 0 && boxTwice {
+	_, nodeTwice := s.t.registrations[v.serverID]
+	if d.err != nil || s.t.sessions[v.id] != nil || v.incarnation != 0 && nodeTwice {
 		d.fail("duplicate session %#x of server %d", v.id, v.serverID)
 		return
 	}

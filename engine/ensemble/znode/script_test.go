@@ -61,7 +61,7 @@ func (s *script) command(words []string, more []string) {
 	}
 	switch words[0] {
 	case "as": // who asks from now on
-		s.entry = Entry{TimeMs: s.entry.TimeMs, Auth: parseIDs(keys["ids"]), Box: number(keys["box"])}
+		s.entry = Entry{TimeMs: s.entry.TimeMs, Auth: parseIDs(keys["ids"]), NodeID: number(keys["box"])}
 		if len(plain) > 0 {
 			s.entry.Session = s.sessions[plain[0]]
 		}
@@ -74,21 +74,21 @@ func (s *script) command(words []string, more []string) {
 	case "time":
 		s.entry.TimeMs = int64(number(plain[0]))
 	case "session":
-		o := s.apply(Entry{Kind: KindCreateSession, TimeoutMs: 4000, Box: number(keys["box"])})
+		o := s.apply(Entry{Kind: KindCreateSession, TimeoutMs: 4000, NodeID: number(keys["box"])})
 		s.sessions[plain[0]] = o.Session
 	case "close":
 		s.apply(Entry{Kind: KindCloseSession, Session: s.sessions[plain[0]]})
 	case "expire":
-		s.apply(Entry{Kind: KindExpireSession, Session: s.sessions[plain[0]], Box: number(keys["box"])})
+		s.apply(Entry{Kind: KindExpireSession, Session: s.sessions[plain[0]], NodeID: number(keys["box"])})
 	case "move":
-		s.apply(Entry{Kind: KindMoveSession, Session: s.sessions[plain[0]], Box: number(keys["box"])})
+		s.apply(Entry{Kind: KindMoveSession, Session: s.sessions[plain[0]], NodeID: number(keys["box"])})
 	case "register":
-		o := s.apply(Entry{Kind: KindRegister, Box: number(keys["box"]), Incarnation: number(keys["inc"]), Ops: parseOps(more)})
+		o := s.apply(Entry{Kind: KindRegister, NodeID: number(keys["box"]), Incarnation: number(keys["inc"]), Ops: parseOps(more)})
 		if o.Err == jute.OK {
 			s.sessions["box"+keys["box"]] = o.Session
 		}
 	case "expirebox":
-		s.apply(Entry{Kind: KindExpireBox, Box: number(keys["box"]), Incarnation: number(keys["inc"])})
+		s.apply(Entry{Kind: KindExpireNode, NodeID: number(keys["box"]), Incarnation: number(keys["inc"])})
 	case "multi":
 		s.apply(Entry{Kind: KindMulti, Ops: parseOps(more)})
 	case "reap":
@@ -165,15 +165,15 @@ func (s *script) read(name string, plain []string, keys map[string]string) bool 
 
 func (s *script) printf(format string, a ...any) { fmt.Fprintf(&s.out, format, a...) }
 
-// apply applies an entry through its encoding, as every box does, and prints the outcome.
+// apply applies an entry through its encoding, as every node does, and prints the outcome.
 func (s *script) apply(e Entry) Outcome {
 	d := s.entry
 	d.Kind, d.Ops, d.TimeoutMs, d.Incarnation, d.NeverUsedMs, d.Zxid, d.Data = e.Kind, e.Ops, e.TimeoutMs, e.Incarnation, e.NeverUsedMs, e.Zxid, e.Data
 	if e.Session != 0 {
 		d.Session = e.Session
 	}
-	if e.Box != 0 || e.Kind == KindExpireSession {
-		d.Box = e.Box
+	if e.NodeID != 0 || e.Kind == KindExpireSession {
+		d.NodeID = e.NodeID
 	}
 	if e.Rules != 0 {
 		d.Rules = e.Rules

@@ -28,7 +28,7 @@ const (
 type SessionInfo struct {
 	ID        int64
 	TimeoutMs int32
-	Box       uint64
+	NodeID    uint64
 	// Incarnation is 0 for a client's session. For a server's own session (see KindRegister), it is
 	// a positive number that increases with each restart of the server. Such a session stays open
 	// as long as the leader hears from the server.
@@ -36,12 +36,12 @@ type SessionInfo struct {
 	Ephemerals  int
 }
 
-// IsBox reports whether the session is a server's own session (see KindRegister) rather than a
+// IsNode reports whether the session is a server's own session (see KindRegister) rather than a
 // client's session.
-func (s SessionInfo) IsBox() bool { return s.Incarnation != 0 }
+func (s SessionInfo) IsNode() bool { return s.Incarnation != 0 }
 
 func (s *session) info() SessionInfo {
-	return SessionInfo{ID: s.id, TimeoutMs: s.timeoutMs, Box: s.serverID, Incarnation: s.incarnation, Ephemerals: len(s.ephemerals)}
+	return SessionInfo{ID: s.id, TimeoutMs: s.timeoutMs, NodeID: s.serverID, Incarnation: s.incarnation, Ephemerals: len(s.ephemerals)}
 }
 
 // Session returns the open session with the given id.
@@ -65,9 +65,9 @@ func (t *Tree) Sessions() []SessionInfo {
 	return infos
 }
 
-// BoxSession returns a server's own session, which owns the ephemerals that announce the server to
+// NodeSession returns a server's own session, which owns the ephemerals that announce the server to
 // the cluster.
-func (t *Tree) BoxSession(serverID uint64) (SessionInfo, bool) {
+func (t *Tree) NodeSession(serverID uint64) (SessionInfo, bool) {
 	id, ok := t.registrations[serverID]
 	if !ok {
 		return SessionInfo{}, false
@@ -131,7 +131,7 @@ func (x *txn) createSession() jute.Code {
 	if e.TimeoutMs <= 0 {
 		return jute.BadArguments
 	}
-	s := &session{id: SessionIDOf(x.zxid, e.Box), timeoutMs: e.TimeoutMs, serverID: e.Box}
+	s := &session{id: SessionIDOf(x.zxid, e.NodeID), timeoutMs: e.TimeoutMs, serverID: e.NodeID}
 	if e.Session != 0 {
 		if e.Session < 0 || e.Session&LocalBit == 0 {
 			return jute.BadArguments
@@ -158,7 +158,7 @@ func (x *txn) moveSession() jute.Code {
 		return jute.SessionExpired
 	}
 	x.t.sessionSum -= s.sum()
-	s.serverID = x.e.Box
+	s.serverID = x.e.NodeID
 	if x.e.TimeoutMs > 0 {
 		s.timeoutMs = x.e.TimeoutMs
 	}
@@ -173,7 +173,7 @@ func (x *txn) closeSession(id int64) jute.Code {
 	if s == nil || s.incarnation != 0 {
 		return jute.OK
 	}
-	if x.e.Kind == KindExpireSession && s.serverID != x.e.Box {
+	if x.e.Kind == KindExpireSession && s.serverID != x.e.NodeID {
 		return jute.SessionMoved
 	}
 	x.endSession(s)
@@ -188,10 +188,10 @@ func (x *txn) endSession(s *session) {
 	x.out.Closed = append(x.out.Closed, s.id)
 }
 
-// expireBox applies KindExpireBox: it closes a silent server's own session, which deletes the
+// expireNode applies KindExpireNode: it closes a silent server's own session, which deletes the
 // ephemerals that announce the server to the cluster.
-func (x *txn) expireBox() jute.Code {
-	s := x.t.sessions[x.t.registrations[x.e.Box]]
+func (x *txn) expireNode() jute.Code {
+	s := x.t.sessions[x.t.registrations[x.e.NodeID]]
 	if s == nil || s.incarnation != x.e.Incarnation {
 		return jute.SessionExpired
 	}
@@ -205,10 +205,10 @@ func (x *txn) expireBox() jute.Code {
 // the server's session.
 func (x *txn) register() jute.Code {
 	t, e := x.t, x.e
-	if e.Incarnation == 0 || e.Box == 0 || !e.has(FlagInternal) {
+	if e.Incarnation == 0 || e.NodeID == 0 || !e.has(FlagInternal) {
 		return jute.BadArguments
 	}
-	old := t.sessions[t.registrations[e.Box]]
+	old := t.sessions[t.registrations[e.NodeID]]
 	if old != nil && old.incarnation > e.Incarnation {
 		return jute.BadVersion
 	}
@@ -219,7 +219,7 @@ func (x *txn) register() jute.Code {
 		if old != nil {
 			x.endSession(old)
 		}
-		s = &session{id: SessionIDOf(x.zxid, e.Box), timeoutMs: e.TimeoutMs, serverID: e.Box, incarnation: e.Incarnation}
+		s = &session{id: SessionIDOf(x.zxid, e.NodeID), timeoutMs: e.TimeoutMs, serverID: e.NodeID, incarnation: e.Incarnation}
 		t.openSession(s)
 	}
 	x.owner = s.id

@@ -77,12 +77,12 @@ func TestChangesCarryACLs(t *testing.T) {
 	deleted := tree.Apply(as)
 	as.Ops = []jute.Op{{Type: jute.OpDelete, Path: "/p", Version: -1}}
 	deletedParent := tree.Apply(as)
-	stranger := Access{IDs: []jute.ID{{Scheme: "ip", ID: "10.0.0.2"}}}
+	unauthenticated := Access{IDs: []jute.ID{{Scheme: "ip", ID: "10.0.0.2"}}}
 	for _, c := range []struct {
-		change   Change
-		kind     jute.EventType
-		path     string
-		stranger bool
+		change          Change
+		kind            jute.EventType
+		path            string
+		unauthenticated bool
 	}{
 		{deleted.Changes[0], jute.EventNodeDeleted, "/p/x", true},
 		{deleted.Changes[1], jute.EventNodeChildrenChanged, "/p", false},
@@ -92,14 +92,14 @@ func TestChangesCarryACLs(t *testing.T) {
 		if c.change.Kind != c.kind || c.change.Path != c.path {
 			t.Errorf("change %v %s, want %v %s", c.change.Kind, c.change.Path, c.kind, c.path)
 		}
-		if MayRead(c.change.Path, c.change.ACL, stranger) != c.stranger || !MayRead(c.change.Path, c.change.ACL, as.access()) {
-			t.Errorf("%v %s: a stranger may be told: %v", c.kind, c.path, !c.stranger)
+		if MayRead(c.change.Path, c.change.ACL, unauthenticated) != c.unauthenticated || !MayRead(c.change.Path, c.change.ACL, as.access()) {
+			t.Errorf("%v %s: a stranger may be told: %v", c.kind, c.path, !c.unauthenticated)
 		}
 	}
 	if MayRead("/cairn/secret/x", jute.OpenACL(), Access{IDs: []jute.ID{{Scheme: "super"}}, SkipACL: true}) {
 		t.Error("super is told of secrets")
 	}
-	if !MayRead("/cairn/secret/x", nil, Box()) || !MayRead("/cairn/secrets", jute.OpenACL(), stranger) {
+	if !MayRead("/cairn/secret/x", nil, System()) || !MayRead("/cairn/secrets", jute.OpenACL(), unauthenticated) {
 		t.Error("the box is not told, or a neighbour's name is taken for the secret's")
 	}
 }
@@ -240,7 +240,7 @@ func TestWouldGrow(t *testing.T) {
 func TestMarshalRoundTrip(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		e := genEntry(rt, []int64{1, -5, math.MaxInt64})
-		e.Rules, e.Box, e.Incarnation, e.NeverUsedMs = rapid.Uint32().Draw(rt, "rules"), rapid.Uint64().Draw(rt, "box"), rapid.Uint64().Draw(rt, "inc"), rapid.Int64().Draw(rt, "never")
+		e.Rules, e.NodeID, e.Incarnation, e.NeverUsedMs = rapid.Uint32().Draw(rt, "rules"), rapid.Uint64().Draw(rt, "box"), rapid.Uint64().Draw(rt, "inc"), rapid.Int64().Draw(rt, "never")
 		e.Zxid, e.Data = rapid.Int64().Draw(rt, "zxid"), rapid.SampledFrom([][]byte{nil, {}, {1, 2}}).Draw(rt, "data")
 		b := e.Marshal(nil)
 		var back Entry
@@ -417,17 +417,17 @@ func TestDeleteOfAnAliasedPath(t *testing.T) {
 	}
 }
 
-// semantics 20: a client that takes its session to another box says anew how long it may be silent,
+// semantics 20: a client that takes its session to another node says anew how long it may be silent,
 // and was promised so. The leader, who expires it, must know.
 func TestMovedSessionHasTheTimeoutThatWasAskedFor(t *testing.T) {
 	tree := New()
-	o := tree.Apply(&Entry{Kind: KindCreateSession, TimeoutMs: 4000, Box: 1})
-	for _, c := range []struct{ ask, want int32 }{{40_000, 40_000}, {0, 40_000}, {6000, 6000}} {
-		if o := tree.Apply(&Entry{Kind: KindMoveSession, Session: o.Session, TimeoutMs: c.ask, Box: 2}); o.Err != jute.OK {
+	o := tree.Apply(&Entry{Kind: KindCreateSession, TimeoutMs: 4000, NodeID: 1})
+	for _, c := range []struct{ request, want int32 }{{40_000, 40_000}, {0, 40_000}, {6000, 6000}} {
+		if o := tree.Apply(&Entry{Kind: KindMoveSession, Session: o.Session, TimeoutMs: c.request, NodeID: 2}); o.Err != jute.OK {
 			t.Fatal(o.Err)
 		}
-		if s, _ := tree.Session(o.Session); s.TimeoutMs != c.want || s.Box != 2 {
-			t.Errorf("moved with %d ms: %+v", c.ask, s)
+		if s, _ := tree.Session(o.Session); s.TimeoutMs != c.want || s.NodeID != 2 {
+			t.Errorf("moved with %d ms: %+v", c.request, s)
 		}
 		if err := checkTree(tree); err != nil {
 			t.Error(err)

@@ -1,8 +1,8 @@
-// Package topic implements MQTT's topic names and topic filters (MQTT 5, section 4.7), and two
+// Package mqtttopic implements MQTT's topic names and topic filters (MQTT 5, section 4.7), and two
 // indexes: Filters finds the filters that match a name, and Names finds the names that match a filter.
 //
 // The package is pure. Its indexes are not safe for concurrent use.
-package topic
+package mqtttopic
 
 import (
 	"errors"

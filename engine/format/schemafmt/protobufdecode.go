@@ -118,16 +118,16 @@ func (p *protobufPrinter) single(f *fieldLayout, value wireValue) (err error) {
 
 // fits reports whether a string stays within the limit. Each control character takes six bytes.
 func (p *protobufPrinter) fits(text []byte) bool {
-	room := p.limit - len(p.out) - len(text)
-	if room >= 5*len(text) {
+	space := p.limit - len(p.out) - len(text)
+	if space >= 5*len(text) {
 		return true
 	}
 	for _, c := range text {
 		if (c < ' ' && c != '\n') || c == 0x7f {
-			room -= 5
+			space -= 5
 		}
 	}
-	return room >= 0
+	return space >= 0
 }
 
 // singular prints a field that is not repeated. Several values of a message are merged.

@@ -15,7 +15,7 @@ type Key struct {
 // ParseKey takes text for an MQTT topic filter if it is a valid one with a wildcard, such as
 // tele/+/SENSOR. Any other text, such as C# or +43, stands for exactly that key.
 func ParseKey(text string) Key {
-	return Key{text, strings.ContainsAny(text, "+#") && topic.CheckPlainFilter(text) == nil}
+	return Key{text, strings.ContainsAny(text, "+#") && mqtttopic.CheckPlainFilter(text) == nil}
 }
 
 // IsSet reports whether the selection leaves out any key.
@@ -26,7 +26,7 @@ func (k Key) IsFilter() bool { return k.filter }
 
 // Match reports whether a key is selected. No filter matches a record without a key.
 func (k Key) Match(key []byte) bool {
-	return k.text == "" || k.text == string(key) || (k.filter && key != nil && topic.Match(k.text, string(key)))
+	return k.text == "" || k.text == string(key) || (k.filter && key != nil && mqtttopic.Match(k.text, string(key)))
 }
 
 // Converted is the result of a Condition whose expression has given a new value, and so was

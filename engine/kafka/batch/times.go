@@ -61,8 +61,8 @@ func (t *Times) insert(span TimeSpan, after int) {
 	for ; before > 0 && t.spans[before-1].Last >= span.First; before-- {
 		span = TimeSpan{min(span.First, t.spans[before-1].First), max(span.Last, t.spans[before-1].Last)}
 	}
-	var room [TimeSpansMax + 1]TimeSpan
-	all := append(append(append(room[:0], t.spans[:before]...), span), t.spans[after:t.count]...)
+	var space [TimeSpansMax + 1]TimeSpan
+	all := append(append(append(space[:0], t.spans[:before]...), span), t.spans[after:t.count]...)
 	if len(all) > TimeSpansMax {
 		closest := 0
 		for i := 1; i < TimeSpansMax; i++ {

@@ -28,23 +28,23 @@ type TopicAssignment struct {
 	// AutoReplication is set if the topic was created without a replication factor, so that the
 	// factor follows the number of nodes. Placed is set if replicas were assigned manually. Both
 	// fields are specific to cairn.
-	AutoReplication, Placed bool
+	AutoReplication, ManuallyAssigned bool
 }
 
 type topicJSON struct {
-	Partitions map[string][]int32 `json:"partitions"`
-	TopicID    string             `json:"topic_id"`
-	Adding     map[string][]int32 `json:"adding_replicas"`
-	Removing   map[string][]int32 `json:"removing_replicas"`
-	Version    int                `json:"version"`
-	Auto       bool               `json:"auto_replication,omitempty"`
-	Placed     bool               `json:"placed,omitempty"`
+	Partitions       map[string][]int32 `json:"partitions"`
+	TopicID          string             `json:"topic_id"`
+	Adding           map[string][]int32 `json:"adding_replicas"`
+	Removing         map[string][]int32 `json:"removing_replicas"`
+	Version          int                `json:"version"`
+	Auto             bool               `json:"auto_replication,omitempty"`
+	ManuallyAssigned bool               `json:"placed,omitempty"`
 }
 
 // EncodeTopic encodes a topic's znode.
 func EncodeTopic(a TopicAssignment) []byte {
 	j := topicJSON{
-		Version: 3, TopicID: a.ID.String(), Auto: a.AutoReplication, Placed: a.Placed,
+		Version: 3, TopicID: a.ID.String(), Auto: a.AutoReplication, ManuallyAssigned: a.ManuallyAssigned,
 		Partitions: make(map[string][]int32, len(a.Partitions)), Adding: byName(a.Adding), Removing: byName(a.Removing),
 	}
 	for i, replicas := range a.Partitions {
@@ -60,7 +60,7 @@ func DecodeTopic(data []byte) (TopicAssignment, error) {
 	if err := json.Unmarshal(data, &j); err != nil {
 		return TopicAssignment{}, fmt.Errorf("topic: %w", err)
 	}
-	a := TopicAssignment{AutoReplication: j.Auto, Placed: j.Placed}
+	a := TopicAssignment{AutoReplication: j.Auto, ManuallyAssigned: j.ManuallyAssigned}
 	var err error
 	if a.ID, err = ParseUUID(j.TopicID); err != nil {
 		return TopicAssignment{}, fmt.Errorf("topic_id: %w", err)
@@ -93,7 +93,7 @@ func DecodeTopic(data []byte) (TopicAssignment, error) {
 
 // AssignmentOf reconstructs the content of a topic's znode.
 func AssignmentOf(t *Topic) TopicAssignment {
-	a := TopicAssignment{ID: t.ID, AutoReplication: t.AutoReplication, Placed: t.Placed, Partitions: make([][]int32, len(t.Partitions))}
+	a := TopicAssignment{ID: t.ID, AutoReplication: t.AutoReplication, ManuallyAssigned: t.ManuallyAssigned, Partitions: make([][]int32, len(t.Partitions))}
 	for i, p := range t.Partitions {
 		a.Partitions[i] = p.Replicas
 		if len(p.Adding) > 0 {

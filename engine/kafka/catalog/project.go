@@ -311,7 +311,7 @@ func (p *projection) assign(t *Topic, a TopicAssignment, version int32) {
 		}
 		parts[i] = &part
 	}
-	t.ID, t.Partitions, t.Version, t.AutoReplication, t.Placed = a.ID, parts, version, a.AutoReplication, a.Placed
+	t.ID, t.Partitions, t.Version, t.AutoReplication, t.ManuallyAssigned = a.ID, parts, version, a.AutoReplication, a.ManuallyAssigned
 	_, t.Deleting = p.deletions.Get(t.Name)
 }
 

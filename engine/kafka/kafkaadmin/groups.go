@@ -78,7 +78,7 @@ func LoadGroups(ctx context.Context, client kmsg.Requestor, names ...string) map
 	}
 	missing := func(g *Group) bool { return g.Err == kerr.GroupIDNotFound }
 	for _, step := range []struct {
-		ask    func(context.Context, kmsg.Requestor, []string, map[string]*Group) error
+		send   func(context.Context, kmsg.Requestor, []string, map[string]*Group) error
 		wanted func(*Group) bool
 		// optional means that older brokers lack the request, and so have no group of that type.
 		optional bool
@@ -89,20 +89,20 @@ func LoadGroups(ctx context.Context, client kmsg.Requestor, names ...string) map
 		{fetchCommitted, func(g *Group) bool { return g.Err == nil && g.Type != ShareType }, false},
 		{fetchShareOffsets, func(g *Group) bool { return g.Err == nil && g.Type == ShareType }, false},
 	} {
-		var asked []string
+		var requested []string
 		for name, g := range groups {
 			if step.wanted(g) {
-				asked, g.Err = append(asked, name), kerr.CoordinatorNotAvailable // until there is a response
+				requested, g.Err = append(requested, name), kerr.CoordinatorNotAvailable // until there is a response
 			}
 		}
-		if len(asked) == 0 {
+		if len(requested) == 0 {
 			continue
 		}
-		err := step.ask(ctx, client, asked, groups)
+		err := step.send(ctx, client, requested, groups)
 		if step.optional && err != nil && !retry.Transient(err) && ctx.Err() == nil {
 			err = kerr.UnsupportedVersion
 		}
-		for _, name := range asked {
+		for _, name := range requested {
 			g := groups[name]
 			if err != nil && g.Err == kerr.CoordinatorNotAvailable {
 				g.Err = err

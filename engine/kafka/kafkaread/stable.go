@@ -24,14 +24,14 @@ func (stops Stops) Note(read string) string {
 	if len(stops) == 0 {
 		return ""
 	}
-	var places []string
+	var names []string
 	for _, s := range stops[:min(len(stops), stopsShown)] {
-		places = append(places, fmt.Sprintf("offset %d of partition %d", s.Offset, s.Partition))
+		names = append(names, fmt.Sprintf("offset %d of partition %d", s.Offset, s.Partition))
 	}
 	if more := len(stops) - stopsShown; more > 0 {
-		places = append(places, fmt.Sprintf("and %d more", more))
+		names = append(names, fmt.Sprintf("and %d more", more))
 	}
-	return "a transaction is still open, so " + read + " stops at " + strings.Join(places, ", ")
+	return "a transaction is still open, so " + read + " stops at " + strings.Join(names, ", ")
 }
 
 // CutToStable ends each range at its partition's last stable offset, which can leave it empty. The

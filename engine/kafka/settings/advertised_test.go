@@ -19,9 +19,9 @@ func TestAdvertisedHosts(t *testing.T) {
 func TestKafkaAdvertiseWithoutEffectIsReported(t *testing.T) {
 	for listeners, want := range map[string]bool{"SASL_SSL://:9093": true, "SASL_SSL://:9093,PLAINTEXT://:9092": false} {
 		r, err := Startup{Listen: ":9092", AdvertisedHost: "gateway", AdvertisedPort: 19093, Strict: true, Settings: map[string]string{"listeners": listeners}}.Resolve()
-		reported := slices.ContainsFunc(r.Unkept, func(u Unkept) bool { return strings.Contains(u.Why, "SASL_SSL://gateway:19093") })
+		reported := slices.ContainsFunc(r.Ignored, func(u IgnoredSetting) bool { return strings.Contains(u.Why, "SASL_SSL://gateway:19093") })
 		if err != nil || reported != want {
-			t.Errorf("%s: %+v, %v", listeners, r.Unkept, err)
+			t.Errorf("%s: %+v, %v", listeners, r.Ignored, err)
 		}
 	}
 }

@@ -35,11 +35,11 @@ func TestGroupsLikeKafka(t *testing.T) {
 		if e.Name == ShareProgressTimeout {
 			continue
 		}
-		said := make([]string, 0, len(e.Synonyms))
+		reported := make([]string, 0, len(e.Synonyms))
 		for _, s := range e.Synonyms {
-			said = append(said, map[Source]string{SourceGroup: "DYNAMIC_GROUP_CONFIG", SourceDefault: "DEFAULT_CONFIG"}[s.Source]+":"+s.Name+"="+*s.Value)
+			reported = append(reported, map[Source]string{SourceGroup: "DYNAMIC_GROUP_CONFIG", SourceDefault: "DEFAULT_CONFIG"}[s.Source]+":"+s.Name+"="+*s.Value)
 		}
-		got.WriteString(e.Name + "=" + *e.Value + " sensitive=false synonyms={" + strings.Join(said, ", ") + "}\n")
+		got.WriteString(e.Name + "=" + *e.Value + " sensitive=false synonyms={" + strings.Join(reported, ", ") + "}\n")
 		if strings.Contains(e.Doc, "no effect") != (e.Effect == NoEffect) {
 			t.Errorf("%s says of its effect: %s", e.Name, e.Doc)
 		}

@@ -5,28 +5,28 @@ import (
 	"strings"
 )
 
-// Unkept is a broker setting that the operator has set but that cairn ignores.
-type Unkept struct {
+// IgnoredSetting is a broker setting that the operator has set but that cairn ignores.
+type IgnoredSetting struct {
 	Name string
 	// Why explains what cairn does instead. It may be empty.
 	Why string
-	// Grave is true if the setting concerns durability or security, so that relying on it could
+	// Fatal is true if the setting concerns durability or security, so that relying on it could
 	// lose or expose data.
-	Grave bool
+	Fatal bool
 }
 
-// UnkeptOf returns the ignored settings among values, sorted by name. A setting that equals Kafka's
+// IgnoredOf returns the ignored settings among values, sorted by name. A setting that equals Kafka's
 // default is not reported. Listener settings are checked by ListenersOf instead.
-func UnkeptOf(values map[string]string) (list []Unkept) {
+func IgnoredOf(values map[string]string) (list []IgnoredSetting) {
 	listeners, err := ListenersOf(values)
-	asks := func(how func(Listener) bool) bool { return err == nil && slices.ContainsFunc(listeners, how) }
-	login, secure := asks(Listener.Login), asks(Listener.TLS)
+	anyListener := func(how func(Listener) bool) bool { return err == nil && slices.ContainsFunc(listeners, how) }
+	login, secure := anyListener(Listener.Login), anyListener(Listener.TLS)
 	for _, name := range sortedKeys(values) {
 		d := brokerDefinitions[name]
-		if d == nil || !d.asks(values[name]) {
+		if d == nil || !d.differsFromDefault(values[name]) {
 			continue
 		}
-		u := Unkept{Name: name, Why: brokerNotes[name].doc, Grave: affectsSecurity(name)}
+		u := IgnoredSetting{Name: name, Why: brokerNotes[name].doc, Fatal: affectsSecurity(name)}
 		switch {
 		case !login && slices.Contains(saslSettings, name):
 			u.Why = "no listener uses SASL: add one to listeners, such as SASL_SSL://:9093"
@@ -36,7 +36,7 @@ func UnkeptOf(values map[string]string) (list []Unkept) {
 			u.Why = "no listener uses TLS: add one to listeners, such as SASL_SSL://:9093"
 		case d.Effect != NoEffect:
 			continue
-		case u.Grave && u.Why == "":
+		case u.Fatal && u.Why == "":
 			u.Why = "cairn does not support this setting"
 		}
 		list = append(list, u)
@@ -48,18 +48,18 @@ func UnkeptOf(values map[string]string) (list []Unkept) {
 // listener is reported, because the operator may wrongly believe that clients are authenticated.
 var saslSettings = []string{"connections.max.reauth.ms", "delegation.token.secret.key", "sasl.enabled.mechanisms"}
 
-// TopicUnkept returns the sorted names of the topic's overrides that cairn ignores.
-func TopicUnkept(overrides map[string]string) (names []string) {
+// TopicIgnored returns the sorted names of the topic's overrides that cairn ignores.
+func TopicIgnored(overrides map[string]string) (names []string) {
 	for _, name := range sortedKeys(overrides) {
-		if d := topicDefinitions[name]; d != nil && d.Effect == NoEffect && d.asks(overrides[name]) {
+		if d := topicDefinitions[name]; d != nil && d.Effect == NoEffect && d.differsFromDefault(overrides[name]) {
 			names = append(names, name)
 		}
 	}
 	return names
 }
 
-// asks reports whether value differs from the default.
-func (d *Definition) asks(value string) bool {
+// differsFromDefault reports whether value differs from the default.
+func (d *Definition) differsFromDefault(value string) bool {
 	p, err := d.parse(value)
 	return err == nil && d.format(p) != d.standard()
 }

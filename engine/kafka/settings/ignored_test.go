@@ -28,8 +28,8 @@ func TestKafkasOwnFileIsTaken(t *testing.T) {
 	if want := (Listener{"PLAINTEXT", "PLAINTEXT", ":9092", "localhost", 9092}); err != nil || len(got) != 1 || got[0] != want {
 		t.Errorf("%+v %v, want %+v", got, err, want)
 	}
-	for _, u := range UnkeptOf(file) {
-		if u.Grave || strings.Contains(u.Name, "threads") {
+	for _, u := range IgnoredOf(file) {
+		if u.Fatal || strings.Contains(u.Name, "threads") {
 			t.Errorf("%+v", u)
 		}
 	}
@@ -126,21 +126,21 @@ func TestUnkept(t *testing.T) {
 		"sasl.enabled.mechanisms": "SCRAM-SHA-512", "security.inter.broker.protocol": "SSL", "delegation.token.secret.key": "x",
 		"connections.max.reauth.ms": "1000",
 	} {
-		if got := UnkeptOf(map[string]string{name: value}); len(got) != 1 || got[0].Name != name || !got[0].Grave {
+		if got := IgnoredOf(map[string]string{name: value}); len(got) != 1 || got[0].Name != name || !got[0].Fatal {
 			t.Errorf("%s=%s: %+v", name, value, got)
 		}
 	}
-	if got := UnkeptOf(map[string]string{
+	if got := IgnoredOf(map[string]string{
 		"listeners": "SASL_SSL://:9092", "ssl.keystore.location": "/k", "sasl.enabled.mechanisms": "SCRAM-SHA-512", "connections.max.reauth.ms": "1000",
 	}); len(got) != 0 {
 		t.Errorf("with a listener that asks for a login: %+v", got)
 	}
-	got := UnkeptOf(map[string]string{
+	got := IgnoredOf(map[string]string{
 		"num.io.threads": "9", "file.delete.delay.ms": "1", "log.segment.delete.delay.ms": "1", "num.network.threads": "3", "ssl.client.auth": "none",
 		"log.retention.hours": "1", "sasl.jaas.config": "",
 	})
-	if !slices.EqualFunc(got, []string{"log.segment.delete.delay.ms", "num.io.threads"}, func(u Unkept, name string) bool {
-		return u.Name == name && !u.Grave && (u.Why == "") == (name == "num.io.threads")
+	if !slices.EqualFunc(got, []string{"log.segment.delete.delay.ms", "num.io.threads"}, func(u IgnoredSetting, name string) bool {
+		return u.Name == name && !u.Fatal && (u.Why == "") == (name == "num.io.threads")
 	}) {
 		t.Errorf("%+v", got)
 	}

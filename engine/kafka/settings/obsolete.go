@@ -56,7 +56,7 @@ func IsBrokerName(name string) bool {
 
 // modernize translates or removes the settings that only older releases of Kafka have, and those that
 // concern only Kafka's own connections. It returns the ones without effect.
-func modernize(given map[string]string) (values map[string]string, ignored []Unkept) {
+func modernize(given map[string]string) (values map[string]string, ignored []IgnoredSetting) {
 	values = maps.Clone(given)
 	translated := translateAddress(values)
 	for _, name := range sortedKeys(given) {
@@ -67,13 +67,13 @@ func modernize(given map[string]string) (values map[string]string, ignored []Unk
 			}
 		case slices.Contains(translated, name):
 		case name == "zookeeper.connect":
-			ignored = append(ignored, Unkept{Name: name, Why: "cairn stores its own metadata; several nodes form a cluster with `cairn join` or --join"})
+			ignored = append(ignored, IgnoredSetting{Name: name, Why: "cairn stores its own metadata; several nodes form a cluster with `cairn join` or --join"})
 		case strings.HasSuffix(name, "sasl.jaas.config") && strings.Contains(given[name], "ScramLoginModule"):
-			ignored = append(ignored, Unkept{Name: name, Why: "SCRAM needs no login module; its users come from `cairn user create` or an import"})
+			ignored = append(ignored, IgnoredSetting{Name: name, Why: "SCRAM needs no login module; its users come from `cairn user create` or an import"})
 		case isObsolete(name), slices.Contains(addressNames, name), isIdleListenerSetting(given, name):
-			ignored = append(ignored, Unkept{Name: name})
+			ignored = append(ignored, IgnoredSetting{Name: name})
 		case strings.HasPrefix(name, listenerPrefix) && strings.HasSuffix(name, "sasl.jaas.config"):
-			ignored = append(ignored, Unkept{Name: name, Grave: true, Why: "cairn has no login modules; create the users with `cairn user create`"})
+			ignored = append(ignored, IgnoredSetting{Name: name, Fatal: true, Why: "cairn has no login modules; create the users with `cairn user create`"})
 		default:
 			continue
 		}

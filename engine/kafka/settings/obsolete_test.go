@@ -30,7 +30,7 @@ func TestOlderBrokerSettings(t *testing.T) {
 	} {
 		r, err := Startup{Listen: ":9092", Strict: true, Settings: valuesOfWords(given)}.Resolve()
 		for _, part := range want {
-			if got := fmt.Sprint(r.Settings, r.Unkept, err); !strings.Contains(got, part) || strings.Contains(got, "secret") {
+			if got := fmt.Sprint(r.Settings, r.Ignored, err); !strings.Contains(got, part) || strings.Contains(got, "secret") {
 				t.Errorf("%s: %q is not in %s", given, part, got)
 			}
 		}
@@ -44,7 +44,7 @@ func TestOlderTopicSettings(t *testing.T) {
 	if err != nil || got.SegmentBytes != 1<<20 || got.TimestampBeforeMax != 5*time.Millisecond || got.TimestampAfterMax != 7*time.Millisecond {
 		t.Errorf("%+v: %v", got, err)
 	}
-	if more := len(b.DescribeTopic(overrides, 1, nil)) - len(b.DescribeTopic(nil, 1, nil)); more != 2 || len(TopicUnkept(overrides)) != 1 {
-		t.Errorf("%d more settings are described, and %v are ignored", more, TopicUnkept(overrides))
+	if more := len(b.DescribeTopic(overrides, 1, nil)) - len(b.DescribeTopic(nil, 1, nil)); more != 2 || len(TopicIgnored(overrides)) != 1 {
+		t.Errorf("%d more settings are described, and %v are ignored", more, TopicIgnored(overrides))
 	}
 }

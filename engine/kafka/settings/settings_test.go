@@ -226,7 +226,7 @@ func TestDoubles(t *testing.T) {
 	}
 }
 
-// One of Kafka's own topics that is made before all boxes are there comes to what was asked for
+// One of Kafka's own topics that is made before all nodes are there comes to what was asked for
 // when they are.
 func TestInternalTopicsBeforeAllBrokersAreThere(t *testing.T) {
 	b := NewBroker(NewStatic(nil, map[string]string{

@@ -48,8 +48,8 @@ type Resolved struct {
 	Listeners []ServedListener
 	// Authorizer is nil if ACLs are not enforced.
 	Authorizer *acl.Config
-	// Unkept lists the ignored settings.
-	Unkept []Unkept
+	// Ignored lists the ignored settings.
+	Ignored []IgnoredSetting
 	// Warnings describes problems with the files that the settings name. Resolve reads no files and
 	// leaves it empty; broker.Check fills it.
 	Warnings []string
@@ -68,7 +68,7 @@ type ServedListener struct {
 // resolver holds the state of one call to Resolve.
 type resolver struct {
 	Startup
-	ignored   []Unkept
+	ignored   []IgnoredSetting
 	listeners []ServedListener
 	// implicitSecure means that the only listener comes from Startup.Secure.
 	implicitSecure bool
@@ -79,14 +79,14 @@ type resolver struct {
 func (s Startup) Resolve() (Resolved, error) {
 	k := &resolver{Startup: s}
 	number := strconv.Itoa(int(s.NodeID))
-	var obsolete []Unkept
+	var obsolete []IgnoredSetting
 	k.Settings, obsolete = modernize(s.Settings)
 	k.declareSecure()
 	enforced := maps.Clone(k.Settings)
 	if !s.Strict {
 		delete(enforced, "listeners")
 	}
-	k.ignored = slices.DeleteFunc(append(UnkeptOf(enforced), obsolete...), func(u Unkept) bool {
+	k.ignored = slices.DeleteFunc(append(IgnoredOf(enforced), obsolete...), func(u IgnoredSetting) bool {
 		return (u.Name == "node.id" || u.Name == "broker.id") && (s.NodeID == 0 || k.Settings[u.Name] == number)
 	})
 	var authorizer *acl.Config
@@ -102,7 +102,7 @@ func (s Startup) Resolve() (Resolved, error) {
 	} else {
 		k.listenersWithoutEffect(listeners, err)
 		if name := "authorizer.class.name"; k.Settings[name] != "" {
-			k.ignored = append(k.ignored, Unkept{Name: name, Grave: true, Why: notEnforced})
+			k.ignored = append(k.ignored, IgnoredSetting{Name: name, Fatal: true, Why: notEnforced})
 		}
 	}
 	k.completeSecure()
@@ -112,7 +112,7 @@ func (s Startup) Resolve() (Resolved, error) {
 	if err := errors.Join(problems, k.check()); err != nil {
 		return Resolved{Settings: k.Settings, Listeners: k.listeners}, err
 	}
-	return Resolved{Settings: k.Settings, Listeners: k.listeners, Authorizer: authorizer, Unkept: k.ignored}, nil
+	return Resolved{Settings: k.Settings, Listeners: k.listeners, Authorizer: authorizer, Ignored: k.ignored}, nil
 }
 
 // check validates the settings' values, and removes the invalid listeners.
@@ -134,15 +134,15 @@ func (k *resolver) check() error {
 // check validates the listener's settings for TLS and for access tokens.
 func (l ServedListener) check(values map[string]string) error {
 	if l.TLS() {
-		asked, err := l.TLSOf(values)
+		configured, err := l.TLSOf(values)
 		if err != nil {
 			return err
 		}
-		if _, err := authority.ParseMapping(asked.Mapping); err != nil {
+		if _, err := authority.ParseMapping(configured.Mapping); err != nil {
 			return fmt.Errorf("ssl.principal.mapping.rules: %w", err)
 		}
 	}
-	if !slices.Contains(l.Mechanisms, access.OAuthBearer) {
+	if !slices.Contains(l.Mechanisms, auth.OAuthBearer) {
 		return nil
 	}
 	_, err := l.TokensOf(values)

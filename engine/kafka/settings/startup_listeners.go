@@ -18,7 +18,7 @@ import (
 func (k *resolver) refuse(listeners error) error {
 	errs := []error{listeners}
 	for _, u := range k.ignored {
-		if u.Grave {
+		if u.Fatal {
 			errs = append(errs, fmt.Errorf("%s: %s", u.Name, u.Why))
 		}
 	}
@@ -30,32 +30,32 @@ func (k *resolver) refuse(listeners error) error {
 
 // listen determines the listeners to open and their advertised addresses, from Kafka's listener
 // settings and from cairn's own kafka-listen and kafka-advertise.
-func (k *resolver) listen(asked []Listener) error {
+func (k *resolver) listen(configured []Listener) error {
 	switch {
-	case len(asked) > 0 && asked[0].Listen != "":
-		if k.AdvertisedHost != "" && !k.implicitSecure && !slices.ContainsFunc(asked, Listener.Open) {
+	case len(configured) > 0 && configured[0].Listen != "":
+		if k.AdvertisedHost != "" && !k.implicitSecure && !slices.ContainsFunc(configured, Listener.Open) {
 			k.add("kafka-advertise", "it applies only to a PLAINTEXT listener, and listeners has none: use advertised.listeners, as in "+
-				asked[0].Name+"://"+net.JoinHostPort(k.AdvertisedHost, strconv.Itoa(int(k.AdvertisedPort))))
+				configured[0].Name+"://"+net.JoinHostPort(k.AdvertisedHost, strconv.Itoa(int(k.AdvertisedPort))))
 		}
 	case k.Secure:
 		const protocol = "SASL_SSL"
 		l := Listener{Name: protocol, Protocol: protocol, Listen: k.Listen, AdvertisedHost: k.AdvertisedHost, AdvertisedPort: k.AdvertisedPort}
-		if len(asked) > 0 && l.AdvertisedHost == "" {
-			l.AdvertisedHost, l.AdvertisedPort = asked[0].AdvertisedHost, asked[0].AdvertisedPort
+		if len(configured) > 0 && l.AdvertisedHost == "" {
+			l.AdvertisedHost, l.AdvertisedPort = configured[0].AdvertisedHost, configured[0].AdvertisedPort
 		}
-		asked = []Listener{l}
-	case len(asked) == 0:
-		asked = []Listener{{Name: Plaintext, Protocol: Plaintext}}
+		configured = []Listener{l}
+	case len(configured) == 0:
+		configured = []Listener{{Name: Plaintext, Protocol: Plaintext}}
 	}
-	i := slices.IndexFunc(asked, Listener.Open)
+	i := slices.IndexFunc(configured, Listener.Open)
 	if i < 0 && k.ListenChosen {
 		return fmt.Errorf("kafka-listen = %q would open an unauthenticated listener, but listeners has no PLAINTEXT entry: "+
-			"remove kafka-listen, or put both in listeners, as in PLAINTEXT://127.0.0.1:9092,%s://:9093", k.Listen, asked[0].Protocol)
+			"remove kafka-listen, or put both in listeners, as in PLAINTEXT://127.0.0.1:9092,%s://:9093", k.Listen, configured[0].Protocol)
 	}
 	if i >= 0 {
-		k.listenOpen(&asked[i])
+		k.listenOpen(&configured[i])
 	}
-	for _, l := range asked {
+	for _, l := range configured {
 		d := ServedListener{Listener: l}
 		if l.Login() {
 			var err error
@@ -91,10 +91,10 @@ func mechanismsOf(values map[string]string) ([]string, error) {
 	const name = "sasl.enabled.mechanisms"
 	text, ok := values[name]
 	if !ok {
-		return access.Stored, nil
+		return auth.Stored, nil
 	}
 	list := strings.FieldsFunc(text, func(r rune) bool { return r == ',' || r == ' ' })
-	served := append(slices.Clone(access.Mechanisms), access.OAuthBearer)
+	served := append(slices.Clone(auth.Mechanisms), auth.OAuthBearer)
 	for _, m := range list {
 		if m == "GSSAPI" {
 			return nil, fmt.Errorf("%s: GSSAPI (Kerberos) is not supported; the supported mechanisms are %s", name, strings.Join(served, ", "))
@@ -118,7 +118,7 @@ func (k *resolver) showEffective(number string) {
 		k.Settings = map[string]string{}
 	}
 	for _, u := range k.ignored {
-		if u.Grave {
+		if u.Fatal {
 			delete(k.Settings, u.Name)
 		}
 	}
@@ -146,7 +146,7 @@ func (k *resolver) showEffective(number string) {
 }
 
 func (k *resolver) add(name, why string) {
-	k.ignored = append(k.ignored, Unkept{Name: name, Why: why})
+	k.ignored = append(k.ignored, IgnoredSetting{Name: name, Why: why})
 }
 
 const notEnforced = "the setting is ignored, as it was by the older cairn that created this data directory, so any client that reaches the node can read and write: set heed-settings = true to enforce it"
@@ -154,17 +154,17 @@ const notEnforced = "the setting is ignored, as it was by the older cairn that c
 // listenersWithoutEffect handles a data directory that was created by a cairn release that ignored
 // Kafka's listener settings. To keep the node's behaviour, it selects only the default listener. It
 // reports the listener settings as ignored where they differ from that listener.
-func (k *resolver) listenersWithoutEffect(asked []Listener, err error) {
+func (k *resolver) listenersWithoutEffect(configured []Listener, err error) {
 	const older = "the setting is ignored, as it was by the older cairn that created this data directory: set "
 	_ = k.listen(nil) // the default listener cannot fail validation
 	invalid := (*Invalid)(nil)
 	if errors.As(err, &invalid) {
-		k.ignored = append(k.ignored, Unkept{Name: invalid.Name, Why: invalid.Reason, Grave: true})
+		k.ignored = append(k.ignored, IgnoredSetting{Name: invalid.Name, Why: invalid.Reason, Fatal: true})
 		return
 	}
-	for _, l := range asked {
+	for _, l := range configured {
 		if !l.Open() {
-			k.ignored = append(k.ignored, Unkept{Name: "listeners", Grave: true, Why: notEnforced})
+			k.ignored = append(k.ignored, IgnoredSetting{Name: "listeners", Fatal: true, Why: notEnforced})
 			return
 		}
 		if l.Listen != "" && l.Listen != k.Listen {

@@ -26,7 +26,7 @@ func TestSettingsReferToTheSecureListener(t *testing.T) {
 
 func TestKafkaAdvertiseAppliesToTheSecureListener(t *testing.T) {
 	got, err := Startup{Listen: ":9092", Secure: true, Strict: true, AdvertisedHost: "host.lan", AdvertisedPort: 19092}.Resolve()
-	if err != nil || got.Listeners[0].AdvertisedHost != "host.lan" || len(got.Unkept) > 0 {
+	if err != nil || got.Listeners[0].AdvertisedHost != "host.lan" || len(got.Ignored) > 0 {
 		t.Fatalf("%+v, %v", got, err)
 	}
 }

@@ -23,8 +23,8 @@ import (
 	"cairn/platform/observe"
 )
 
-// Patience is how long a test waits for something that must happen, even on an overloaded machine.
-const Patience = nodetest.Timeout
+// Timeout is how long a test waits for something that must happen, even on an overloaded machine.
+const Timeout = nodetest.Timeout
 
 // Options configure a Cluster.
 type Options struct {
@@ -115,7 +115,7 @@ func (c *Cluster) Consume(topic string, n int) (records []*kgo.Record) {
 	c.t.Helper()
 	client := c.Kafka(1, kgo.ConsumeTopics(topic), kgo.FetchMaxWait(100*time.Millisecond))
 	defer client.Close()
-	ctx, cancel := context.WithTimeout(c.t.Context(), Patience)
+	ctx, cancel := context.WithTimeout(c.t.Context(), Timeout)
 	defer cancel()
 	for len(records) < n {
 		if records = append(records, client.PollFetches(ctx).Records()...); ctx.Err() != nil {
@@ -144,7 +144,7 @@ func (c *Cluster) Await(id int, name string, done func(connect.Status) bool) con
 		if err == nil && done(status) {
 			return status
 		}
-		if time.Since(began) > Patience {
+		if time.Since(began) > Timeout {
 			c.t.Fatalf("timed out waiting for connector %s; its status is %+v (error: %v)", name, status, err)
 		}
 	}

@@ -124,7 +124,7 @@ func (s *site) want(sent, transformed string) {
 	})
 	client := s.Kafka(1, kgo.ConsumeTopics("out"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	defer client.Close()
-	ctx, cancel := context.WithTimeout(s.t.Context(), connecttest.Patience)
+	ctx, cancel := context.WithTimeout(s.t.Context(), connecttest.Timeout)
 	defer cancel()
 	for ctx.Err() == nil && !slices.Contains(out, transformed[len(transformed)-1:]) {
 		client.PollFetches(ctx).EachRecord(func(r *kgo.Record) { out = append(out, string(r.Value)) })

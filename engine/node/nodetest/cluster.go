@@ -80,7 +80,7 @@ func (c *Cluster) Start(t testing.TB) {
 	ids := c.IDs()
 	c.Open(t, ids...)
 	for _, id := range ids {
-		if catalog := c.Node(id).Rooms(t).Catalog; catalog != nil {
+		if catalog := c.Node(id).Components(t).Catalog; catalog != nil {
 			Eventually(t, "all brokers are registered", func() bool { return catalog().BrokerCount() == len(ids) })
 		}
 	}
@@ -118,7 +118,7 @@ func (c *Cluster) Config(id int) (node.Config, node.Deps) {
 	settings := map[string]string{"group.initial.rebalance.delay.ms": "0", "offsets.topic.num.partitions": "2", "transaction.state.log.num.partitions": "2"}
 	cfg := node.Config{
 		Version: "test", Data: c.Data(id), HTTP: anyPort, CPUs: 2, Limits: limits.Derive(256 << 20), ClockTrusted: true,
-		Kafka: &broker.Asked{Listen: anyPort, Settings: settings}, ZooKeeper: &node.ZooKeeper{Listen: anyPort}, Ensemble: c.ensemble(uint64(id)),
+		Kafka: &broker.OperatorSettings{Listen: anyPort, Settings: settings}, ZooKeeper: &node.ZooKeeper{Listen: anyPort}, Ensemble: c.ensemble(uint64(id)),
 	}
 	now := clock.System()
 	deps := node.Deps{
@@ -138,7 +138,7 @@ func (c *Cluster) ensemble(id uint64) *formation.Ensemble {
 	if len(c.peers) == 0 {
 		return nil
 	}
-	e := &formation.Ensemble{Box: id, Listen: c.peers[id], Peers: link.Peers{}, Cluster: "test"}
+	e := &formation.Ensemble{NodeID: id, Listen: c.peers[id], Peers: link.Peers{}, Cluster: "test"}
 	for other := uint64(1); other <= uint64(len(c.peers)); other++ {
 		_, port, _ := net.SplitHostPort(c.peers[other])
 		number, _ := strconv.Atoi(port)

@@ -67,7 +67,7 @@ type Summary struct {
 // New returns a node's view, which also responds to those of the other nodes.
 func New(version string, deps Deps) *View {
 	v := &View{version: version, deps: deps}
-	deps.Host.Answer(summaryQuery, func(json.RawMessage) (any, error) {
+	deps.Host.Handle(summaryQuery, func(json.RawMessage) (any, error) {
 		select {
 		case <-deps.Ready:
 			return v.summarize(v.Diagnose()), nil
@@ -95,7 +95,7 @@ func (v *View) All(ctx context.Context, own Diagnosis) []host.Response[Summary] 
 		}
 	}
 	first := host.Response[Summary]{Node: own.Facts.Node, Value: v.summarize(own)}
-	return slices.Insert(host.AskOthers[Summary](ctx, v.deps.Host, others, summaryQuery, nil), 0, first)
+	return slices.Insert(host.QueryOthers[Summary](ctx, v.deps.Host, others, summaryQuery, nil), 0, first)
 }
 
 // Refresh starts a diagnosis for Latest unless one is running or has begun within the period, and

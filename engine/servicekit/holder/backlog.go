@@ -36,14 +36,14 @@ func (h *Holds) measure(ctx context.Context, name string, live []hold.Position, 
 	defer cancel()
 	held, err := h.named(ctx, name)
 	if err != nil {
-		return hold.Backlog{RoomBytes: -1}, err
+		return hold.Backlog{AvailableBytes: -1}, err
 	}
 	positions := held.Positions
 	if live != nil {
 		positions = hold.Sorted(live)
 	}
 	s, table := h.catalog(), h.table()
-	total := sum{backlog: hold.Backlog{RoomBytes: -1}, topics: map[string]hold.TopicBacklog{}, waiting: waiting}
+	total := sum{backlog: hold.Backlog{AvailableBytes: -1}, topics: map[string]hold.TopicBacklog{}, waiting: waiting}
 	for p, topic := range table.Deleted(held.ID) {
 		if lost := hold.ResumeDeleted(positions.Of(p), table.Marks(held.ID, p)); lost.Records > 0 {
 			total.add(hold.TopicBacklog{Name: topic, Lost: lost.Records})
@@ -61,21 +61,21 @@ func (h *Holds) measure(ctx context.Context, name string, live []hold.Position, 
 		}
 	}
 	total.backlog.Partial = len(led[catalog.NoLeader]) > 0
-	var asked sync.WaitGroup
+	var requested sync.WaitGroup
 	for b := range s.Brokers() {
-		asked.Go(func() { h.askAll(ctx, s, b.ID, held.ID, led[b.ID], &total) })
+		requested.Go(func() { h.queryBroker(ctx, s, b.ID, held.ID, led[b.ID], &total) })
 	}
-	asked.Wait()
+	requested.Wait()
 	for _, topic := range slices.Sorted(maps.Keys(total.topics)) {
 		total.backlog.Topics = append(total.backlog.Topics, total.topics[topic])
 	}
 	return total.backlog, nil
 }
 
-// askAll asks one broker about the partitions that it leads, and then for its room.
-func (h *Holds) askAll(ctx context.Context, s *catalog.Snapshot, broker int32, id int64, all []hold.Position, total *sum) {
+// queryBroker asks one broker about the partitions that it leads, and then for its free space.
+func (h *Holds) queryBroker(ctx context.Context, s *catalog.Snapshot, broker int32, id int64, all []hold.Position, total *sum) {
 	for _, page := range append(slices.Collect(slices.Chunk(all, limits.HoldQueryPartitionsMax)), nil) {
-		report, err := h.ask(ctx, broker, hold.Query{Hold: id, Positions: page})
+		report, err := h.query(ctx, broker, hold.Query{Hold: id, Positions: page})
 		total.mu.Lock()
 		if total.backlog.Partial = total.backlog.Partial || err != nil; err == nil {
 			total.addReport(s, page, report)
@@ -89,8 +89,8 @@ func (h *Holds) askAll(ctx context.Context, s *catalog.Snapshot, broker int32, i
 
 func (total *sum) addReport(s *catalog.Snapshot, page []hold.Position, r hold.Report) {
 	b := &total.backlog
-	if r.RoomBytes >= 0 && (b.RoomBytes < 0 || r.RoomBytes < b.RoomBytes) {
-		b.RoomBytes = r.RoomBytes
+	if r.AvailableBytes >= 0 && (b.AvailableBytes < 0 || r.AvailableBytes < b.AvailableBytes) {
+		b.AvailableBytes = r.AvailableBytes
 	}
 	for i, u := range r.Partitions {
 		b.Partial = b.Partial || !u.Led

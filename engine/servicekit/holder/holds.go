@@ -61,7 +61,7 @@ func New(store *metastore.Store, b *broker.Broker) *Holds {
 			local.Unsent(to, q, done)
 			return
 		}
-		peer.Ask(peers, to, hold.QueryName, q, done)
+		peer.Request(peers, to, hold.QueryName, q, done)
 	}}
 }
 
@@ -79,8 +79,8 @@ func (h *Holds) named(ctx context.Context, name string) (*hold.Hold, error) {
 	return nil, fmt.Errorf("%w: %q", ErrNoHold, name)
 }
 
-// ask sends a query to a broker and waits for the report.
-func (h *Holds) ask(ctx context.Context, to int32, q hold.Query) (hold.Report, error) {
+// query sends a query to a broker and waits for the report.
+func (h *Holds) query(ctx context.Context, to int32, q hold.Query) (hold.Report, error) {
 	type response struct {
 		report hold.Report
 		err    error

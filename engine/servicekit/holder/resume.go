@@ -58,7 +58,7 @@ func (h *Holds) startOf(ctx context.Context, leader int32, id int64, topic strin
 	if leader == catalog.NoLeader {
 		return hold.Mark{}, kerr.LeaderNotAvailable
 	}
-	report, err := h.ask(ctx, leader, hold.Query{Hold: id, Positions: []hold.Position{p}, Count: true})
+	report, err := h.query(ctx, leader, hold.Query{Hold: id, Positions: []hold.Position{p}, Count: true})
 	if errors.Is(err, kerr.UnsupportedVersion) { // the leader runs a release without holds
 		start, err := h.logStart(ctx, leader, topic, p.Index)
 		return hold.Anchor(p, h.table().Marks(id, p.Partition), start, start).Skip(start), err

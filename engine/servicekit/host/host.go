@@ -53,7 +53,7 @@ type Config struct {
 
 // Deps are the dependencies of a Host.
 type Deps struct {
-	Users *access.Users
+	Users *auth.Users
 	// Kafka and ZooKeeper are each nil if that protocol is disabled.
 	Kafka, ZooKeeper Server
 	// Dial connects to ServeForwarded on another node. It is nil on a standalone node.
@@ -68,7 +68,7 @@ type Host struct {
 	smallWrites       *slots
 	largeBodies       *slots
 	forwarded         atomic.Int32 // open connections from other nodes
-	answers           sync.Map     // the name of a query → its Answer
+	handlers          sync.Map     // the name of a query → its Handle
 	acceptors         sync.Map     // the name of a stream → its function from Accept
 
 	ctx    context.Context // canceled by Close

@@ -21,16 +21,16 @@ type query struct {
 	Request json.RawMessage `json:"request"`
 }
 
-// answer computes the response to a query.
-type answer = func(request json.RawMessage) (any, error)
+// handler computes the response to a query.
+type handler = func(request json.RawMessage) (any, error)
 
-// Answer sets the function that responds to other nodes' queries with the given name. The node that
+// Handle sets the function that responds to other nodes' queries with the given name. The node that
 // asks has authorized its own client.
-func (h *Host) Answer(name string, f func(request json.RawMessage) (any, error)) {
-	h.answers.Store(name, f)
+func (h *Host) Handle(name string, f func(request json.RawMessage) (any, error)) {
+	h.handlers.Store(name, f)
 }
 
-// Decoded returns a function for Host.Answer that decodes the request for f.
+// Decoded returns a function for Host.Handle that decodes the request for f.
 func Decoded[Q any](f func(request Q) (any, error)) func(json.RawMessage) (any, error) {
 	return func(encoded json.RawMessage) (any, error) {
 		var request Q
@@ -41,11 +41,11 @@ func Decoded[Q any](f func(request Q) (any, error)) func(json.RawMessage) (any, 
 	}
 }
 
-// Ask sends a query to another node, and decodes its response. The request may have about 60 KB as JSON.
+// Query sends a query to another node, and decodes its response. The request may have about 60 KB as JSON.
 // The error wraps errors.ErrUnsupported if that node's release does not know the query, and otherwise
 // ErrUnreachable.
-func (h *Host) Ask(ctx context.Context, node int32, name string, request, response any) error {
-	err := h.ask(ctx, node, name, request, response)
+func (h *Host) Query(ctx context.Context, node int32, name string, request, response any) error {
+	err := h.query(ctx, node, name, request, response)
 	if err == nil || errors.Is(err, errors.ErrUnsupported) {
 		return err
 	}
@@ -55,30 +55,30 @@ func (h *Host) Ask(ctx context.Context, node int32, name string, request, respon
 	return fmt.Errorf("%w: %w", ErrUnreachable, err)
 }
 
-// Response is one node's response to a query, or the error of Host.Ask.
+// Response is one node's response to a query, or the error of Host.Query.
 type Response[T any] struct {
 	Node  int32
 	Value T
 	Err   error
 }
 
-// AskOthers sends a query to the nodes concurrently, and returns their responses in that order. It
+// QueryOthers sends a query to the nodes concurrently, and returns their responses in that order. It
 // omits this node.
-func AskOthers[T any](ctx context.Context, h *Host, nodes []int32, name string, request any) []Response[T] {
+func QueryOthers[T any](ctx context.Context, h *Host, nodes []int32, name string, request any) []Response[T] {
 	others := slices.DeleteFunc(slices.Clone(nodes), func(node int32) bool { return node == h.cfg.NodeID })
-	return AskEach(others, func(node int32) (value T, _ error) {
-		err := h.Ask(ctx, node, name, request, &value)
+	return QueryEach(others, func(node int32) (value T, _ error) {
+		err := h.Query(ctx, node, name, request, &value)
 		return value, err
 	})
 }
 
-// AskEach calls ask for the nodes concurrently, and returns the results in that order.
-func AskEach[T any](nodes []int32, ask func(node int32) (T, error)) []Response[T] {
+// QueryEach calls ask for the nodes concurrently, and returns the results in that order.
+func QueryEach[T any](nodes []int32, query func(node int32) (T, error)) []Response[T] {
 	all := make([]Response[T], len(nodes))
 	var requests sync.WaitGroup
 	for i, node := range nodes {
 		requests.Go(func() {
-			value, err := ask(node)
+			value, err := query(node)
 			all[i] = Response[T]{node, value, err}
 		})
 	}
@@ -86,7 +86,7 @@ func AskEach[T any](nodes []int32, ask func(node int32) (T, error)) []Response[T
 	return all
 }
 
-func (h *Host) ask(ctx context.Context, node int32, name string, request, response any) error {
+func (h *Host) query(ctx context.Context, node int32, name string, request, response any) error {
 	encoded, err := json.Marshal(request)
 	if err != nil {
 		return err
@@ -101,7 +101,7 @@ func (h *Host) ask(ctx context.Context, node int32, name string, request, respon
 	if err := sendQuery(c, name, encoded); err != nil {
 		return err
 	}
-	return json.NewDecoder(io.LimitReader(c, limits.ServiceAnswerBytesMax)).Decode(response)
+	return json.NewDecoder(io.LimitReader(c, limits.ServiceResponseBytesMax)).Decode(response)
 }
 
 // sendQuery sends the greeting, and reads the verdict.
@@ -123,12 +123,12 @@ func sendQuery(c net.Conn, name string, request json.RawMessage) error {
 
 // serveQuery ignores write errors, which only mean that the other node has given up.
 func (h *Host) serveQuery(c net.Conn, q *query) {
-	f, ok := h.answers.Load(q.Name)
+	f, ok := h.handlers.Load(q.Name)
 	if !ok {
 		_ = writeMessage(c, verdict{Error: "unknown query", Unsupported: true})
 		return
 	}
-	response, err := f.(answer)(q.Request)
+	response, err := f.(handler)(q.Request)
 	if err != nil {
 		_ = writeMessage(c, verdict{Error: err.Error()})
 	} else if writeMessage(c, verdict{}) == nil {

@@ -78,7 +78,7 @@ type Import struct {
 	client    *kgo.Client
 	admin     *kadm.Client
 	manifest  archive.Manifest
-	tree      bytes.Buffer // in the format of package carry
+	tree      bytes.Buffer // in the format of package dump
 	treeBytes int64        // in memory
 	modified  int64        // grows with each change of a znode's data or ACL
 	needs     backup.Protection

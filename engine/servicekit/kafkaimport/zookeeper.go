@@ -111,7 +111,7 @@ func (z *zooKeeper) users() (users []archive.Znode, _ error) {
 		if err := z.excuse(path.Join(parent, name), err); err != nil {
 			return nil, err
 		}
-		maps.DeleteFunc(user.Config, func(key, _ string) bool { return !slices.Contains(access.Stored, key) })
+		maps.DeleteFunc(user.Config, func(key, _ string) bool { return !slices.Contains(auth.Stored, key) })
 		if len(user.Config) > 0 {
 			data, _ = json.Marshal(user) // cannot fail
 			users = append(users, archive.Znode{Path: path.Join(accounts.UsersPath, strings.ReplaceAll(name, "%7E", "~")), Data: data})
@@ -184,5 +184,5 @@ func (z *zooKeeper) encode(w io.Writer) (int64, error) {
 			return 0, err
 		}
 	}
-	return b.Bytes(), carry.Write(w, b)
+	return b.Bytes(), dump.Write(w, b)
 }

@@ -48,7 +48,7 @@ func (t *Topic) fetch(ctx context.Context, r Range, bytesMax int32, buffer *[]by
 func (t *Topic) fetchClient() brokerconn.Client {
 	id, _ := t.client.OptValue(kgo.ClientID).(string)
 	bytesMax, _ := t.client.OptValue(kgo.BrokerMaxReadBytes).(int32)
-	return brokerconn.Client{Dial: t.dial, ClientID: id, Timeout: fetchTimeout, ResponseBytesMax: int(bytesMax), Unanswered: unanswered}
+	return brokerconn.Client{Dial: t.dial, ClientID: id, Timeout: fetchTimeout, ResponseBytesMax: int(bytesMax), NoResponse: noResponse}
 }
 
 func (t *Topic) dial(ctx context.Context, broker int32) (net.Conn, error) {

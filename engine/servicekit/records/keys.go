@@ -88,10 +88,10 @@ func (t *Topic) findKey(ctx context.Context, partitions []int32, q keyindex.Quer
 }
 
 func keyOffsets(p kafkaread.Partition, result kafkaread.Offset) (offsets []int64, _ error) {
-	answered := false
+	responded := false
 	result.Tags.Each(func(tag uint32, value []byte) {
 		if tag == wire.KeyQueryTag {
-			offsets, answered = keyindex.ParseOffsets(value), true
+			offsets, responded = keyindex.ParseOffsets(value), true
 		}
 	})
 	switch err := result.Err; {
@@ -101,7 +101,7 @@ func keyOffsets(p kafkaread.Partition, result kafkaread.Offset) (offsets []int64
 		return nil, fmt.Errorf("partition %v: %w", p, building{})
 	case err != nil:
 		return nil, fmt.Errorf("partition %v: %w", p, err)
-	case !answered:
+	case !responded:
 		return nil, fmt.Errorf("the leader of %v has a release without key indexes: %w", p, kerr.UnsupportedVersion)
 	}
 	return offsets, nil

@@ -33,8 +33,8 @@ func (l fakeLog) read(partition int32, offset int64, bytesMax int32) []byte {
 		if h, _ := batch.Parse(b); h.NextOffset() <= offset {
 			continue
 		}
-		if room := int(bytesMax) - len(p.RecordBatches); len(p.RecordBatches) > 0 && len(b) > room {
-			p.RecordBatches = append(p.RecordBatches, b[:max(room, 0)]...)
+		if space := int(bytesMax) - len(p.RecordBatches); len(p.RecordBatches) > 0 && len(b) > space {
+			p.RecordBatches = append(p.RecordBatches, b[:max(space, 0)]...)
 			break
 		}
 		p.RecordBatches = append(p.RecordBatches, b...)

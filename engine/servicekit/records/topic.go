@@ -113,13 +113,13 @@ func (t *Topic) broker(id int32) kmsg.Requestor {
 	}
 	return kafkaread.RequestFunc(func(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
 		resp, err := t.client.Broker(int(id)).Request(ctx, req)
-		return resp, unanswered(id, err)
+		return resp, noResponse(id, err)
 	})
 }
 
-// unanswered returns the error for a request without a response. It is BrokerNotAvailable if a retry
+// noResponse returns the error for a request without a response. It is BrokerNotAvailable if a retry
 // can succeed.
-func unanswered(broker int32, err error) error {
+func noResponse(broker int32, err error) error {
 	if err == nil || refused(err) {
 		return err
 	}

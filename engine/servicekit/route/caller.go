@@ -1,4 +1,4 @@
-package api
+package route
 
 import (
 	"context"
@@ -23,14 +23,14 @@ var errNoLease = errors.New("the route's access rule does not give it a client")
 // Caller is the client that has sent a request.
 type Caller struct {
 	policy.Principal
-	Role access.Role
+	Role auth.Role
 }
 
 // call is the state of one request.
 type call struct {
 	request *http.Request
 	out     *response
-	gate    console.Gate
+	gate    httpserver.Gate
 	caller  Caller
 	token   string      // of the session with which the caller has authenticated, or ""
 	rescue  bool        // that session is a rescue session
@@ -60,7 +60,7 @@ func CallerOf(ctx context.Context) *Caller { return &callOf(ctx).caller }
 // socket nor logged in as an admin. It is false for the node's own work.
 func LacksAdminRole(ctx context.Context) bool {
 	c, ok := ctx.Value(callKey{}).(*call)
-	return ok && c.caller.Role != access.Admin
+	return ok && c.caller.Role != auth.Admin
 }
 
 // KafkaClient returns a new client that acts as the caller, and is closed when the request ends. The
@@ -91,7 +91,7 @@ func ZooKeeperSession(ctx context.Context) (*host.Session, error) {
 }
 
 // identify authenticates the request, checks the access rule, and sets c.caller.
-func (a *API) identify(c *call, rule Access, claim console.Claim) error {
+func (a *API) identify(c *call, rule Access, claim httpserver.Claim) error {
 	r := c.request.Clone(c.request.Context()) // the gate removes the password
 	claim.Proxied = isProxied(r)
 	token := ""
@@ -106,7 +106,7 @@ func (a *API) identify(c *call, rule Access, claim console.Claim) error {
 		return WithStatus(no.Status, errors.New(no.Reason))
 	}
 	p := policy.Principal{
-		User: login.User, Certified: login.Certified, Owner: login.User == nil && login.Role == access.Admin,
+		User: login.User, Certified: login.Certified, Owner: login.User == nil && login.Role == auth.Admin,
 		Encrypted: login.Encrypted,
 	}
 	from, _ := netip.ParseAddrPort(r.RemoteAddr) // the zero address reaches only listeners on all interfaces

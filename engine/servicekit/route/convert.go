@@ -1,4 +1,4 @@
-package api
+package route
 
 import (
 	"context"
@@ -21,7 +21,7 @@ func ChangeProblem(err error) error {
 		return err
 	}
 	for _, temporary := range [...]error{
-		context.DeadlineExceeded, context.Canceled, errTimeout, metastore.ErrTimeout, access.ErrAgain,
+		context.DeadlineExceeded, context.Canceled, errTimeout, metastore.ErrTimeout, auth.ErrAgain,
 		ensemble.ErrNoQuorum, ensemble.ErrUncertain, ensemble.ErrFull, ensemble.ErrClosed, ensemble.ErrFailed, ensemble.ErrNotLeader,
 	} {
 		if errors.Is(err, temporary) {
@@ -29,9 +29,9 @@ func ChangeProblem(err error) error {
 		}
 	}
 	switch {
-	case errors.Is(err, access.ErrUnknown):
+	case errors.Is(err, auth.ErrUnknown):
 		return Errorf(http.StatusNotFound, "user_not_found", "%v", err)
-	case errors.Is(err, access.ErrExists):
+	case errors.Is(err, auth.ErrExists):
 		return Errorf(http.StatusConflict, "user_exists", "%v", err)
 	}
 	return WithStatus(http.StatusConflict, err)

@@ -1,4 +1,4 @@
-package api
+package route
 
 import (
 	"encoding"
@@ -49,16 +49,16 @@ func newInput(registry huma.Registry, of reflect.Type, id string) *input {
 		case "RawBody":
 			in.body = f.Index
 		}
-		for _, place := range [...]string{"path", "query", "header"} {
-			if tag, ok := f.Tag.Lookup(place); ok {
-				in.parameters = append(in.parameters, newParameter(registry, f, place, tag))
+		for _, location := range [...]string{"path", "query", "header"} {
+			if tag, ok := f.Tag.Lookup(location); ok {
+				in.parameters = append(in.parameters, newParameter(registry, f, location, tag))
 			}
 		}
 	}
 	return in
 }
 
-func newParameter(registry huma.Registry, f reflect.StructField, place, tag string) *parameter {
+func newParameter(registry huma.Registry, f reflect.StructField, location, tag string) *parameter {
 	if f.Type.Kind() == reflect.Pointer {
 		f.Type = f.Type.Elem() // the parameter is optional, but never null
 	}
@@ -67,11 +67,11 @@ func newParameter(registry huma.Registry, f reflect.StructField, place, tag stri
 	}
 	name, option, _ := strings.Cut(tag, ",")
 	p := &parameter{field: f.Index, fallback: f.Tag.Get("default"), Param: huma.Param{
-		Name: name, In: place, Description: f.Tag.Get("doc"), Required: place == "path" || f.Tag.Get("required") == "true",
+		Name: name, In: location, Description: f.Tag.Get("doc"), Required: location == "path" || f.Tag.Get("required") == "true",
 		Schema: huma.SchemaFromField(registry, f, ""),
 	}}
 	p.Schema.Description = ""
-	if place == "path" && p.Schema.Type == huma.TypeString && p.Schema.MinLength == nil {
+	if location == "path" && p.Schema.Type == huma.TypeString && p.Schema.MinLength == nil {
 		p.Schema.MinLength = new(1)
 	}
 	if p.Schema.Type == huma.TypeArray {

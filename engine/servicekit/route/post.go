@@ -1,4 +1,4 @@
-package api
+package route
 
 import (
 	"bytes"
@@ -19,8 +19,8 @@ func (a *API) Post(ctx context.Context, path string) error {
 		return err
 	}
 	w := &recorder{header: http.Header{}}
-	a.Handler(func(*console.Section, *http.Request, console.Claim) (console.Login, *console.Refusal) {
-		return console.Login{Role: access.Admin}, nil
+	a.Handler(func(*httpserver.Section, *http.Request, httpserver.Claim) (httpserver.Login, *httpserver.Refusal) {
+		return httpserver.Login{Role: auth.Admin}, nil
 	}).ServeHTTP(w, r)
 	if w.status < http.StatusMultipleChoices {
 		return nil

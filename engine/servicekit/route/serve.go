@@ -1,4 +1,4 @@
-package api
+package route
 
 import (
 	"context"
@@ -38,7 +38,7 @@ type Config struct {
 // Deps are the dependencies of the API.
 type Deps struct {
 	Host  *host.Host
-	Users *access.Users
+	Users *auth.Users
 	Log   *slog.Logger
 	// Now reads a monotonic clock.
 	Now func() time.Duration
@@ -55,7 +55,7 @@ type API struct {
 	table    func() *Table
 	sessions sessions
 	tickets  tickets
-	logLimit observe.Seldom
+	logLimit observe.LogLimiter
 }
 
 // New returns the API. It holds no resources and needs no Close.
@@ -75,21 +75,21 @@ func New(cfg Config, deps Deps) *API {
 
 type gateKey struct{}
 
-// Section returns the console's route for the whole API.
-func (a *API) Section() console.Section {
-	return console.Section{Path: Prefix + "/", Title: "the HTTP API; openapi.json describes it", Router: a}
+// Section returns the HTTP server's route for the whole API.
+func (a *API) Section() httpserver.Section {
+	return httpserver.Section{Path: Prefix + "/", Title: "the HTTP API; openapi.json describes it", Router: a}
 }
 
-// Handler implements console.Router.
-func (a *API) Handler(gate console.Gate) http.Handler {
+// Handler implements httpserver.Router.
+func (a *API) Handler(gate httpserver.Gate) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		a.table().mux.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), gateKey{}, gate)))
 	})
 }
 
 // Unavailable returns a route that responds to every request of the API with status 503 and the error.
-func Unavailable(why func() error) console.Section {
-	return console.Section{Path: Prefix + "/", Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+func Unavailable(why func() error) httpserver.Section {
+	return httpserver.Section{Path: Prefix + "/", Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		newResponse(w).fail(WithStatus(http.StatusServiceUnavailable, why()))
 	})}
 }
@@ -111,7 +111,7 @@ func (t *Table) serveUnknown(w http.ResponseWriter, r *http.Request) {
 }
 
 func (a *API) serve(op *operation, w http.ResponseWriter, r *http.Request) {
-	c := &call{request: r, out: newResponse(w), gate: r.Context().Value(gateKey{}).(console.Gate)}
+	c := &call{request: r, out: newResponse(w), gate: r.Context().Value(gateKey{}).(httpserver.Gate)}
 	defer c.out.finish()
 	err := a.run(op, c)
 	if err == nil {
@@ -139,7 +139,7 @@ func fromScript(h http.Header) bool {
 
 func (a *API) run(op *operation, c *call) error {
 	r := c.request
-	if err := a.identify(c, op.Access, console.Claim{}); err != nil {
+	if err := a.identify(c, op.Access, httpserver.Claim{}); err != nil {
 		return err
 	}
 	if c.ticket != nil && c.ticket.user != c.caller.Name() {
@@ -233,7 +233,7 @@ func (a *API) CheckDataForAll(ctx context.Context) error {
 }
 
 func (a *API) lease(op *operation, c *call) (*host.Lease, error) {
-	if c.caller.Role != access.Admin {
+	if c.caller.Role != auth.Admin {
 		if err := a.CheckDataForAll(c.request.Context()); err != nil {
 			return nil, err
 		}

@@ -1,4 +1,4 @@
-package api
+package route
 
 import (
 	"context"
@@ -31,7 +31,7 @@ type sessions struct {
 }
 
 type session struct {
-	user        access.Client
+	user        auth.Client
 	stamp       host.Stamp // of the password at login
 	joinSecret  string     // set instead of stamp in a rescue session
 	began, used time.Duration
@@ -107,7 +107,7 @@ func (a *API) validSession(token string) *session {
 }
 
 // claimSession adds the request's valid session to a claim, and returns its token or "".
-func (a *API) claimSession(r *http.Request, claim *console.Claim) string {
+func (a *API) claimSession(r *http.Request, claim *httpserver.Claim) string {
 	for _, cookie := range r.CookiesNamed(a.cookieName(r)) {
 		token := tokenOf(cookie.Value, r.Header.Get(SecretHeader))
 		if s := a.validSession(token); s != nil {
@@ -192,7 +192,7 @@ func (a *API) loginState(ctx context.Context, _ *struct{}) (LoginState, error) {
 	if a.cfg.Waiting != nil {
 		waiting = a.cfg.Waiting().Error()
 	}
-	if err := a.identify(c, Users, console.Claim{}); err != nil {
+	if err := a.identify(c, Users, httpserver.Claim{}); err != nil {
 		p := ProblemOf(err)
 		if p.Status != http.StatusUnauthorized && p.Status != http.StatusForbidden {
 			return LoginState{}, err
@@ -207,9 +207,9 @@ func (a *API) logIn(ctx context.Context, in *struct{ Body Login }) (Session, err
 	previous := c.token
 	// Take the stamp first, so that a concurrent password change ends the new session.
 	login := session{stamp: a.deps.Host.StampOf(in.Body.User, false)}
-	claim := console.Claim{Name: in.Body.User, Password: in.Body.Password}
+	claim := httpserver.Claim{Name: in.Body.User, Password: in.Body.Password}
 	if claim.Name == rescue.User && a.isJoinSecret(claim.Password) {
-		login.joinSecret, claim.Session, claim.Rescue = claim.Password, new(access.Vouched(rescue.User)), true
+		login.joinSecret, claim.Session, claim.Rescue = claim.Password, new(auth.External(rescue.User)), true
 	}
 	if err := a.identify(c, Users, claim); err != nil {
 		return Session{}, err

@@ -1,4 +1,4 @@
-package api
+package route
 
 import (
 	"cmp"
@@ -44,18 +44,18 @@ func (a Access) String() string {
 	return [...]string{"admin", "viewer", "kafka", "zookeeper", "user", "public"}[a]
 }
 
-// section returns the rule in the console's terms.
-func (a Access) section() *console.Section {
+// section returns the rule in the HTTP server's terms.
+func (a Access) section() *httpserver.Section {
 	switch a {
 	case Admins:
-		return &console.Section{For: console.Admins, Here: "the cluster has no users yet, so it accepts this request only from the node's own machine, " +
+		return &httpserver.Section{For: httpserver.Admins, Here: "the cluster has no users yet, so it accepts this request only from the node's own machine, " +
 			"at localhost and without a proxy; or run the command there without --http, and with CAIRN_DATA set to the node's data directory"}
 	case Viewers:
-		return &console.Section{For: console.Viewers}
+		return &httpserver.Section{For: httpserver.Viewers}
 	case Public:
-		return &console.Section{For: console.Everybody}
+		return &httpserver.Section{For: httpserver.Everybody}
 	}
-	return &console.Section{For: console.Users}
+	return &httpserver.Section{For: httpserver.Users}
 }
 
 // Route describes one operation.

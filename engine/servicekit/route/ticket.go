@@ -1,4 +1,4 @@
-package api
+package route
 
 import (
 	"context"
@@ -146,7 +146,7 @@ func (a *API) issueTicket(t *Table, c *call, q DownloadRequest) (DownloadTicket,
 	if op == nil {
 		return DownloadTicket{}, Invalid("%s %q is not a route that downloads a file", q.Method, target.Path)
 	}
-	if err := a.identify(file, op.Access, console.Claim{}); err != nil {
+	if err := a.identify(file, op.Access, httpserver.Claim{}); err != nil {
 		return DownloadTicket{}, err
 	}
 	if _, err := op.input().bind(file.request); err != nil {

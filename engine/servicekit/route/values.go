@@ -1,4 +1,4 @@
-package api
+package route
 
 import (
 	"github.com/danielgtaylor/huma/v2"

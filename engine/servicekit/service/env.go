@@ -96,7 +96,7 @@ type Env struct {
 	// a client asks for: the components below check no ACLs.
 	Host *host.Host
 	// API authorizes the requests to Service.Sections.
-	API *api.API
+	API *route.API
 	// Offers has every Entry.Offers, and the Service.Offers of the services that are open. Read it in
 	// Open, or after all services are open.
 	Offers offer.Set

@@ -13,7 +13,7 @@ func (e *Env) WhileLeader(ctx context.Context, f func(context.Context)) {
 	term := e.Ensemble.Status().Term
 	leads := func() bool {
 		s := e.Ensemble.Status()
-		return s.Serving && s.Leader == s.Box && s.Term == term
+		return s.Serving && s.Leader == s.NodeID && s.Term == term
 	}
 	if !leads() {
 		return

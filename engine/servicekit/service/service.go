@@ -35,9 +35,9 @@ type Open func(Config, *Env) (Service, error)
 // may be called concurrently, and also during and after Close.
 type Service struct {
 	// Routes adds routes to /api/v1. It is called once, on the API's first request.
-	Routes func(*api.Table)
+	Routes func(*route.Table)
 	// Sections are routes outside /api/v1, for web pages and the APIs of other products.
-	Sections []console.Section
+	Sections []httpserver.Section
 	// Listeners are opened after all services, and closed before them. They obey the security
 	// policy, and appear in /listeners, `cairn security status` and `cairn doctor`.
 	Listeners []listener.Spec

@@ -57,7 +57,7 @@ func New(node int32, deps Deps) *Tracker {
 	t := &Tracker{node: node, deps: deps, since: map[int32]time.Duration{}, users: map[string]bool{}}
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	for _, query := range queries {
-		deps.Host.Answer(query, host.Decoded(t.answer))
+		deps.Host.Handle(query, host.Decoded(t.handle))
 	}
 	return t
 }
@@ -117,12 +117,12 @@ func (t *Tracker) announce(ctx context.Context, a announcement) {
 	defer cancel()
 	var requests sync.WaitGroup
 	for _, query := range queries {
-		requests.Go(func() { host.AskOthers[any](ctx, t.deps.Host, t.deps.Members(), query, a) })
+		requests.Go(func() { host.QueryOthers[any](ctx, t.deps.Host, t.deps.Members(), query, a) })
 	}
 	requests.Wait()
 }
 
-func (t *Tracker) answer(a announcement) (any, error) {
+func (t *Tracker) handle(a announcement) (any, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if a.Down {

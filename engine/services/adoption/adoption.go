@@ -56,7 +56,7 @@ func (a adopter) adopt(ctx context.Context, q Adoption) (id int32, _ error) {
 	}
 	invitation, err := a.cluster.Invite(ctx, cluster.Inviting{})
 	if err != nil {
-		return 0, api.ChangeProblem(err)
+		return 0, route.ChangeProblem(err)
 	}
 	settings := claim.JoinSettings(invitation.Secret, []string{invitation.Address}) + q.Settings
 	err = a.send(ctx, claim.Target(q.Machine), claim.PathCommit, claim.Request{ID: rand.Text(), Settings: settings})
@@ -133,7 +133,7 @@ func checkReplaced(c ensemble.Cluster, id int32) error {
 	case id == 0:
 		return nil
 	case m == nil:
-		return api.Errorf(http.StatusNotFound, "node_not_found", "node %d is not a member of the cluster", id)
+		return route.Errorf(http.StatusNotFound, "node_not_found", "node %d is not a member of the cluster", id)
 	case m.Alive:
 		return conflict("node %d is running, and only a dead node can be replaced", id)
 	}
@@ -148,5 +148,5 @@ func find(c ensemble.Cluster, id uint64) *ensemble.ClusterMember {
 }
 
 func conflict(format string, args ...any) error {
-	return api.WithStatus(http.StatusConflict, fmt.Errorf(format, args...))
+	return route.WithStatus(http.StatusConflict, fmt.Errorf(format, args...))
 }

@@ -57,21 +57,21 @@ func Open(cfg service.Config, env *service.Env) (service.Service, error) {
 	return service.Service{Routes: routes{env, len(cfg.MQTT.Listen) > 0}.add}, nil
 }
 
-func (s routes) add(t *api.Table) {
-	route := api.Route{Path: "/cluster/new-machines", Tag: "Nodes", Access: api.Admins, Timeout: time.Minute}.With
-	api.Handle(t, route("findNewMachines", http.MethodGet, "", "Find unclaimed machines in this node's subnets", ""), s.find)
-	api.Handle(t, route("blinkNewMachine", http.MethodPost, "/blink", "Make an unclaimed machine blink", ""), s.blink)
-	r := route("adoptNewMachine", http.MethodPost, "/adoption", "Add an unclaimed machine to the cluster",
+func (s routes) add(t *route.Table) {
+	newRoute := route.Route{Path: "/cluster/new-machines", Tag: "Nodes", Access: route.Admins, Timeout: time.Minute}.With
+	route.Handle(t, newRoute("findNewMachines", http.MethodGet, "", "Find unclaimed machines in this node's subnets", ""), s.find)
+	route.Handle(t, newRoute("blinkNewMachine", http.MethodPost, "/blink", "Make an unclaimed machine blink", ""), s.blink)
+	r := newRoute("adoptNewMachine", http.MethodPost, "/adoption", "Add an unclaimed machine to the cluster",
 		"The response comes once the machine has joined. If the request is cancelled earlier, no node is removed.")
 	r.Timeout += joinTimeout
-	api.Handle(t, r, s.adopt)
+	route.Handle(t, r, s.adopt)
 }
 
 // checkReachable fails unless another machine could join through this node.
 func (s routes) checkReachable(ctx context.Context) error {
 	c, err := s.env.Cluster.AwaitStatus(ctx)
 	if err != nil {
-		return api.WithStatus(http.StatusServiceUnavailable, err)
+		return route.WithStatus(http.StatusServiceUnavailable, err)
 	}
 	host := ""
 	if own := find(c, c.Server); own != nil && s.env.Pipes != nil {
@@ -97,7 +97,7 @@ func (s routes) find(ctx context.Context, in *struct {
 	} else if found[0], err = claim.LAN().Describe(ctx, in.Address); err != nil {
 		return out, conflict("%v", err)
 	}
-	out.Machines = api.Convert(found, func(m claim.Machine) NewMachine { return NewMachine(m) })
+	out.Machines = route.Convert(found, func(m claim.Machine) NewMachine { return NewMachine(m) })
 	if machine := s.env.Appliance; machine != nil && machine.SharedSettings != nil {
 		out.Settings, err = machine.SharedSettings()
 	} else if s.mqtt {
@@ -106,14 +106,14 @@ func (s routes) find(ctx context.Context, in *struct {
 	return out, err
 }
 
-func (s routes) blink(ctx context.Context, in *struct{ Body SelectedMachine }) (api.None, error) {
+func (s routes) blink(ctx context.Context, in *struct{ Body SelectedMachine }) (route.None, error) {
 	if err := s.checkReachable(ctx); err != nil {
-		return api.None{}, err
+		return route.None{}, err
 	}
 	if err := claim.LAN().Send(ctx, claim.Target(in.Body), claim.PathBlink, claim.Request{}); err != nil {
-		return api.None{}, conflict("%v", err)
+		return route.None{}, conflict("%v", err)
 	}
-	return api.None{}, nil
+	return route.None{}, nil
 }
 
 func (s routes) adopt(ctx context.Context, in *struct{ Body Adoption }) (AdoptedNode, error) {

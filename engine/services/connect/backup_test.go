@@ -205,7 +205,7 @@ func TestTheTopicsOfTransformsDoNotPreventARestore(t *testing.T) {
 // 3a362fa restored all connectors with one ID.
 func TestConnectorsWithOneIDAreSeparated(t *testing.T) {
 	r, ctx := newRig(t, 1, nil), t.Context()
-	store := metastore.New(r.Node(1).Rooms(t).Ensemble)
+	store := metastore.New(r.Node(1).Components(t).Ensemble)
 	ops := metastore.Upsert(catalog.RestorePath, nil) // keeps the worker waiting until the state exists
 	for name, neverRun := range map[string]bool{"0": true, "a": false, "b": false, "c": false, "z": true} {
 		d := stored.Definition{Type: "once", Target: "PAUSED", Restored: neverRun}

@@ -40,7 +40,7 @@ func TestFailover(t *testing.T) {
 		t.Fatal("the new owner lacks the former owner's state")
 	}
 	r.awaitEnd(first)
-	connecttest.Eventually(t, "the isolated node has no quorum", func() bool { return !r.Node(lost).Rooms(t).Ensemble.Serving() })
+	connecttest.Eventually(t, "the isolated node has no quorum", func() bool { return !r.Node(lost).Components(t).Ensemble.Serving() })
 	r.is(r.Runtime(lost).SetTarget(ctx, "a", connect.Paused), connect.ErrUnavailable)
 	r.Await(lost, "a", func(s connect.Status) bool { return s.Tasks[0].State == connect.Unassigned && s.Tasks[0].Error != "" })
 

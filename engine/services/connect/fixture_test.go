@@ -112,7 +112,7 @@ func (r *rig) next() *run {
 	select {
 	case next := <-r.runs:
 		return next
-	case <-time.After(connecttest.Patience):
+	case <-time.After(connecttest.Timeout):
 		r.t.Fatalf("no task has started; the log is:\n%s", r.Log())
 		return nil
 	}
@@ -124,7 +124,7 @@ func (r *rig) awaitEnd(of *run) {
 }
 
 func (r *run) put(key, value string) error {
-	ctx, cancel := context.WithTimeout(context.Background(), connecttest.Patience)
+	ctx, cancel := context.WithTimeout(context.Background(), connecttest.Timeout)
 	defer cancel()
 	return r.State.Commit(ctx, task.Change{Put: map[string][]byte{key: []byte(value)}})
 }
@@ -167,7 +167,7 @@ func (r *rig) request(id int, path string) string {
 func (r *rig) znodes(id int, root string) map[string]string {
 	r.t.Helper()
 	found := map[string]string{}
-	r.ok(r.Node(id).Rooms(r.t).Ensemble.View(func(t *znode.Tree, _ *ensemble.Watches) {
+	r.ok(r.Node(id).Components(r.t).Ensemble.View(func(t *znode.Tree, _ *ensemble.Watches) {
 		t.Walk(root, func(p string, data []byte, stat jute.Stat) bool {
 			found[p] = fmt.Sprintf("%d %s", stat.Mzxid, data)
 			return true

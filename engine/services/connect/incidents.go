@@ -116,7 +116,7 @@ func (r *Runtime) Acknowledge(ctx context.Context, name string) error {
 		return err
 	}
 	// What a node fails to store now stays a finding.
-	_, _ = r.askAll(ctx, place(s)[name], peerRequest{Op: opSave, Name: name})
+	_, _ = r.requestAll(ctx, placeTasks(s)[name], peerRequest{Op: opSave, Name: name})
 	return r.change(ctx, func(s *snapshot) ([]jute.Op, error) {
 		c, err := s.findToChange(ctx, name)
 		if err != nil {

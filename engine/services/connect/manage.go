@@ -248,7 +248,7 @@ func (r *Runtime) List(ctx context.Context) ([]Info, error) {
 	if err != nil {
 		return nil, err
 	}
-	list, placed := []Info{}, place(s)
+	list, placed := []Info{}, placeTasks(s)
 	for _, c := range s.byName() {
 		list = append(list, c.info(placed))
 	}
@@ -261,7 +261,7 @@ func (r *Runtime) Get(ctx context.Context, name string) (Info, error) {
 	if err != nil {
 		return Info{}, err
 	}
-	return c.info(place(s)), nil
+	return c.info(placeTasks(s)), nil
 }
 
 func (c *connector) info(placed placement) Info {

@@ -28,7 +28,7 @@ const (
 
 // peerMemory is what a node can offer to the tasks of others. Older releases do not send it.
 type peerMemory struct {
-	RoomBytes int64 `json:"room_bytes,omitempty"`
+	AvailableBytes int64 `json:"room_bytes,omitempty"`
 	// Full lists the types of which the node cannot run another task.
 	Full []string `json:"full,omitempty"`
 	// Kills counts the recent out-of-memory kills.
@@ -45,7 +45,7 @@ func (n *runner) whileAdmitted(log *slog.Logger, f func(context.Context) error) 
 	lease := r.cfg.Memory.Join(t)
 	defer lease.Close()
 	n.update(func(p *phase) { p.memory = lease })
-	var seldom observe.Seldom
+	var logLimiter observe.LogLimiter
 	for {
 		stay := n.seekNode(lease, log)
 		err := lease.Run(n.ctx, func(ctx context.Context) error {
@@ -56,7 +56,7 @@ func (n *runner) whileAdmitted(log *slog.Logger, f func(context.Context) error) 
 			return err
 		}
 		n.enter(Unassigned, func(p *phase) { p.permanent = false })
-		if count, due := seldom.Due("memory", r.deps.Clock.Now().Mono); due {
+		if count, due := logLimiter.Due("memory", r.deps.Clock.Now().Mono); due {
 			why, _ := lease.Waiting()
 			log.Warn("a connector waits for memory", "reason", why, "stops", count)
 		}
@@ -122,15 +122,15 @@ func (v *survey) roomiest(c *connector, need int64) (best int32) {
 	most := need + moveMarginBytes
 	for _, node := range slices.Sorted(maps.Keys(v.responses)) {
 		m := v.responses[node].Memory
-		if node != c.owner.Node && m.RoomBytes > most && v.eligible(c, node) && tasks[node] < v.workers[node].TasksMax && !slices.Contains(m.Full, c.Type) {
-			best, most = node, m.RoomBytes
+		if node != c.owner.Node && m.AvailableBytes > most && v.eligible(c, node) && tasks[node] < v.workers[node].TasksMax && !slices.Contains(m.Full, c.Type) {
+			best, most = node, m.AvailableBytes
 		}
 	}
 	return best
 }
 
 func peerMemoryOf(status governor.Status, types []*task.Type) peerMemory {
-	m := peerMemory{RoomBytes: status.RoomBytes, Kills: status.Kills}
+	m := peerMemory{AvailableBytes: status.AvailableBytes, Kills: status.Kills}
 	for _, t := range types {
 		if t.Full != nil && t.Full() {
 			m.Full = append(m.Full, t.Name)
@@ -160,7 +160,7 @@ func (m peerMemory) findings(node int32) []task.Finding {
 func writeMemoryMetrics(w io.Writer, s governor.Status) {
 	write := func(metric string, value int64) { _, _ = fmt.Fprintf(w, "%s %d\n", metric, value) } // w is a buffer
 	write("cairn_task_memory_limit_bytes", s.LimitBytes)
-	write("cairn_task_memory_available_bytes", s.RoomBytes)
+	write("cairn_task_memory_available_bytes", s.AvailableBytes)
 	write("cairn_task_memory_waiting_tasks", int64(s.Waiting))
 	write("cairn_task_memory_stops_total", s.Stops)
 	write("cairn_task_memory_recent_kills", int64(s.Kills))

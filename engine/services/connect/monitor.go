@@ -34,7 +34,7 @@ func (r *Runtime) WriteMetrics(w io.Writer) {
 	ctx, cancel := context.WithTimeout(r.ctx, metricsTimeout)
 	defer cancel()
 	writeMemoryMetrics(w, r.cfg.Memory.Status())
-	placed := place(s)
+	placed := placeTasks(s)
 	v := &survey{s, r.conditions(), placed, map[int32]peerResponse{r.cfg.NodeID: r.localStatuses("")}, true}
 	for _, c := range s.byName() {
 		write := func(metric string, value int64) {

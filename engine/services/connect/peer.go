@@ -109,8 +109,8 @@ func (r *Runtime) respond(ctx context.Context, request peerRequest) (response pe
 	return response
 }
 
-// ask sends a request to a node, which may be this one.
-func (r *Runtime) ask(ctx context.Context, node int32, request peerRequest) (response peerResponse, err error) {
+// request sends a request to a node, which may be this one.
+func (r *Runtime) request(ctx context.Context, node int32, request peerRequest) (response peerResponse, err error) {
 	timeout := peerTimeout
 	if request.Op == opTest {
 		timeout += testTimeout
@@ -142,11 +142,11 @@ func (r *Runtime) exchange(ctx context.Context, node int32, request peerRequest,
 	return json.NewDecoder(io.LimitReader(c, responseBytesMax)).Decode(response)
 }
 
-// askAll sends a request to several nodes at once. The result lacks the nodes that have failed.
-func (r *Runtime) askAll(ctx context.Context, nodes []int32, request peerRequest) (map[int32]peerResponse, error) {
+// requestAll sends a request to several nodes at once. The result lacks the nodes that have failed.
+func (r *Runtime) requestAll(ctx context.Context, nodes []int32, request peerRequest) (map[int32]peerResponse, error) {
 	byNode := map[int32]peerResponse{}
 	var errs []error
-	for _, response := range host.AskEach(nodes, func(node int32) (peerResponse, error) { return r.ask(ctx, node, request) }) {
+	for _, response := range host.QueryEach(nodes, func(node int32) (peerResponse, error) { return r.request(ctx, node, request) }) {
 		errs = append(errs, response.Err)
 		if response.Err == nil {
 			byNode[response.Node] = response.Value
@@ -161,7 +161,7 @@ func (r *Runtime) Restart(ctx context.Context, name string, which Restart) error
 	if err != nil {
 		return err
 	}
-	placed := place(s)
+	placed := placeTasks(s)
 	nodes := placed[name]
 	if which.Task != AllTasks {
 		all := taskNodes(c, placed)
@@ -172,7 +172,7 @@ func (r *Runtime) Restart(ctx context.Context, name string, which Restart) error
 			nodes = all[which.Task : which.Task+1]
 		}
 	}
-	_, err = r.askAll(ctx, nodes, peerRequest{Op: opRestart, Name: name, OnlyFailed: which.OnlyFailed})
+	_, err = r.requestAll(ctx, nodes, peerRequest{Op: opRestart, Name: name, OnlyFailed: which.OnlyFailed})
 	return err
 }
 
@@ -196,10 +196,10 @@ func (r *Runtime) Test(ctx context.Context, name string, config map[string]strin
 		return nil, errNotFound(name)
 	}
 	node := r.cfg.NodeID
-	if nodes := place(s)[name]; len(nodes) > 0 && !slices.Contains(nodes, node) {
+	if nodes := placeTasks(s)[name]; len(nodes) > 0 && !slices.Contains(nodes, node) {
 		node = nodes[0]
 	}
-	response, err := r.ask(ctx, node, peerRequest{Op: opTest, Name: name})
+	response, err := r.request(ctx, node, peerRequest{Op: opTest, Name: name})
 	return checksOf(response.Checks), err
 }
 

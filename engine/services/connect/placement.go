@@ -9,7 +9,7 @@ import (
 // placement has the nodes that run each connector, by name and in ascending order.
 type placement map[string][]int32
 
-// place assigns the tasks to the workers. It is pure. The steps are:
+// placeTasks assigns the tasks to the workers. It is pure. The steps are:
 //
 //  1. A single task stays with its owner while that worker is registered and eligible. So a node
 //     that returns takes nothing back, and a task moves only when it must.
@@ -18,7 +18,7 @@ type placement map[string][]int32
 //     goes to the eligible worker with the fewest single tasks.
 //
 // Paused and stopped connectors keep their places, so that resuming one never displaces another.
-func place(s *snapshot) placement {
+func placeTasks(s *snapshot) placement {
 	connectors := slices.SortedFunc(maps.Values(s.connectors), func(a, b *connector) int {
 		return cmp.Or(cmp.Compare(a.id, b.id), cmp.Compare(a.name, b.name))
 	})

@@ -52,7 +52,7 @@ func (w *world) newConnector(name string) *connector {
 }
 
 func (w *world) claim(node int32) (claimed int) {
-	for name, nodes := range place(w.snapshot) {
+	for name, nodes := range placeTasks(w.snapshot) {
 		if c := w.connectors[name]; c.single() && nodes[0] == node && !w.owned(c) {
 			c.owner, c.ownerVersion = stored.Owner{Node: node, Session: w.workers[node].session}, c.ownerVersion+1
 			claimed++
@@ -68,8 +68,8 @@ func (w *world) mayRun(c *connector, node int32) bool {
 }
 
 func (w *world) check() error {
-	placed, tasks := place(w.snapshot), map[int32]int{}
-	if !maps.EqualFunc(placed, place(w.snapshot), slices.Equal) {
+	placed, tasks := placeTasks(w.snapshot), map[int32]int{}
+	if !maps.EqualFunc(placed, placeTasks(w.snapshot), slices.Equal) {
 		return fmt.Errorf("two nodes would disagree about %v", placed)
 	}
 	for _, nodes := range placed {
@@ -135,7 +135,7 @@ func TestSingleTasksAreSpread(t *testing.T) {
 		s.workers[i%3+1] = worker{stored.Worker{Types: []string{"once"}, TasksMax: 8}, 1}
 		s.connectors[fmt.Sprint(i)] = &connector{name: fmt.Sprint(i), Definition: stored.Definition{Type: "once"}, typ: &task.Type{Placement: task.Once}}
 	}
-	if got := fmt.Sprint(place(s)); got != "map[0:[1] 1:[2] 2:[3] 3:[1] 4:[2] 5:[3]]" {
+	if got := fmt.Sprint(placeTasks(s)); got != "map[0:[1] 1:[2] 2:[3] 3:[1] 4:[2] 5:[3]]" {
 		t.Fatal(got)
 	}
 }

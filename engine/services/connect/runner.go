@@ -135,7 +135,7 @@ func (n *runner) run(previous *runner) {
 // retry runs the task until the context ends, the task fails permanently, or memory is short.
 func (n *runner) retry(ctx context.Context, config settings.Config, invalid error, log *slog.Logger) error {
 	r := n.runtime
-	var seldom observe.Seldom
+	var logLimiter observe.LogLimiter
 	for failures := 0; ctx.Err() == nil; failures++ {
 		began, err := r.deps.Clock.Now().Mono, task.Permanent(invalid)
 		if invalid == nil {
@@ -157,7 +157,7 @@ func (n *runner) retry(ctx context.Context, config settings.Config, invalid erro
 			log.Error("a connector has failed, and waits for a restart or a new configuration", "error", text)
 			return err
 		}
-		if count, due := seldom.Due("failure", now); due {
+		if count, due := logLimiter.Due("failure", now); due {
 			log.Warn("a connector has failed; restarting it", "error", text, "failures", count)
 		}
 		if now-began >= stableAfter {

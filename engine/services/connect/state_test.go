@@ -29,7 +29,7 @@ func (u *unreliable) Write(ctx context.Context, ops ...jute.Op) error {
 
 func TestCommitsWithUnknownOutcomes(t *testing.T) {
 	r, ctx := newRig(t, 1, nil), t.Context()
-	tree := &unreliable{Store: metastore.New(r.Node(1).Rooms(t).Ensemble)}
+	tree := &unreliable{Store: metastore.New(r.Node(1).Components(t).Ensemble)}
 	acquire := func(slot string) task.State {
 		s, err := connect.Acquire(ctx, tree, "/cairn/secret/test/"+slot)
 		r.ok(err)

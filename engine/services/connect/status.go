@@ -63,8 +63,8 @@ func (r *Runtime) survey(ctx context.Context, s *snapshot, name string) *survey 
 	if !slices.Contains(nodes, r.cfg.NodeID) {
 		nodes = append(nodes, r.cfg.NodeID)
 	}
-	responses, _ := r.askAll(ctx, nodes, peerRequest{Op: opStatus, Name: name}) // the status names a node that is missing
-	return &survey{s, r.conditions(), place(s), responses, false}
+	responses, _ := r.requestAll(ctx, nodes, peerRequest{Op: opStatus, Name: name}) // the status names a node that is missing
+	return &survey{s, r.conditions(), placeTasks(s), responses, false}
 }
 
 // taskNodes returns the node of each task, by the task's ID. The node is 0 if the task has none. A
@@ -334,7 +334,7 @@ func (r *Runtime) Topics(ctx context.Context, name string) ([]string, error) {
 func (r *Runtime) ResetTopics(ctx context.Context, name string) error {
 	s, _, err := r.readConnector(ctx, name)
 	if err == nil {
-		_, err = r.askAll(ctx, slices.Collect(maps.Keys(s.workers)), peerRequest{Op: opResetTopics, Name: name})
+		_, err = r.requestAll(ctx, slices.Collect(maps.Keys(s.workers)), peerRequest{Op: opResetTopics, Name: name})
 	}
 	return err
 }

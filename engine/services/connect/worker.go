@@ -48,7 +48,7 @@ func (r *Runtime) work() {
 	defer poll.Stop()
 	expiry := time.NewTicker(expiryInterval)
 	defer expiry.Stop()
-	var seldom observe.Seldom
+	var logLimiter observe.LogLimiter
 	var seen conditions
 	for due := true; ; {
 		if now := r.conditions(); due || now != seen {
@@ -57,7 +57,7 @@ func (r *Runtime) work() {
 				return
 			}
 			if due, seen = err != nil, now; due && now.quorum && !isConflict(err) && r.ctx.Err() == nil {
-				if _, log := seldom.Due("reconcile", r.deps.Clock.Now().Mono); log {
+				if _, log := logLimiter.Due("reconcile", r.deps.Clock.Now().Mono); log {
 					r.deps.Log.Warn("cannot update the connectors' metadata; retrying", "error", err)
 				}
 			}
@@ -89,11 +89,11 @@ func (r *Runtime) reconcile(now conditions) (idle bool, err error) {
 	s, err := r.load()
 	if err != nil {
 		if s = r.latest.Load(); s != nil {
-			r.adjustTasks(s, place(s), now)
+			r.adjustTasks(s, placeTasks(s), now)
 		}
 		return false, err
 	}
-	placed := place(s)
+	placed := placeTasks(s)
 	r.adjustTasks(s, placed, now)
 
 	ctx, cancel := context.WithTimeout(r.ctx, writeTimeout)
@@ -161,7 +161,7 @@ func (r *Runtime) adjustTasks(s *snapshot, placed placement, now conditions) {
 		// Listeners and readers of files go on while the node's session is being renewed.
 		s = &snapshot{connectors: s.connectors, workers: maps.Clone(s.workers)}
 		s.workers[self] = worker{Worker: r.ownWorker(), session: absent}
-		placed = place(s)
+		placed = placeTasks(s)
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()

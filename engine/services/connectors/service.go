@@ -52,7 +52,7 @@ func serviceOf(cfg *service.Config, env *service.Env, r *connect.Runtime, transf
 	rest := connectrest.Config{NodeID: cfg.NodeID, ClusterID: env.KafkaClusterID, Version: cfg.Version}
 	stop := stopper(r)
 	return service.Service{
-		Routes: func(t *api.Table) {
+		Routes: func(t *route.Table) {
 			connectapi.Routes(t, r)
 			transformapi.Routes(t, r, transforms)
 		},

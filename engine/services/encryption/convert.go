@@ -38,7 +38,7 @@ const (
 
 func (k *keeper) convert(ctx context.Context, q v1.EncryptionRequest) error {
 	if k.own().Cipher != "" {
-		return api.Errorf(http.StatusConflict, "already_encrypted", "this machine is already encrypted")
+		return route.Errorf(http.StatusConflict, "already_encrypted", "this machine is already encrypted")
 	}
 	c, err := k.checkSpare(ctx, k.node)
 	if err != nil {

@@ -44,8 +44,8 @@ func (k *keeper) watchLocks(ctx context.Context) {
 			return node == k.node || r.Machines[node].Cipher == ""
 		})
 		var locked []int32
-		ask := func(node int32) (bool, error) { return k.machine.IsLocked(ctx, r.Machines[node]), nil }
-		for _, response := range host.AskEach(others, ask) {
+		request := func(node int32) (bool, error) { return k.machine.IsLocked(ctx, r.Machines[node]), nil }
+		for _, response := range host.QueryEach(others, request) {
 			if response.Value {
 				locked = append(locked, response.Node)
 			}

@@ -43,10 +43,10 @@ type nodePath struct {
 	ID int32 `path:"id"`
 }
 
-func (k *keeper) forget(ctx context.Context, in *nodePath) (api.None, error) {
+func (k *keeper) forget(ctx context.Context, in *nodePath) (route.None, error) {
 	if slices.Contains(*k.members.Load(), in.ID) {
-		return api.None{}, api.Errorf(http.StatusConflict, "still_member", "node %d is still a member, and deletes its keys once it is online", in.ID)
+		return route.None{}, route.Errorf(http.StatusConflict, "still_member", "node %d is still a member, and deletes its keys once it is online", in.ID)
 	}
 	_, err := k.machines.Delete(ctx, strconv.Itoa(int(in.ID)))
-	return api.None{}, api.ChangeProblem(err)
+	return route.None{}, route.ChangeProblem(err)
 }

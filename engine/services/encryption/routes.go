@@ -12,24 +12,24 @@ import (
 	"cairn/platform/appliance/status"
 )
 
-func (k *keeper) addRoutes(t *api.Table) {
-	api.Handle(t, api.Route{
-		ID: "getClusterEncryption", Method: http.MethodGet, Path: "/cluster/encryption", Tag: "Nodes", Access: api.Viewers,
+func (k *keeper) addRoutes(t *route.Table) {
+	route.Handle(t, route.Route{
+		ID: "getClusterEncryption", Method: http.MethodGet, Path: "/cluster/encryption", Tag: "Nodes", Access: route.Viewers,
 		Timeout: checkTimeout,
 		Summary: "Describe the encryption of the nodes' data partitions",
 	}, k.get)
-	api.Handle(t, api.Route{
-		ID: "encryptAppliance", Method: http.MethodPost, Path: "/appliance/encryption", Tag: "The image", Access: api.Admins,
+	route.Handle(t, route.Route{
+		ID: "encryptAppliance", Method: http.MethodPost, Path: "/appliance/encryption", Tag: "The image", Access: route.Admins,
 		Timeout:     checkTimeout,
 		Summary:     "Erase this machine, and rejoin with an encrypted data partition",
 		Description: "The request is refused unless the other nodes have all of this node's data.",
 	}, k.post)
-	api.Handle(t, api.Route{
-		ID: "forgetUnlockKeys", Method: http.MethodDelete, Path: "/cluster/encryption/{id}", Tag: "Nodes", Access: api.Admins,
+	route.Handle(t, route.Route{
+		ID: "forgetUnlockKeys", Method: http.MethodDelete, Path: "/cluster/encryption/{id}", Tag: "Nodes", Access: route.Admins,
 		Summary: "Confirm that a removed node's machine was erased",
 	}, k.forget)
-	api.Handle(t, api.Route{
-		ID: "generateRecoveryKey", Method: http.MethodPost, Path: "/recovery-keys", Tag: "The image", Access: api.Admins,
+	route.Handle(t, route.Route{
+		ID: "generateRecoveryKey", Method: http.MethodPost, Path: "/recovery-keys", Tag: "The image", Access: route.Admins,
 		Summary: "Generate a recovery key", Description: "The node neither stores nor uses the key.",
 	}, generateKey)
 }
@@ -59,11 +59,11 @@ func (k *keeper) get(ctx context.Context, in *struct {
 	return out, nil
 }
 
-func (k *keeper) post(ctx context.Context, in *struct{ Body v1.EncryptionRequest }) (api.None, error) {
+func (k *keeper) post(ctx context.Context, in *struct{ Body v1.EncryptionRequest }) (route.None, error) {
 	if k.machine == nil {
-		return api.None{}, api.Errorf(http.StatusNotFound, "not_appliance", "this node does not run the cairn image")
+		return route.None{}, route.Errorf(http.StatusNotFound, "not_appliance", "this node does not run the cairn image")
 	}
-	return api.None{}, api.ChangeProblem(k.convert(ctx, in.Body))
+	return route.None{}, route.ChangeProblem(k.convert(ctx, in.Body))
 }
 
 func (k *keeper) report() v1.ClusterEncryption {

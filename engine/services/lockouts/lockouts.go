@@ -51,14 +51,14 @@ type lockout activity.Entry
 
 // Open implements service.Open.
 func Open(cfg service.Config, env *service.Env) (service.Service, error) {
-	l := &lockouts{env, access.ActivityOf(env.Accounts.Users)}
+	l := &lockouts{env, auth.ActivityOf(env.Accounts.Users)}
 	l.log.SetCheck(activity.Login, func(e activity.Entry) bool { // any client can cause failed logins
 		user, exists := env.Accounts.Users.Find(e.User)
 		return !exists || user.PasswordID() == e.Credential
 	})
-	env.Host.Answer(refusalsQuery, func(json.RawMessage) (any, error) { return l.log.Refusals(), nil })
-	env.Host.Answer(findQuery, host.Decoded(func(keys []activity.Key) (any, error) { return l.log.Find(keys), nil }))
-	env.Host.Answer(forgetQuery, host.Decoded(func(user string) (any, error) {
+	env.Host.Handle(refusalsQuery, func(json.RawMessage) (any, error) { return l.log.Refusals(), nil })
+	env.Host.Handle(findQuery, host.Decoded(func(keys []activity.Key) (any, error) { return l.log.Find(keys), nil }))
+	env.Host.Handle(forgetQuery, host.Decoded(func(user string) (any, error) {
 		l.log.Forget(user)
 		return true, nil
 	}))
@@ -69,15 +69,15 @@ type userPath struct {
 	User string `path:"user" maxLength:"255"`
 }
 
-func (l *lockouts) addRoutes(t *api.Table) {
-	api.Handle(t, api.Route{
-		ID: "acknowledgeLockout", Method: http.MethodPost, Path: "/lockouts/{user}/acknowledge", Tag: "Security", Access: api.Admins,
+func (l *lockouts) addRoutes(t *route.Table) {
+	route.Handle(t, route.Route{
+		ID: "acknowledgeLockout", Method: http.MethodPost, Path: "/lockouts/{user}/acknowledge", Tag: "Security", Access: route.Admins,
 		Summary: "Clear the finding about a user whose access was revoked on purpose",
-	}, func(ctx context.Context, in *userPath) (api.None, error) {
+	}, func(ctx context.Context, in *userPath) (route.None, error) {
 		if err := l.Forget(ctx, in.User); err != nil {
-			return api.None{}, api.WithStatus(http.StatusServiceUnavailable, err)
+			return route.None{}, route.WithStatus(http.StatusServiceUnavailable, err)
 		}
-		return api.None{}, nil
+		return route.None{}, nil
 	})
 }
 
@@ -114,7 +114,7 @@ func (l *lockouts) Describe(ctx context.Context) map[string]string {
 // Forget implements service.Lockouts.
 func (l *lockouts) Forget(ctx context.Context, user string) error {
 	l.log.Forget(user)
-	for _, r := range host.AskOthers[bool](ctx, l.env.Host, l.online(), forgetQuery, user) {
+	for _, r := range host.QueryOthers[bool](ctx, l.env.Host, l.online(), forgetQuery, user) {
 		if r.Err != nil && !errors.Is(r.Err, errors.ErrUnsupported) {
 			return fmt.Errorf("node %d: %w", r.Node, r.Err)
 		}
@@ -146,7 +146,7 @@ func (l *lockouts) refused(ctx context.Context) map[activity.Key]activity.Entry 
 	gather := func(found []activity.Entry, query string, request any) {
 		ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 		defer cancel()
-		for _, r := range host.AskOthers[[]activity.Entry](ctx, l.env.Host, nodes, query, request) {
+		for _, r := range host.QueryOthers[[]activity.Entry](ctx, l.env.Host, nodes, query, request) {
 			found = append(found, r.Value...)
 			if r.Err != nil {
 				nodes = slices.DeleteFunc(nodes, func(node int32) bool { return node == r.Node })

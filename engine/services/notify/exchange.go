@@ -32,8 +32,8 @@ type state struct {
 	SincePing time.Duration `json:"since_ping_ns,omitempty"`
 }
 
-// answer responds to a stateRequest.
-func (s *notifier) answer(q stateRequest) (any, error) {
+// handleState responds to a stateRequest.
+func (s *notifier) handleState(q stateRequest) (any, error) {
 	workers, _ := s.current()
 	i := slices.IndexFunc(workers, func(w *worker) bool { return w.bookID == q.Book })
 	if i < 0 || s.ctx.Err() != nil {
@@ -50,7 +50,7 @@ func (s *notifier) answer(q stateRequest) (any, error) {
 func (n *node) exchange(ctx context.Context, nodes []int32, q stateRequest) (states []*state) {
 	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
-	for _, r := range host.AskOthers[state](ctx, n.env.Host, nodes, stateQuery, q) {
+	for _, r := range host.QueryOthers[state](ctx, n.env.Host, nodes, stateQuery, q) {
 		if r.Err == nil && r.Value.Observation.Node == r.Node {
 			states = append(states, &r.Value)
 			n.books.merge(q.Book, r.Value.Book)

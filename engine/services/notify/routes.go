@@ -30,19 +30,19 @@ type putInput struct {
 	Body    v1.NotificationConfig
 }
 
-func (s routes) add(t *api.Table) {
-	route := api.Route{Path: "/notifications", Tag: "Notifications", Access: api.Admins}.With
-	api.Handle(t, route("listNotificationTargets", http.MethodGet, "", "List the notification targets", "It also works without a quorum."), s.list)
-	api.Handle(t, route("putNotificationTarget", http.MethodPut, "/{name}", "Create or replace a notification target",
+func (s routes) add(t *route.Table) {
+	newRoute := route.Route{Path: "/notifications", Tag: "Notifications", Access: route.Admins}.With
+	route.Handle(t, newRoute("listNotificationTargets", http.MethodGet, "", "List the notification targets", "It also works without a quorum."), s.list)
+	route.Handle(t, newRoute("putNotificationTarget", http.MethodPut, "/{name}", "Create or replace a notification target",
 		"Nothing is written if the target already has these settings. With replace, [hidden] keeps a stored secret."), s.put)
-	api.Handle(t, route("deleteNotificationTarget", http.MethodDelete, "/{name}", "Delete a notification target", ""), s.remove)
-	test := route("testNotificationTarget", http.MethodPost, "/{name}/test", "Send a test message and a ping",
+	route.Handle(t, newRoute("deleteNotificationTarget", http.MethodDelete, "/{name}", "Delete a notification target", ""), s.remove)
+	test := newRoute("testNotificationTarget", http.MethodPost, "/{name}/test", "Send a test message and a ping",
 		"The node that serves the request sends them.")
 	test.Timeout = 2 * (outbound.RequestTimeout + peerTimeout)
-	api.Handle(t, test, s.test)
+	route.Handle(t, test, s.test)
 }
 
-func (s routes) list(ctx context.Context, in *struct{ api.PageRequest }) (api.Page[v1.NotificationTarget], error) {
+func (s routes) list(ctx context.Context, in *struct{ route.PageRequest }) (route.Page[v1.NotificationTarget], error) {
 	var all []v1.NotificationTarget
 	workers, invalid := s.latest(ctx)
 	for _, w := range workers {
@@ -55,23 +55,23 @@ func (s routes) list(ctx context.Context, in *struct{ api.PageRequest }) (api.Pa
 	for name, err := range invalid {
 		all = append(all, v1.NotificationTarget{Name: name, Config: map[string]string{}, Error: err.Error()})
 	}
-	return api.Paginate(in.PageRequest, all, func(t v1.NotificationTarget) string { return t.Name })
+	return route.Paginate(in.PageRequest, all, func(t v1.NotificationTarget) string { return t.Name })
 }
 
-func (s routes) put(ctx context.Context, in *putInput) (api.None, error) {
+func (s routes) put(ctx context.Context, in *putInput) (route.None, error) {
 	put := s.store.Create
 	if in.Replace {
 		put = s.store.Replace
 	}
-	return api.None{}, problemOf(in.Name, api.SettingsProblem(put(ctx, in.Name, in.Body.Config)))
+	return route.None{}, problemOf(in.Name, route.SettingsProblem(put(ctx, in.Name, in.Body.Config)))
 }
 
-func (s routes) remove(ctx context.Context, in *nameInput) (api.None, error) {
+func (s routes) remove(ctx context.Context, in *nameInput) (route.None, error) {
 	existed, err := s.store.Delete(ctx, in.Name)
 	if err == nil && !existed {
 		err = table.ErrNotFound
 	}
-	return api.None{}, problemOf(in.Name, err)
+	return route.None{}, problemOf(in.Name, err)
 }
 
 func (s routes) test(ctx context.Context, in *nameInput) (v1.NotificationTest, error) {
@@ -115,11 +115,11 @@ func (s routes) latest(ctx context.Context) ([]*worker, map[string]error) {
 func problemOf(name string, err error) error {
 	switch {
 	case errors.Is(err, table.ErrNotFound):
-		return api.Errorf(http.StatusNotFound, "notification_target_not_found", "there is no notification target %.100q", name)
+		return route.Errorf(http.StatusNotFound, "notification_target_not_found", "there is no notification target %.100q", name)
 	case errors.Is(err, table.ErrExists):
-		return api.Errorf(http.StatusConflict, "notification_target_exists", "the notification target %s already exists with other settings", name)
+		return route.Errorf(http.StatusConflict, "notification_target_exists", "the notification target %s already exists with other settings", name)
 	case errors.Is(err, target.ErrTooMany):
-		return api.Errorf(http.StatusConflict, "too_many_notification_targets", "%v", err)
+		return route.Errorf(http.StatusConflict, "too_many_notification_targets", "%v", err)
 	}
-	return api.ChangeProblem(err)
+	return route.ChangeProblem(err)
 }

@@ -189,7 +189,7 @@ func (r *rig) wantShownOnce(label string, findings []doctor.Finding) {
 	}
 }
 
-func doors(count int) (findings []doctor.Finding) {
+func listeners(count int) (findings []doctor.Finding) {
 	for i := range count {
 		findings = append(findings, doctor.Finding{
 			Grade: doctor.Bad, Code: "door-open", Subject: fmt.Sprint("door/", i), Text: strings.Repeat("close <it> @once, Jürgen. ", 1+i%10),
@@ -214,7 +214,7 @@ func TestFiveHundredFindingsReachEachService(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			r, findings := newRig(t, c), doors(500)
+			r, findings := newRig(t, c), listeners(500)
 			r.run(time.Hour, []doctor.Finding{{Grade: doctor.Fine, Code: "passed"}, {Grade: doctor.Note, Code: "remark"}})
 			if len(r.requests) > 0 {
 				t.Fatal("a healthy site has sent a message")
@@ -236,7 +236,7 @@ func TestRefusedEventBlocksNoOther(t *testing.T) {
 	r := newRig(t, chat{format: "json", read: func(q *http.Request, body []byte) string {
 		return textIf(!filter || !strings.Contains(string(body), "forbidden"), slackStyle(4000)(q, body))
 	}})
-	findings := doors(40)
+	findings := listeners(40)
 	findings[0].Code, findings[7].Text = "a-forbidden-code", "a forbidden text"
 	r.run(2*time.Minute, findings[:39])
 	r.wantShownOnce("PROBLEM", findings[1:39])
@@ -258,7 +258,7 @@ func TestRefusedEventBlocksNoOther(t *testing.T) {
 
 func TestTargetThatRefusesEverythingIsNotFlooded(t *testing.T) {
 	r := newRig(t, chat{format: "json", read: func(*http.Request, []byte) string { return "" }})
-	r.run(time.Hour, doors(50))
+	r.run(time.Hour, listeners(50))
 	if len(r.requests) > 4*60+burstFailuresMax || !r.sender.attempts.status().lasting() || len(r.book.Unsent()) != 50 {
 		t.Fatalf("%d requests, and the status %+v", len(r.requests), r.sender.attempts.status())
 	}

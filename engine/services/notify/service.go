@@ -96,7 +96,7 @@ func Open(cfg service.Config, env *service.Env) (service.Service, error) {
 		return service.Service{}, err
 	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
-	env.Host.Answer(stateQuery, host.Decoded(s.answer))
+	env.Host.Handle(stateQuery, host.Decoded(s.handleState))
 	return service.Service{
 		Routes: routes{s, targets}.add, Kinds: routes{s, targets}.kinds(),
 		Metrics: s.writeMetrics, Findings: s.findings, Backup: targets, Start: s.start, Close: s.close,

@@ -66,7 +66,7 @@ func Open(cfg service.Config, env *service.Env) (service.Service, error) {
 	server := &rest.Server{Registry: r, API: env.API, Host: env.Host}
 	s.Listeners = []listener.Spec{{
 		Name: "schema-registry", Flag: "schema-registry-listen", Address: cfg.SchemaRegistry, Protocol: policy.HTTP,
-		Sections: []console.Section{{Path: "/", Router: server}},
+		Sections: []httpserver.Section{{Path: "/", Router: server}},
 	}}
 	m := &monitor{registry: r, server: server, bytesMax: stateBytesMax(&cfg), protect: broker.ServerOf(env.Broker).ProtectRegistryTopic}
 	m.protect(api.SchemasTopic)

@@ -44,10 +44,10 @@ func Open(_ service.Config, env *service.Env) (service.Service, error) {
 	return service.Service{Routes: s.add, Backup: s.store, Kinds: []*resource.Kind{s.kind()}, Offers: offer.Set{name}}, err
 }
 
-func (s routes) add(t *api.Table) {
-	api.Handle(t, api.Route{ID: "getSite", Method: http.MethodGet, Path: "/site", Tag: "Status", Access: api.Users, Summary: "Get the cluster's site name"}, s.get)
-	api.Handle(t, api.Route{
-		ID: "setSite", Method: http.MethodPut, Path: "/site", Tag: "Status", Access: api.Admins, Summary: "Set the cluster's site name",
+func (s routes) add(t *route.Table) {
+	route.Handle(t, route.Route{ID: "getSite", Method: http.MethodGet, Path: "/site", Tag: "Status", Access: route.Users, Summary: "Get the cluster's site name"}, s.get)
+	route.Handle(t, route.Route{
+		ID: "setSite", Method: http.MethodPut, Path: "/site", Tag: "Status", Access: route.Admins, Summary: "Set the cluster's site name",
 		Description: "Surrounding spaces are dropped. An empty name removes it.",
 	}, s.set)
 }
@@ -55,7 +55,7 @@ func (s routes) add(t *api.Table) {
 func (s routes) get(context.Context, *struct{}) (Site, error) {
 	all, err := s.store.All()
 	if err != nil {
-		return Site{}, api.WithStatus(http.StatusServiceUnavailable, err)
+		return Site{}, route.WithStatus(http.StatusServiceUnavailable, err)
 	}
 	return Site{all[""]}, nil
 }
@@ -63,13 +63,13 @@ func (s routes) get(context.Context, *struct{}) (Site, error) {
 func (s routes) set(ctx context.Context, in *struct{ Body Site }) (Site, error) {
 	name := strings.TrimSpace(in.Body.Name)
 	if err := checkName(name); err != nil {
-		return Site{}, api.Invalid("%v", err)
+		return Site{}, route.Invalid("%v", err)
 	}
 	if name != "" {
-		return Site{name}, api.ChangeProblem(s.store.Put(ctx, "", name))
+		return Site{name}, route.ChangeProblem(s.store.Put(ctx, "", name))
 	}
 	_, err := s.store.Delete(ctx, "")
-	return Site{}, api.ChangeProblem(err)
+	return Site{}, route.ChangeProblem(err)
 }
 
 func checkName(name string) error {

@@ -153,10 +153,10 @@ func (a *attempt) execute(ctx context.Context) error {
 	for i, c := range a.plan.Changes {
 		if err := a.change(ctx, c); err != nil {
 			status := http.StatusServiceUnavailable
-			if _, wrong := errors.AsType[*resource.Fault](err); wrong || api.ProblemOf(err).Status == http.StatusBadRequest {
+			if _, wrong := errors.AsType[*resource.Fault](err); wrong || route.ProblemOf(err).Status == http.StatusBadRequest {
 				status = http.StatusConflict
 			}
-			return api.Errorf(status, "apply_incomplete", "change %d of %d, %s %s: %v; the earlier changes remain, and applying the file again continues here",
+			return route.Errorf(status, "apply_incomplete", "change %d of %d, %s %s: %v; the earlier changes remain, and applying the file again continues here",
 				i+1, len(a.plan.Changes), c.Action, c.Resource, err)
 		}
 	}

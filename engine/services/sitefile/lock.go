@@ -31,7 +31,7 @@ type lock struct {
 
 func newLock(self int32, store *metastore.Store, h *host.Host) *lock {
 	l := &lock{self: self, store: store, host: h}
-	h.Answer(lockQuery, func(json.RawMessage) (any, error) { return l.held.Load(), nil })
+	h.Handle(lockQuery, func(json.RawMessage) (any, error) { return l.held.Load(), nil })
 	return l
 }
 
@@ -49,7 +49,7 @@ func (l *lock) applying(ctx context.Context, node int32) (held bool) {
 	if node == l.self {
 		return l.held.Load()
 	}
-	return node != 0 && l.host.Ask(ctx, node, lockQuery, nil, &held) == nil && held
+	return node != 0 && l.host.Query(ctx, node, lockQuery, nil, &held) == nil && held
 }
 
 // acquire takes the lock. The caller must have site.serving, and call release even after an error.

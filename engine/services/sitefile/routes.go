@@ -25,13 +25,13 @@ const (
 	binaryType       = "application/octet-stream"
 )
 
-func (s *site) addRoutes(t *api.Table) {
+func (s *site) addRoutes(t *route.Table) {
 	const tag = "Site file"
-	api.Handle(t, api.Route{ID: "exportSite", Method: http.MethodGet, Path: "/site-file", Tag: tag, Summary: "Describe the cluster's resources, without their secrets"}, s.export)
-	api.HandleDownload(t, api.Route{
+	route.Handle(t, route.Route{ID: "exportSite", Method: http.MethodGet, Path: "/site-file", Tag: tag, Summary: "Describe the cluster's resources, without their secrets"}, s.export)
+	route.HandleDownload(t, route.Route{
 		ID: "downloadSiteResource", Method: http.MethodGet, Path: "/site-file/{kind}/{name}", Tag: tag, Summary: "Download the file of a resource, such as a model",
 	}, []string{binaryType}, s.download)
-	api.Handle(t, api.Route{
+	route.Handle(t, route.Route{
 		ID: "applySite", Method: http.MethodPost, Path: "/site-file", Tag: tag, Summary: "Compare the cluster with a site file, or apply it",
 		Description: "The body is a JSON object with tables as in the export, and optionally dry_run, allow_loss, adopt, initial and files. " +
 			"files lists the sizes of the files that directly follow the object. A refused site file also has status 200: check faults, needed_files and blocked.",
@@ -53,7 +53,7 @@ type resourcePath struct {
 	Name string `path:"name"`
 }
 
-func (s *site) download(ctx context.Context, in *resourcePath, out *api.Download) error {
+func (s *site) download(ctx context.Context, in *resourcePath, out *route.Download) error {
 	if err := s.access.Authorize(ctx); err != nil {
 		return err
 	}
@@ -63,7 +63,7 @@ func (s *site) download(ctx context.Context, in *resourcePath, out *api.Download
 	}
 	k, err := resource.Find(s.kinds(), in.Kind)
 	if err != nil || k.Download == nil || have[in.Kind][in.Name] == nil {
-		return api.WithStatus(http.StatusNotFound, fmt.Errorf("there is no file for %.100s/%.200s", in.Kind, in.Name))
+		return route.WithStatus(http.StatusNotFound, fmt.Errorf("there is no file for %.100s/%.200s", in.Kind, in.Name))
 	}
 	out.Start(binaryType, in.Name)
 	return k.Download(ctx, in.Name, out)
@@ -77,7 +77,7 @@ func (s *site) post(ctx context.Context, in *struct{ RawBody io.Reader }) (v1.Si
 	case s.serving <- struct{}{}:
 		defer func() { <-s.serving }()
 	case <-time.After(syncTimeout):
-		return v1.SitePlan{}, api.Errorf(http.StatusServiceUnavailable, "busy", "this node is working on another site file; try again later")
+		return v1.SitePlan{}, route.Errorf(http.StatusServiceUnavailable, "busy", "this node is working on another site file; try again later")
 	}
 	q, rest, err := readRequest(in.RawBody)
 	if err != nil {
@@ -94,19 +94,19 @@ func readRequest(body io.Reader) (q *v1.SiteRequest, rest io.Reader, err error) 
 	var text json.RawMessage
 	outer := json.NewDecoder(io.LimitReader(body, requestBytesMax))
 	if outer.Decode(&text) != nil { // the error might quote a secret
-		return nil, nil, api.Invalid("the body must begin with a JSON object of at most %d MiB", requestBytesMax>>20)
+		return nil, nil, route.Invalid("the body must begin with a JSON object of at most %d MiB", requestBytesMax>>20)
 	}
 	if bytes.Count(text, []byte(",")) > requestValuesMax {
-		return nil, nil, api.Invalid("the site file has more than %d values", requestValuesMax)
+		return nil, nil, route.Invalid("the site file has more than %d values", requestValuesMax)
 	}
 	q = &v1.SiteRequest{}
 	inner := json.NewDecoder(bytes.NewReader(text))
 	inner.DisallowUnknownFields() // a misspelled dry_run must not apply the file
 	if err := inner.Decode(q); err != nil {
-		return nil, nil, api.Invalid("invalid request: %.200s", err.Error())
+		return nil, nil, route.Invalid("invalid request: %.200s", err.Error())
 	}
 	if q.Initial != "" && q.Initial != v1.InitialFirstBoot && q.Initial != v1.InitialIfUnused {
-		return nil, nil, api.Invalid("initial is %.100q, want %s or %s", q.Initial, v1.InitialFirstBoot, v1.InitialIfUnused)
+		return nil, nil, route.Invalid("initial is %.100q, want %s or %s", q.Initial, v1.InitialFirstBoot, v1.InitialIfUnused)
 	}
 	return q, io.MultiReader(outer.Buffered(), body), nil
 }
@@ -116,18 +116,18 @@ func readFiles(body io.Reader, sizes []int64, bytesMax int64) (map[string][][]by
 	var total int64
 	for _, size := range sizes {
 		if total += size; size < 1 || size > limits.ModelBytesMax {
-			return nil, api.Invalid("an attached file has %d bytes, want 1 to %d", size, limits.ModelBytesMax)
+			return nil, route.Invalid("an attached file has %d bytes, want 1 to %d", size, limits.ModelBytesMax)
 		}
 	}
 	if total > bytesMax {
-		return nil, api.Invalid("this node accepts %d MiB of new models at once: store some with `cairn model upload` first", bytesMax>>20)
+		return nil, route.Invalid("this node accepts %d MiB of new models at once: store some with `cairn model upload` first", bytesMax>>20)
 	}
 	files := map[string][][]byte{}
 	for _, size := range sizes {
 		sum := sha256.New()
 		file, err := resource.ReadFile(io.TeeReader(io.LimitReader(body, size), sum))
 		if err != nil || file.Size() != size {
-			return nil, api.Invalid("an attached file ends after %d of %d bytes", file.Size(), size)
+			return nil, route.Invalid("an attached file ends after %d of %d bytes", file.Size(), size)
 		}
 		files[hex.EncodeToString(sum.Sum(nil))] = file
 	}

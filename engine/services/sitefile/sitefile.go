@@ -62,7 +62,7 @@ func (s *site) kinds() []*resource.Kind {
 // sync waits until this node has every completed write, so that no decision rests on stale metadata.
 func (s *site) sync(ctx context.Context) error {
 	if s.env.Broker == nil {
-		return api.WithStatus(http.StatusNotImplemented, errors.New("this node does not serve Kafka: use a node that does"))
+		return route.WithStatus(http.StatusNotImplemented, errors.New("this node does not serve Kafka: use a node that does"))
 	}
 	ctx, cancel := context.WithTimeout(ctx, syncTimeout)
 	defer cancel()
@@ -93,5 +93,5 @@ func unavailable(err error) error {
 	if err == nil {
 		return nil
 	}
-	return api.WithStatus(http.StatusServiceUnavailable, err)
+	return route.WithStatus(http.StatusServiceUnavailable, err)
 }

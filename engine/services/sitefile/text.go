@@ -31,12 +31,12 @@ type siteUpload struct {
 }
 
 // addTextRoutes adds the routes for clients without a parser, such as the console.
-func (s *site) addTextRoutes(t *api.Table, tag string) {
-	api.HandleDownload(t, api.Route{
+func (s *site) addTextRoutes(t *route.Table, tag string) {
+	route.HandleDownload(t, route.Route{
 		ID: "downloadSiteFile", Method: http.MethodGet, Path: "/site-file/text", Tag: tag,
 		Summary: "Download the export as TOML",
 	}, []string{binaryType}, s.exportText)
-	api.Handle(t, api.Route{
+	route.Handle(t, route.Route{
 		ID: "applySiteFile", Method: http.MethodPost, Path: "/site-file/text", Tag: tag,
 		Summary:      "Compare the cluster with a site file in TOML, or apply it",
 		Description:  "A mistake has status 400, and a message with its line. No environment variable is set.",
@@ -44,7 +44,7 @@ func (s *site) addTextRoutes(t *api.Table, tag string) {
 	}, s.postText)
 }
 
-func (s *site) exportText(ctx context.Context, _ *struct{}, out *api.Download) error {
+func (s *site) exportText(ctx context.Context, _ *struct{}, out *route.Download) error {
 	exported, err := s.export(ctx, nil)
 	if err != nil {
 		return err
@@ -64,7 +64,7 @@ func (s *site) postText(ctx context.Context, in *struct{ Body siteUpload }) (pla
 		plan, err = f.Send(ctx, s.call, v1.SiteRequest{DryRun: u.DryRun, AllowLoss: u.AllowLoss, Adopt: u.Adopt})
 	}
 	if _, mistake := errors.AsType[sitefile.Error](err); mistake {
-		return plan, api.Invalid("%.4000s", err.Error())
+		return plan, route.Invalid("%.4000s", err.Error())
 	}
 	return plan, err
 }

@@ -40,17 +40,17 @@ type collector struct {
 func Open(cfg service.Config, env *service.Env) (service.Service, error) {
 	c := &collector{cfg, env, make(chan struct{}, 1)}
 	for _, f := range c.nodeFiles() {
-		env.Host.Answer(fileQuery+f.Name, func(json.RawMessage) (any, error) { return read(env.Host.Context(), f) })
+		env.Host.Handle(fileQuery+f.Name, func(json.RawMessage) (any, error) { return read(env.Host.Context(), f) })
 	}
 	return service.Service{Routes: c.addRoutes, Offers: offer.Set{service.SupportBundle(c.bundle)}}, nil
 }
 
-func (c *collector) addRoutes(t *api.Table) {
+func (c *collector) addRoutes(t *route.Table) {
 	const mediaType = "application/gzip"
-	api.HandleDownload(t, api.Route{
+	route.HandleDownload(t, route.Route{
 		ID: "getSupportBundle", Method: http.MethodGet, Path: "/support-bundle", Tag: "Status", Summary: "Download the diagnostics of all nodes",
 		Description: "A .tar.gz with findings, versions, metrics, recent logs and masked settings. It has no records and no secrets.",
-	}, []string{mediaType}, func(ctx context.Context, _ *struct{}, out *api.Download) error {
+	}, []string{mediaType}, func(ctx context.Context, _ *struct{}, out *route.Download) error {
 		if err := c.authorize(ctx); err != nil {
 			return err
 		}
@@ -69,7 +69,7 @@ func (c *collector) authorize(ctx context.Context) error {
 			continue
 		}
 		// An unavailable broker must not prevent a bundle, and then yields no such file.
-		if err := f.Authorize(ctx); err != nil && api.ProblemOf(err).Status != http.StatusServiceUnavailable {
+		if err := f.Authorize(ctx); err != nil && route.ProblemOf(err).Status != http.StatusServiceUnavailable {
 			return err
 		}
 	}
@@ -87,7 +87,7 @@ func (c *collector) bundle(ctx context.Context, bytesMax int) ([]byte, error) {
 	for _, node := range slices.Compact(slices.Sorted(slices.Values(append(c.env.Members(), c.cfg.NodeID)))) {
 		for _, f := range c.nodeFiles() {
 			if node != c.cfg.NodeID {
-				f.Read = asking(c.env.Host, node, f.Name)
+				f.Read = querying(c.env.Host, node, f.Name)
 			}
 			f.Name = fmt.Sprintf("node-%d/%s", node, f.Name)
 			sources = append(sources, f)
@@ -105,9 +105,9 @@ func (c *collector) bundle(ctx context.Context, bytesMax int) ([]byte, error) {
 	return pack(files, c.cfg.NodeID, c.env.Clock.Now().Wall, bytesMax)
 }
 
-func asking(h *host.Host, node int32, name string) func(context.Context) ([]byte, error) {
+func querying(h *host.Host, node int32, name string) func(context.Context) ([]byte, error) {
 	return func(ctx context.Context) (content []byte, _ error) {
-		err := h.Ask(ctx, node, fileQuery+name, nil, &content)
+		err := h.Query(ctx, node, fileQuery+name, nil, &content)
 		if errors.Is(err, errors.ErrUnsupported) {
 			err = errors.New("the node runs an older release")
 		}

@@ -134,7 +134,7 @@ func (d *driver) survey(ctx context.Context) (members []member, _ error) {
 	if err != nil || members == nil {
 		return nil, errors.Join(errors.New("the cluster's members are unknown"), err)
 	}
-	for i, r := range host.AskEach(nodes, func(node int32) (nodeState, error) { return d.stateOf(ctx, node) }) {
+	for i, r := range host.QueryEach(nodes, func(node int32) (nodeState, error) { return d.stateOf(ctx, node) }) {
 		m := &members[i]
 		m.state = r.Value
 		m.state.older = errors.Is(r.Err, errors.ErrUnsupported)
@@ -222,7 +222,7 @@ func (d *driver) awaitCentre(ctx context.Context, node int32) error {
 	if err := d.probe(ctx); err != nil || node == d.node {
 		return err
 	}
-	err := d.env.Host.Ask(ctx, node, probeQuery, nil, new(any))
+	err := d.env.Host.Query(ctx, node, probeQuery, nil, new(any))
 	if err != nil && d.probeFailures < probeRetries {
 		d.probeFailures++
 		return fmt.Errorf("node %d: %w", node, err)

@@ -97,7 +97,7 @@ func (u *updates) start(ctx context.Context, next job) error {
 		case running && !ordered && slices.Equal(j.Files, next.Files):
 			j.Window = next.Window
 		case running && (!ordered || j.Serial == 0):
-			return api.Errorf(http.StatusConflict, "update_running", "the update to version %s is in progress; `cairn cluster update --cancel` stops it", j.version())
+			return route.Errorf(http.StatusConflict, "update_running", "the update to version %s is in progress; `cairn cluster update --cancel` stops it", j.version())
 		default:
 			*j = next
 		}

@@ -47,7 +47,7 @@ func (u *updates) stateOf(ctx context.Context, node int32) (s nodeState, _ error
 	if node == u.node {
 		return u.ownState(), nil
 	}
-	err := u.env.Host.Ask(ctx, node, stateQuery, nil, &s)
+	err := u.env.Host.Query(ctx, node, stateQuery, nil, &s)
 	return s, err
 }
 

@@ -49,10 +49,10 @@ func Open(cfg service.Config, env *service.Env) (service.Service, error) {
 	u.machine = machine{log: env.Observer.Log, do: env.Appliance, files: u.files}
 	u.current.Store(&job{State: v1.UpdateNone})
 	u.progress.Store(new(""))
-	env.Host.Answer(stateQuery, func(json.RawMessage) (any, error) { return u.ownState(), nil })
+	env.Host.Handle(stateQuery, func(json.RawMessage) (any, error) { return u.ownState(), nil })
 	if env.Appliance != nil {
-		env.Host.Answer(probeQuery, func(json.RawMessage) (any, error) { return nil, u.probe(env.Host.Context()) })
-		env.Host.Answer(progressQuery, func(json.RawMessage) (any, error) { return u.progress.Load(), nil })
+		env.Host.Handle(probeQuery, func(json.RawMessage) (any, error) { return nil, u.probe(env.Host.Context()) })
+		env.Host.Handle(progressQuery, func(json.RawMessage) (any, error) { return u.progress.Load(), nil })
 		env.Host.Accept(copyStream, u.files.serveCopy)
 		env.Host.Accept(installStream, u.machine.serveInstall)
 	}

@@ -12,7 +12,7 @@ const accountMax = 24
 
 // violation builds a Violation from a message and the operations and events involved.
 func violation(rule string, items []any, format string, args ...any) Violation {
-	slices.SortStableFunc(items, func(a, b any) int { return place(a) - place(b) })
+	slices.SortStableFunc(items, func(a, b any) int { return position(a) - position(b) })
 	items = slices.Compact(items)
 	lines := []string{fmt.Sprintf(format, args...)}
 	for i, item := range items {
@@ -25,8 +25,8 @@ func violation(rule string, items []any, format string, args ...any) Violation {
 	return Violation{Rule: rule, Text: strings.Join(lines, "\n  ")}
 }
 
-// place returns the position in the history at which an operation or event started.
-func place(item any) int {
+// position returns the position in the history at which an operation or event started.
+func position(item any) int {
 	switch i := item.(type) {
 	case *Op:
 		return i.invoked
@@ -43,12 +43,12 @@ func (o *Op) String() string {
 		end = millis(o.Returned)
 	}
 	return fmt.Sprintf("%s–%s client %d session 0x%x conn %d node %d: %s %s", millis(o.Invoked), end, o.Client, uint64(o.Session), o.Conn,
-		o.Box, o.asked(), o.answered())
+		o.NodeID, o.requestText(), o.responseText())
 }
 
 func millis(d time.Duration) string { return fmt.Sprintf("%.3fs", d.Seconds()) }
 
-func (o *Op) asked() string {
+func (o *Op) requestText() string {
 	text := fmt.Sprintf("%v %s", o.Kind, o.Path)
 	switch o.Kind {
 	case Create, CreateSequential:
@@ -76,7 +76,7 @@ func (p Part) String() string {
 	return fmt.Sprintf("[%v %s %q v%d]", p.Kind, p.Path, p.Value, p.Version)
 }
 
-func (o *Op) answered() string {
+func (o *Op) responseText() string {
 	if !o.Known() {
 		return "→ ?"
 	}
@@ -107,7 +107,7 @@ func (o *Op) answered() string {
 
 // String formats the event on one line.
 func (e *Event) String() string {
-	text := fmt.Sprintf("%s client %d session 0x%x conn %d node %d: %v", millis(e.At), e.Client, uint64(e.Session), e.Conn, e.Box, e.Kind)
+	text := fmt.Sprintf("%s client %d session 0x%x conn %d node %d: %v", millis(e.At), e.Client, uint64(e.Session), e.Conn, e.NodeID, e.Kind)
 	if e.Kind == Fired {
 		text += fmt.Sprintf(" of type %d for %s, zxid %d", e.Type, e.Path, e.Zxid)
 	}

@@ -7,10 +7,10 @@ import (
 
 // Options holds the time limit and the tolerance of Check.
 type Options struct {
-	// Patience is the time limit for the linearizability check of one znode, or of one group of
+	// Timeout is the time limit for the linearizability check of one znode, or of one group of
 	// znodes that multis connect. 0 means 20 s. A check that times out is reported as a Violation
 	// too, because the test would otherwise prove nothing.
-	Patience time.Duration
+	Timeout time.Duration
 	// ExpirySlack is how much too early a session may expire without counting as a violation. A
 	// session is expected to last for its timeout after its last completed request. However, the
 	// leader, which expires sessions, may never learn of that request. The slack must cover the
@@ -34,12 +34,12 @@ func (v Violation) String() string { return v.Rule + ": " + v.Text }
 // Check verifies a history against ZooKeeper's consistency guarantees. The final content of the
 // tree is checked separately, by Final.
 func Check(h *History, o Options) []Violation {
-	if o.Patience <= 0 {
-		o.Patience = 20 * time.Second
+	if o.Timeout <= 0 {
+		o.Timeout = 20 * time.Second
 	}
 	x := newIndex(h)
 	return slices.Concat(
-		checkLinearizable(x, o.Patience), checkZxids(h), checkReads(x), checkFIFO(x), checkSequences(h), checkLocks(x),
+		checkLinearizable(x, o.Timeout), checkZxids(h), checkReads(x), checkFIFO(x), checkSequences(h), checkLocks(x),
 		checkWatches(x), checkSessions(x, o.ExpirySlack),
 	)
 }

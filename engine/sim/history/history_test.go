@@ -26,12 +26,12 @@ func newScript() *script {
 
 // on is a client's operation on its first connection. Clients and sessions have the same numbers.
 func on(client int, kind Kind, path, value string) Op {
-	return Op{Client: client, Session: int64(client), Conn: 1, Box: 1, Kind: kind, Path: path, Value: value, Version: -1}
+	return Op{Client: client, Session: int64(client), Conn: 1, NodeID: 1, Kind: kind, Path: path, Value: value, Version: -1}
 }
 
-func (s *script) ask(name string, o Op)        { s.open[name] = s.Invoke(o) }
-func (s *script) answer(name string, r Result) { s.open[name].Return(r) }
-func (s *script) do(o Op, r Result)            { s.Invoke(o).Return(r) }
+func (s *script) request(name string, o Op)     { s.open[name] = s.Invoke(o) }
+func (s *script) respond(name string, r Result) { s.open[name].Return(r) }
+func (s *script) do(o Op, r Result)             { s.Invoke(o).Return(r) }
 func (s *script) create(client int, zxid int64) {
 	s.do(on(client, Create, "/a", "0"), Result{Zxid: zxid})
 }
@@ -73,9 +73,9 @@ func (s *script) wants(t *testing.T, rules string, words ...string) {
 func TestLinearizableRegisters(t *testing.T) {
 	s := newScript()
 	s.create(1, 1)
-	s.ask("w", on(1, Set, "/a", "1"))
+	s.request("w", on(1, Set, "/a", "1"))
 	s.do(on(2, SyncRead, "/a", ""), got("1", 1, 2, 2)) // while the write is under way
-	s.answer("w", Result{Zxid: 2, Version: 1})
+	s.respond("w", Result{Zxid: 2, Version: 1})
 	s.do(on(1, Delete, "/a", ""), Result{Zxid: 3})
 	s.do(on(2, SyncRead, "/a", ""), Result{Zxid: 3, Code: NoNode})
 	s.do(on(2, Set, "/a", "2"), Result{Zxid: 4, Code: NoNode})
@@ -85,8 +85,8 @@ func TestLinearizableRegisters(t *testing.T) {
 func TestAnUnknownWriteMayHappenLateOrNever(t *testing.T) {
 	s := newScript()
 	s.create(1, 1)
-	s.ask("lost", on(1, Set, "/a", "lost"))
-	s.ask("never", on(1, Set, "/a", "never"))
+	s.request("lost", on(1, Set, "/a", "lost"))
+	s.request("never", on(1, Set, "/a", "never"))
 	s.set(2, "1", 1, 2)
 	s.do(on(2, SyncRead, "/a", ""), got("1", 1, 2, 2))
 	s.do(on(2, SyncRead, "/a", ""), got("lost", 2, 3, 3)) // now it came to pass
@@ -101,8 +101,8 @@ func TestManyUnknownWritesAreDecidedFast(t *testing.T) {
 		s := newScript()
 		s.create(1, 1)
 		for i := range 60 {
-			s.ask(fmt.Sprint(i), on(2, Set, "/a", fmt.Sprint("lost", i)))
-			s.ask(fmt.Sprint("multi", i), multi(3, Part{Kind: Set, Path: "/a", Value: fmt.Sprint("m", i), Version: -1}, Part{Kind: Set, Path: "/b", Value: fmt.Sprint("m", i), Version: -1}))
+			s.request(fmt.Sprint(i), on(2, Set, "/a", fmt.Sprint("lost", i)))
+			s.request(fmt.Sprint("multi", i), multi(3, Part{Kind: Set, Path: "/a", Value: fmt.Sprint("m", i), Version: -1}, Part{Kind: Set, Path: "/b", Value: fmt.Sprint("m", i), Version: -1}))
 			if i%3 == 0 { // one of them has happened
 				s.set(1, fmt.Sprint(i), int32(2*(i/3+1)), int64(10+10*i))
 			}
@@ -118,7 +118,7 @@ func TestManyUnknownWritesAreDecidedFast(t *testing.T) {
 func TestAWitnessedWriteHasItsPlace(t *testing.T) {
 	s := newScript()
 	s.create(1, 1)
-	s.ask("lost", on(2, Set, "/a", "lost"))
+	s.request("lost", on(2, Set, "/a", "lost"))
 	s.do(on(3, Read, "/a", ""), got("lost", 1, 2, 2))
 	s.set(1, "1", 2, 3)
 	s.do(on(1, SyncRead, "/a", ""), got("1", 2, 3, 3))
@@ -135,8 +135,8 @@ func TestAWriteIsNotSkipped(t *testing.T) {
 		s.create(1, 1)
 		first, second := on(2, Set, "/a", "first"), on(2, Set, "/a", "second")
 		first.Order, second.Order = 1, 2
-		s.ask("first", first)
-		s.ask("second", second)
+		s.request("first", first)
+		s.request("second", second)
 		s.do(on(1, SyncRead, "/a", ""), got("second", version, 3, 3))
 		return s
 	}
@@ -192,9 +192,9 @@ func TestZxidsFollowTime(t *testing.T) {
 	s.do(on(3, Create, "/c", ""), Result{Zxid: 5})
 	s.wants(t, "zxids", "lower zxid", "two writes with zxid 5")
 	s = newScript()
-	s.ask("a", on(1, Create, "/a", ""))
+	s.request("a", on(1, Create, "/a", ""))
 	s.do(on(2, Create, "/b", ""), Result{Zxid: 2})
-	s.answer("a", Result{Zxid: 1})
+	s.respond("a", Result{Zxid: 1})
 	s.wants(t, "")
 }
 
@@ -207,7 +207,7 @@ func TestASessionNeverGoesBack(t *testing.T) {
 	s.do(read, got("1", 1, 2, 2))
 	s.wants(t, "")
 	other := read
-	other.Conn, other.Box = 2, 3 // over a reconnect
+	other.Conn, other.NodeID = 2, 3 // over a reconnect
 	s.do(other, got("0", 0, 1, 1))
 	s.wants(t, "reads", "had seen zxid 2 got a response with zxid 1", "node 3")
 
@@ -221,10 +221,10 @@ func TestASessionNeverGoesBack(t *testing.T) {
 func TestASessionReadsItsOwnWrites(t *testing.T) {
 	s := newScript()
 	s.create(1, 1)
-	s.ask("w", on(1, Set, "/a", "1"))
-	s.ask("r", on(1, Read, "/a", ""))
-	s.answer("w", Result{Zxid: 2, Version: 1})
-	s.answer("r", got("0", 0, 1, 1))
+	s.request("w", on(1, Set, "/a", "1"))
+	s.request("r", on(1, Read, "/a", ""))
+	s.respond("w", Result{Zxid: 2, Version: 1})
+	s.respond("r", got("0", 0, 1, 1))
 	s.wants(t, "reads")
 
 	s = newScript()
@@ -233,7 +233,7 @@ func TestASessionReadsItsOwnWrites(t *testing.T) {
 	s.wants(t, "reads", "did not find /a")
 	s = newScript() // unless somebody may have deleted it
 	s.create(1, 1)
-	s.ask("d", on(2, Delete, "/a", ""))
+	s.request("d", on(2, Delete, "/a", ""))
 	s.do(on(1, Read, "/a", ""), Result{Zxid: 2, Code: NoNode})
 	s.wants(t, "")
 }
@@ -241,7 +241,7 @@ func TestASessionReadsItsOwnWrites(t *testing.T) {
 func TestWhatIsReadWasWritten(t *testing.T) {
 	s := newScript()
 	s.create(1, 1)
-	s.ask("lost", on(2, Set, "/a", "lost"))
+	s.request("lost", on(2, Set, "/a", "lost"))
 	s.do(on(1, Read, "/a", ""), got("lost", 1, 2, 2))
 	s.wants(t, "")
 	s.do(on(1, Read, "/a", ""), got("phantom", 2, 3, 3))
@@ -257,25 +257,25 @@ func TestAnswersComeInOrder(t *testing.T) {
 		for i := range 3 {
 			o := on(1, Create, fmt.Sprint("/", i), "")
 			o.Order = i + 1
-			s.ask(fmt.Sprint(i), o)
+			s.request(fmt.Sprint(i), o)
 		}
 	}
 	s := newScript()
 	ops(s)
-	s.answer("0", Result{Zxid: 1})
-	s.answer("1", Result{Zxid: 2})
+	s.respond("0", Result{Zxid: 1})
+	s.respond("1", Result{Zxid: 2})
 	s.wants(t, "") // the last is lost with the connection
 	s = newScript()
 	ops(s)
-	s.answer("0", Result{Zxid: 1})
-	s.answer("2", Result{Zxid: 2})
+	s.respond("0", Result{Zxid: 1})
+	s.respond("2", Result{Zxid: 2})
 	s.wants(t, "fifo", "an earlier request on its connection did not")
-	s.answer("1", Result{Zxid: 3})
+	s.respond("1", Result{Zxid: 3})
 	s.wants(t, "fifo", "out of request order")
 	s = newScript()
 	ops(s)
-	s.answer("0", Result{Zxid: 2})
-	s.answer("1", Result{Zxid: 1})
+	s.respond("0", Result{Zxid: 2})
+	s.respond("1", Result{Zxid: 1})
 	s.wants(t, "fifo reads", "do not increase")
 }
 
@@ -284,10 +284,10 @@ func TestSequentialNames(t *testing.T) {
 	add := func(client int, name string, zxid int64) {
 		s.do(on(client, CreateSequential, "/q/n", ""), Result{Zxid: zxid, Name: name})
 	}
-	s.ask("slow", on(3, CreateSequential, "/q/n", ""))
+	s.request("slow", on(3, CreateSequential, "/q/n", ""))
 	add(1, "/q/n0000000000", 1)
 	add(2, "/q/n0000000002", 3)
-	s.answer("slow", Result{Zxid: 2, Name: "/q/n0000000001"})
+	s.respond("slow", Result{Zxid: 2, Name: "/q/n0000000001"})
 	s.wants(t, "")
 	add(1, "/q/n0000000002", 4)
 	s.wants(t, "sequence", "two creates were given the name")
@@ -329,9 +329,9 @@ func TestLocksExclude(t *testing.T) {
 
 	s = newScript() // the first try to let go has no answer and came to pass, the second found nothing, or has none either
 	s.acquired(1, 1, 3)
-	s.ask("lost", release(1))
+	s.request("lost", release(1))
 	s.acquired(2, 2, 4)
-	s.ask("again", release(1))
+	s.request("again", release(1))
 	s.do(on(1, Exists, "/x", ""), Result{Zxid: 6, Code: OK, Mzxid: 1})
 	s.wants(t, "")
 
@@ -342,7 +342,7 @@ func TestLocksExclude(t *testing.T) {
 }
 
 func fired(client int, kind EventType, path string, zxid int64) Event {
-	return Event{Client: client, Session: int64(client), Conn: 1, Box: 1, Kind: Fired, Type: kind, Path: path, Zxid: zxid}
+	return Event{Client: client, Session: int64(client), Conn: 1, NodeID: 1, Kind: Fired, Type: kind, Path: path, Zxid: zxid}
 }
 
 func (s *script) watched(client int, zxid int64) {
@@ -467,7 +467,7 @@ func TestFinal(t *testing.T) {
 	s.do(on(1, CreateSequential, "/q/n", ""), Result{Zxid: 3, Name: "/q/n0000000000"})
 	s.do(on(1, Create, "/gone", ""), Result{Zxid: 4})
 	s.do(on(1, Delete, "/gone", ""), Result{Zxid: 5})
-	s.ask("lost", on(2, Set, "/a", "lost"))
+	s.request("lost", on(2, Set, "/a", "lost"))
 	good := func() map[string]Node {
 		return map[string]Node{"/a": {Value: "1", Version: 1, Czxid: 1, Mzxid: 2}, "/q/n0000000000": {Czxid: 3, Mzxid: 3}}
 	}

@@ -26,7 +26,7 @@ type state struct {
 	// order, and a read reflects all writes up to its own zxid.
 	zxid int64
 	// used counts, for each class of unacknowledged writes, how many have taken effect. A class is
-	// a sequence of such writes that the model applies in a fixed order (see group.unanswered and
+	// a sequence of such writes that the model applies in a fixed order (see group.classifyUnknown and
 	// group.chain).
 	used []int
 }
@@ -56,7 +56,7 @@ type modelPart struct {
 
 // checkLinearizable searches for an order of the writes and synced reads that explains every
 // response. Znodes that appear in the same multi are checked together, and all others separately.
-func checkLinearizable(x *index, patience time.Duration) []Violation {
+func checkLinearizable(x *index, timeout time.Duration) []Violation {
 	var violations []Violation
 	for _, g := range groups(x) {
 		model := porcupine.Model{
@@ -64,12 +64,12 @@ func checkLinearizable(x *index, patience time.Duration) []Violation {
 			Step:  step,
 			Equal: func(a, b any) bool { return a.(state).equal(b.(state)) },
 		}
-		switch verdict, info := porcupine.CheckOperationsVerbose(model, g.operations, patience); verdict {
+		switch verdict, info := porcupine.CheckOperationsVerbose(model, g.operations, timeout); verdict {
 		case porcupine.Illegal:
 			violations = append(violations, g.explain(info))
 		case porcupine.Unknown:
 			violations = append(violations, violation("linearizability", nil,
-				"the check of %s (%d operations) timed out after %v", strings.Join(g.paths, ", "), len(g.operations), patience))
+				"the check of %s (%d operations) timed out after %v", strings.Join(g.paths, ", "), len(g.operations), timeout))
 		}
 	}
 	return violations
@@ -140,7 +140,7 @@ func groups(x *index) []*group {
 			end = int64(next.returned)
 			g.chain(&c)
 		} else {
-			g.unanswered(x, &c)
+			g.classifyUnknown(x, &c)
 		}
 		g.operations = append(g.operations, porcupine.Operation{ClientId: o.Client, Input: c, Output: c, Call: int64(o.invoked), Return: end})
 	}
@@ -162,12 +162,12 @@ func (x *index) witness(o *Op) *Op {
 	return nil
 }
 
-// unanswered assigns a write whose outcome is unknown to a class of interchangeable writes, so that
+// classifyUnknown assigns a write whose outcome is unknown to a class of interchangeable writes, so that
 // the search for a linearization need not try every subset of them. Writes share a class if they
 // are identical apart from values that no read returned. Within a class, the model applies writes
 // in the order of invocation or not at all. This loses no valid linearization, because an earlier
 // write of the class can always stand in for a later one.
-func (g *group) unanswered(x *index, c *call) {
+func (g *group) classifyUnknown(x *index, c *call) {
 	key := ""
 	for _, p := range c.parts {
 		value := p.Value

@@ -116,11 +116,11 @@ type Op struct {
 	Conn    int
 	// Order is the request's position on its connection, counted from 1. If it is 0, the position
 	// is unknown and the order of responses is not checked.
-	Order int
-	Box   uint64
-	Kind  Kind
-	Path  string
-	Value string
+	Order  int
+	NodeID uint64
+	Kind   Kind
+	Path   string
+	Value  string
 	// Version is the expected version for Set and Delete.
 	Version   int32
 	Ephemeral bool
@@ -189,7 +189,7 @@ type Event struct {
 	Client  int
 	Session int64
 	Conn    int
-	Box     uint64
+	NodeID  uint64
 	Kind    EventKind
 	Timeout time.Duration
 	Type    EventType

@@ -9,7 +9,7 @@ func checkSessions(x *index, slack time.Duration) []Violation {
 	var violations []Violation
 	for _, session := range x.sessions() {
 		var timeout time.Duration
-		var heard *Op
+		var received *Op
 		var over *Event
 		for _, item := range x.seen[session] {
 			switch i := item.(type) {
@@ -17,8 +17,8 @@ func checkSessions(x *index, slack time.Duration) []Violation {
 				if over != nil && i.done() && i.Kind != Other {
 					violations = append(violations, violation("session", []any{over, i}, "a request succeeded on a session that had ended:"))
 				}
-				if heard == nil || i.Invoked > heard.Invoked {
-					heard = i
+				if received == nil || i.Invoked > received.Invoked {
+					received = i
 				}
 			case *Event:
 				if i.Kind == Connected {
@@ -27,9 +27,9 @@ func checkSessions(x *index, slack time.Duration) []Violation {
 				if i.Kind == Expired || i.Kind == Closed {
 					over = i
 				}
-				if i.Kind == Expired && heard != nil && timeout > 0 && i.At < heard.Invoked+timeout-slack {
-					violations = append(violations, violation("session", []any{heard, i}, "a session with a timeout of %v expired only %v after its last request:",
-						timeout, i.At-heard.Invoked))
+				if i.Kind == Expired && received != nil && timeout > 0 && i.At < received.Invoked+timeout-slack {
+					violations = append(violations, violation("session", []any{received, i}, "a session with a timeout of %v expired only %v after its last request:",
+						timeout, i.At-received.Invoked))
 				}
 			}
 		}

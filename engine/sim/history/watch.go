@@ -25,7 +25,7 @@ func checkWatches(x *index) []Violation {
 		for _, item := range x.seen[session] {
 			switch i := item.(type) {
 			case *Op:
-				violations = append(violations, w.answer(i)...)
+				violations = append(violations, w.checkResponse(i)...)
 			case *Event:
 				violations = append(violations, w.event(i)...)
 			}
@@ -43,9 +43,9 @@ type watching struct {
 	seen         int64
 }
 
-// answer checks that every watch event that had to precede o's response has arrived. It then starts
+// checkResponse checks that every watch event that had to precede o's response has arrived. It then starts
 // tracking the watch that o sets, if any.
-func (w *watching) answer(o *Op) []Violation {
+func (w *watching) checkResponse(o *Op) []Violation {
 	r := &o.Result
 	var violations []Violation
 	for _, a := range w.live {
@@ -105,18 +105,18 @@ func (w *watching) event(e *Event) []Violation {
 }
 
 func (w *watching) fired(e *Event) []Violation {
-	var told []armed
+	var fired []armed
 	w.live = slices.DeleteFunc(w.live, func(a armed) bool {
-		hit := a.path == e.Path && a.tells(e.Type)
+		hit := a.path == e.Path && a.fires(e.Type)
 		if hit {
-			told = append(told, a)
+			fired = append(fired, a)
 		}
 		return hit
 	})
-	if len(told) == 0 {
+	if len(fired) == 0 {
 		return []Violation{violation("watch", []any{e}, "an event arrived without a matching watch:")}
 	}
-	for _, a := range told {
+	for _, a := range fired {
 		if e.Zxid > 0 && e.Zxid <= a.zxid {
 			return []Violation{violation("watch", []any{a.op, e}, "an event reports zxid %d, which precedes its watch:", e.Zxid)}
 		}
@@ -124,8 +124,8 @@ func (w *watching) fired(e *Event) []Violation {
 	return nil
 }
 
-// tells reports whether the watch can fire an event of type t.
-func (a armed) tells(t EventType) bool {
+// fires reports whether the watch can fire an event of type t.
+func (a armed) fires(t EventType) bool {
 	if a.child {
 		return t == NodeChildrenChanged || t == NodeDeleted
 	}

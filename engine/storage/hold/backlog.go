@@ -8,9 +8,9 @@ type Backlog struct {
 	// Lost is the number of unsent records that are deleted, and that Resume has not yet returned.
 	// Shortly after DeleteRecords it may be an upper bound.
 	Lost int64
-	// RoomBytes is how much more the fullest node can write before unsent records are deleted or
+	// AvailableBytes is how much more the fullest node can write before unsent records are deleted or
 	// writes are refused, or -1 if that is unknown.
-	RoomBytes int64
+	AvailableBytes int64
 	// Topics has the selected topics and the deleted topics with a loss, sorted by name.
 	Topics []TopicBacklog
 	// Partial is true if a partition has no leader, or if a node did not respond.

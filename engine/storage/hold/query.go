@@ -17,9 +17,9 @@ type Query struct {
 type Report struct {
 	// Partitions has an element for each of the query's positions.
 	Partitions []Unsent `json:"Partitions,omitempty"`
-	// RoomBytes is how much more the broker can write before its disk budget reaches unsent records.
+	// AvailableBytes is how much more the broker can write before its disk budget reaches unsent records.
 	// It is -1 if the broker has no held partition, or if the query has positions.
-	RoomBytes int64 `json:"RoomBytes"`
+	AvailableBytes int64 `json:"RoomBytes"`
 }
 
 // Unsent describes what follows a position in its partition.

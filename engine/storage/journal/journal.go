@@ -127,8 +127,8 @@ type file struct {
 	full bool   // the file takes no more frames, although it may have space
 }
 
-// room returns the space that is left for frames.
-func (f *file) room() int64 {
+// spaceLeft returns the space that is left for frames.
+func (f *file) spaceLeft() int64 {
 	if f.full {
 		return 0
 	}
@@ -201,7 +201,7 @@ func (j *Journal) Close() {
 }
 
 // NewFrame returns an empty frame that is limited to the space left in the current file.
-func (j *Journal) NewFrame() *Frame { return newFrame(j.current.room()) }
+func (j *Journal) NewFrame() *Frame { return newFrame(j.current.spaceLeft()) }
 
 // Commit durably writes the frame, and returns the number of bytes written. If the write fails, the
 // frame may or may not be replayed, and the current file takes no more frames.
@@ -222,7 +222,9 @@ func (j *Journal) InUse() (current, previous bool) {
 }
 
 // HalfFull reports whether at least half of the current file is used.
-func (j *Journal) HalfFull() bool { return j.current.room() <= int64(j.current.blocks)*BlockBytes/2 }
+func (j *Journal) HalfFull() bool {
+	return j.current.spaceLeft() <= int64(j.current.blocks)*BlockBytes/2
+}
 
 // Generation identifies the content of the current file. It increases with each Switch.
 func (j *Journal) Generation() uint64 { return j.current.generation }

@@ -18,9 +18,9 @@ const (
 	stepBytes = 8 << 20
 )
 
-// catchUp indexes the next records of the range [from, to), at most room of them.
-func (x *Index) catchUp(log Log, generation uint64, from, to int64, room int) {
-	read, err := x.readLog(log, from, to, room, stepBytes)
+// catchUp indexes the next records of the range [from, to), at most capacity of them.
+func (x *Index) catchUp(log Log, generation uint64, from, to int64, capacity int) {
+	read, err := x.readLog(log, from, to, capacity, stepBytes)
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	switch {
@@ -63,15 +63,15 @@ type logReader struct {
 	log      Log
 	table    *table
 	to       int64
-	room     int
+	capacity int
 	streamer batch.Streamer
 	buf      []byte
 }
 
-// readLog returns a table of the records from an offset on. It ends at the offset to, after room
+// readLog returns a table of the records from an offset on. It ends at the offset to, after capacity
 // entries, after about bytesMax bytes, or at a transaction that is not decided yet.
-func (x *Index) readLog(log Log, from, to int64, room int, bytesMax int64) (*table, error) {
-	r := &logReader{x: x, log: log, table: &table{from: from, to: from}, to: to, room: room}
+func (x *Index) readLog(log Log, from, to int64, capacity int, bytesMax int64) (*table, error) {
+	r := &logReader{x: x, log: log, table: &table{from: from, to: from}, to: to, capacity: capacity}
 	for r.table.to < to && r.table.logBytes < bytesMax {
 		if x.files.closed.Load() {
 			return nil, seglog.ErrClosed
@@ -179,13 +179,13 @@ func (r *logReader) readRecords(h *batch.Header, whole []byte) error {
 		case offset >= r.to:
 			t.to = r.to
 			return errStop
-		case len(t.entries) >= r.room:
+		case len(t.entries) >= r.capacity:
 			return errStop
 		case omitted > 0:
 			skipped++
 		case record.Key != nil:
 			id, _, _ := idsOf(record)
-			t.reserve(1, r.room)
+			t.reserve(1, r.capacity)
 			t.add(entry{key: KeyOf(record.Key), id: id, offset: offset, timeMs: record.Timestamp(h)})
 		}
 		t.to = offset + 1

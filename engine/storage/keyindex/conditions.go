@@ -59,9 +59,9 @@ func ReadConditions(h *batch.Header, records []byte) (*Conditions, error) {
 	if h.Attributes.Transactional() {
 		c.invalid = fmt.Errorf("%w: a topic with cairn.append=conditional does not accept transactions", ErrRejected)
 	}
-	room := max(min(n, len(records)), 0) // the count is not validated yet
-	c.records.reset(room)
-	c.after = slices.Grow(c.after[:0], room)
+	capacity := max(min(n, len(records)), 0) // the count is not validated yet
+	c.records.reset(capacity)
+	c.after = slices.Grow(c.after[:0], capacity)
 	i := 0
 	err := batch.Walk(h, records, func(r *batch.Record) error {
 		if int(r.OffsetDelta) != i {

@@ -233,9 +233,9 @@ func (x *Index) freeze() {
 func (x *Index) build() {
 	x.mu.Lock()
 	s, log, end, generation, garbage := x.nextStep(), x.log, x.end, x.generation, x.garbage
-	room := x.pool.limits.RunRecords
+	capacity := x.pool.limits.RunRecords
 	if t := x.lastOpen(); t != nil {
-		room -= int64(len(t.entries))
+		capacity -= int64(len(t.entries))
 	}
 	var oldest *table
 	if s == stepFlush {
@@ -255,9 +255,9 @@ func (x *Index) build() {
 		x.flush(oldest, log)
 		x.pool.merging.kick()
 	case stepCatchUp:
-		x.catchUp(log, generation, end, log.View.EndOffset(), int(room))
+		x.catchUp(log, generation, end, log.View.EndOffset(), int(capacity))
 	case stepFollow:
-		x.catchUp(log, generation, end, log.Stable, int(room))
+		x.catchUp(log, generation, end, log.Stable, int(capacity))
 	case stepNone:
 	}
 }

@@ -51,9 +51,9 @@ func ParseQuery(b []byte) (Query, error) {
 	return q, nil
 }
 
-// Answer is Find for an encoded query, and returns the encoded offsets. A request for several
+// Respond is Find for an encoded query, and returns the encoded offsets. A request for several
 // partitions may ask each for only one offset, which keeps the response small.
-func (x *Index) Answer(ctx context.Context, query []byte, partitions int) ([]byte, error) {
+func (x *Index) Respond(ctx context.Context, query []byte, partitions int) ([]byte, error) {
 	q, err := ParseQuery(query)
 	if err != nil || partitions > 1 && q.Limit > 1 {
 		return nil, ErrQuery

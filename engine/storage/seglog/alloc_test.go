@@ -155,7 +155,7 @@ func TestRetentionBesideFlushes(t *testing.T) {
 	flushWait(t, l)
 }
 
-// Idle logs are small: their number is what a box is sized by.
+// Idle logs are small: their number is what a node is sized by.
 func TestIdleLogMemory(t *testing.T) {
 	d, _ := disk(t)
 	const n = 100

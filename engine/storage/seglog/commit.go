@@ -102,10 +102,10 @@ type staged struct {
 	end location
 }
 
-// errDirect and errNoRoom say why a log's records were not added to a frame.
+// errDirect and errNoSpace say why a log's records were not added to a frame.
 var (
-	errDirect = errors.New("the log must be flushed directly")
-	errNoRoom = errors.New("the frame is full")
+	errDirect  = errors.New("the log must be flushed directly")
+	errNoSpace = errors.New("the frame is full")
 )
 
 // commit makes the requested logs durable with one frame, and completes the requests. A log that
@@ -122,16 +122,16 @@ func (j *Journal) commit(requests []flushRequest, writeBehind bool) (result comm
 	all := make([]staged, 0, len(requests))
 	for i, r := range requests {
 		s, err := j.stage(frame, r)
-		if errors.Is(err, errNoRoom) && len(all) == 0 && j.switchFiles() {
+		if errors.Is(err, errNoSpace) && len(all) == 0 && j.switchFiles() {
 			frame.Release()
 			frame = j.files.NewFrame()
 			s, err = j.stage(frame, r)
 		}
-		if errors.Is(err, errNoRoom) && len(all) > 0 {
+		if errors.Is(err, errNoSpace) && len(all) > 0 {
 			result.left = requests[i:]
 			break
 		}
-		if errors.Is(err, errNoRoom) {
+		if errors.Is(err, errNoSpace) {
 			j.overflows.Add(1)
 		}
 		if r.log.journal.queued.Store(false); err != nil {
@@ -180,7 +180,7 @@ func (j *Journal) stage(frame *journal.Frame, r flushRequest) (s staged, err err
 	case !ok || n == 0 || crowded || j.d.Failed() != nil:
 		return s, errDirect
 	case !frame.Fits(l.tp.Topic, n):
-		return s, errNoRoom
+		return s, errNoSpace
 	}
 	h, err := s.end.files.open(suffixLog)
 	if err != nil {

@@ -47,7 +47,7 @@ func TestARefusedAppendIsNotFoundForAnother(t *testing.T) {
 }
 
 // A log that is begun anew has none of the epochs that it had, also after a power cut: its leader's
-// are lower ones where a box has led that nobody followed.
+// are lower ones where a node has led that nobody followed.
 func TestEpochsOfALogBegunAnewStayAway(t *testing.T) {
 	mem := vfs.NewMem()
 	r := mustRig(t, mem)
@@ -127,7 +127,7 @@ func TestSnapshotsOfALogBegunAnewStayAway(t *testing.T) {
 	})
 }
 
-// Wherever the power goes while the start is raised, or a box is killed, a log knows the leader
+// Wherever the power goes while the start is raised, or a node is killed, a log knows the leader
 // epochs of all that it has.
 func TestEpochsReachDownToTheStart(t *testing.T) {
 	for start, after := range map[int64]string{13: "[{5 13} {7 15}]", 20: "[{7 20}]"} {
@@ -204,8 +204,8 @@ func TestAStartOfALogThatIsClosedMeanwhile(t *testing.T) {
 		if err := r.checkpoint(); err != nil {
 			t.Fatal(err)
 		}
-		var told []error
-		if err := l.AdvanceStart(5, func(err error) { told = append(told, err) }); err != nil {
+		var reported []error
+		if err := l.AdvanceStart(5, func(err error) { reported = append(reported, err) }); err != nil {
 			t.Fatal(err)
 		}
 		if full {
@@ -215,10 +215,10 @@ func TestAStartOfALogThatIsClosedMeanwhile(t *testing.T) {
 			t.Fatalf("close: %v", err)
 		}
 		mem.SetCapacity(1, 1<<40)
-		r.sched.RunUntil(time.Minute, func() bool { return len(told) > 0 })
+		r.sched.RunUntil(time.Minute, func() bool { return len(reported) > 0 })
 		start, _ := restartOn(t, mem.CrashStrict(), 2).dir.pointsOf(testTP)
-		if len(told) != 1 || (told[0] == nil) != (start == 5) || full && !errors.Is(told[0], ErrClosed) || !full && told[0] != nil {
-			t.Errorf("full %v: told %v, and the log begins at %d", full, told, start)
+		if len(reported) != 1 || (reported[0] == nil) != (start == 5) || full && !errors.Is(reported[0], ErrClosed) || !full && reported[0] != nil {
+			t.Errorf("full %v: told %v, and the log begins at %d", full, reported, start)
 		}
 	}
 }

@@ -42,11 +42,11 @@ func TestEpochs(t *testing.T) {
 		t.Fatal(e)
 	}
 	for _, c := range []struct {
-		ask, epoch int32
-		end        int64
+		request, epoch int32
+		end            int64
 	}{{-1, -1, -1}, {0, 0, 0}, {1, 1, 10}, {2, 1, 10}, {3, 3, 20}, {6, 3, 20}, {7, 7, 30}, {8, -1, -1}} {
-		if epoch, end := e.end(c.ask, 0, 30); epoch != c.epoch || end != c.end {
-			t.Errorf("end of epoch %d is %d, %d; want %d, %d", c.ask, epoch, end, c.epoch, c.end)
+		if epoch, end := e.end(c.request, 0, 30); epoch != c.epoch || end != c.end {
+			t.Errorf("end of epoch %d is %d, %d; want %d, %d", c.request, epoch, end, c.epoch, c.end)
 		}
 	}
 	if got := e.cutEnd(20); fmt.Sprint(got) != "[{1 0} {3 10}]" {

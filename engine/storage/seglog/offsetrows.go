@@ -55,10 +55,10 @@ type offsetCursor struct {
 	count int64
 	// next is the first row whose position may be at or beyond asked, the position of the latest
 	// look-up. It is valid only if sought is true.
-	next, asked int64
-	sought      bool
-	first       int64 // number of the first row in buf
-	buf         []byte
+	next, requested int64
+	sought          bool
+	first           int64 // number of the first row in buf
+	buf             []byte
 	// damaged is set if a row that was read is corrupt, or is missing from the file.
 	damaged bool
 	err     error // the first error that is no damage
@@ -83,13 +83,13 @@ func (c *offsetCursor) recorded(h *batch.Header, position int64) (base int64, ok
 	if c.count == 0 {
 		return 0, false
 	}
-	if !c.sought || position < c.asked {
+	if !c.sought || position < c.requested {
 		c.next = int64(sort.Search(int(c.count), func(i int) bool {
 			r, ok := c.row(int64(i), 1)
 			return !ok || int64(r.position) >= position // an unusable row only makes the scan start earlier
 		}))
 	}
-	c.sought, c.asked = true, position
+	c.sought, c.requested = true, position
 	for ; c.next < c.count; c.next++ {
 		if r, ok := c.row(c.next, offsetRowsPerRead); ok && int64(r.position) >= position {
 			return r.base, int64(r.position) == position && r.crc == h.CRC

@@ -26,8 +26,8 @@ var errSearchExpired = errors.New("the search has used its time")
 // not safe for concurrent use.
 type PeriodSearch struct {
 	Times batch.TimeSpan
-	// Turn is a semaphore, which the search holds while it reads batches.
-	Turn chan struct{}
+	// Semaphore is a semaphore, which the search holds while it reads batches.
+	Semaphore chan struct{}
 	// Expired reports whether the search should stop. The search ignores it until it has examined some
 	// offsets, so that repeated searches reach the end.
 	Expired func() bool
@@ -192,8 +192,8 @@ func (c *segmentSearch) fill(ctx context.Context, end int64, final bool) error {
 		return nil
 	}
 	select {
-	case c.q.Turn <- struct{}{}:
-		defer func() { <-c.q.Turn }()
+	case c.q.Semaphore <- struct{}{}:
+		defer func() { <-c.q.Semaphore }()
 	case <-ctx.Done():
 		return errSearchExpired
 	}

@@ -84,7 +84,7 @@ func (g *timedLog) append(noted bool) {
 func (g *timedLog) search(span batch.TimeSpan, start, end int64, impatient bool) (found map[int64]bool, read bool) {
 	found = map[int64]bool{}
 	for start < end {
-		q := PeriodSearch{Times: span, Turn: make(chan struct{}, 1), Expired: func() bool { return impatient }}
+		q := PeriodSearch{Times: span, Semaphore: make(chan struct{}, 1), Expired: func() bool { return impatient }}
 		previous := start
 		next := q.Run(g.t.Context(), g.l.View(), start, end, func(from, to int64) {
 			if from < previous || to <= from || to > end {

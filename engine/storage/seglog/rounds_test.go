@@ -81,9 +81,9 @@ func beside(t *testing.T, dir *Dir, now clock.Now) (stop func()) {
 			if err == nil && i%7 == 0 {
 				_, err = other.TrimTo(now, end-3, end-3)
 			}
-			return errors.Join(err, answer(func(done func(error)) { other.Flush(false, func(_ int64, err error) { done(err) }) }))
+			return errors.Join(err, respond(func(done func(error)) { other.Flush(false, func(_ int64, err error) { done(err) }) }))
 		},
-		func(int) error { return answer(dir.Checkpoint) },
+		func(int) error { return respond(dir.Checkpoint) },
 		func(int) error { _, err := dir.Sweep(100); return err },
 	} {
 		work.Go(func() {
@@ -98,10 +98,10 @@ func beside(t *testing.T, dir *Dir, now clock.Now) (stop func()) {
 	return func() { over.Store(true); work.Wait() }
 }
 
-// answer waits for what is answered on another goroutine.
-func answer(ask func(done func(error))) error {
+// respond waits for what is answered on another goroutine.
+func respond(request func(done func(error))) error {
 	err := make(chan error, 1)
-	ask(func(e error) { err <- e })
+	request(func(e error) { err <- e })
 	return <-err
 }
 
@@ -115,7 +115,7 @@ func (b *busy) step() {
 		}
 	case 1:
 		start := v.StartOffset() + b.rng.Int64N(v.EndOffset()-v.StartOffset()+1)
-		err = answer(func(done func(error)) {
+		err = respond(func(done func(error)) {
 			if err := b.l.AdvanceStart(start, done); err != nil {
 				done(err)
 			}
@@ -125,7 +125,7 @@ func (b *busy) step() {
 		_, err = b.l.TrimTo(b.now, v.EndOffset(), b.flushed)
 	case 3: // a topic is deleted, and made anew
 		dir := b.l.dir
-		if err = answer(b.l.Delete); err == nil {
+		if err = respond(b.l.Delete); err == nil {
 			b.l, err = dir.Create(testTP, ID{1, 2, 3}, smallConfig())
 			b.flushed, b.start, b.batches = 0, 0, map[int64][]byte{}
 		}
@@ -150,7 +150,7 @@ func (b *busy) step() {
 }
 
 func (b *busy) flush() error {
-	return answer(func(done func(error)) {
+	return respond(func(done func(error)) {
 		b.l.Flush(false, func(end int64, err error) { b.flushed = end; done(err) })
 	})
 }

@@ -21,12 +21,12 @@ func TestAStartIsNotTakenBackByASlowerCheckpoint(t *testing.T) {
 		r.fill(x, 10, 50)
 		r.mustFlush(x)
 	}
-	told := false
+	reported := false
 	mem.OnSync(func(_ int, name string) {
-		if told || !strings.Contains(name, other.path) {
+		if reported || !strings.Contains(name, other.path) {
 			return // this log's turn comes after the first one's
 		}
-		told = true
+		reported = true
 		l.raiseStart(5)
 		if err := r.dir.jobs[scopeStarts].Flush(); err != nil {
 			t.Error(err)
@@ -39,7 +39,7 @@ func TestAStartIsNotTakenBackByASlowerCheckpoint(t *testing.T) {
 		t.Fatal(err)
 	}
 	mem.OnSync(nil)
-	if !told {
+	if !reported {
 		t.Fatal("nothing of the other log was synced: the test shows nothing")
 	}
 	r = restartOn(t, mem.CrashStrict(), 2)
@@ -111,15 +111,15 @@ func TestACutFindsRoomOnAFullDevice(t *testing.T) {
 		"anew":             func(l *Log) error { return l.TruncateFullyAndStartAt(50) },
 	} {
 		for _, isNew := range []bool{true, false} {
-			for nth := 1; cutWithoutRoom(t, name, cut, isNew, nth); nth++ {
+			for nth := 1; cutWithoutSpace(t, name, cut, isNew, nth); nth++ {
 			}
 		}
 	}
 }
 
-// cutWithoutRoom cuts a log where the nth step finds no room: one that makes a file, or another. It
+// cutWithoutSpace cuts a log where the nth step finds no room: one that makes a file, or another. It
 // reports whether there was such a step.
-func cutWithoutRoom(t *testing.T, name string, cut func(*Log) error, isNew bool, nth int) bool {
+func cutWithoutSpace(t *testing.T, name string, cut func(*Log) error, isNew bool, nth int) bool {
 	t.Helper()
 	mem, plan := vfs.NewMem(), vfs.NewPlan()
 	mem.SetCapacity(1, 64<<20)

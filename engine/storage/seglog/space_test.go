@@ -199,13 +199,13 @@ func TestADeletionMakesItsOwnRoom(t *testing.T) {
 // ballast has it.
 func TestAStartFindsRoomOnAFullDevice(t *testing.T) {
 	for _, lost := range []string{"", "00000000000000000000.index"} {
-		for nth := 1; startWithoutRoom(t, lost, nth); nth++ {
+		for nth := 1; startWithoutSpace(t, lost, nth); nth++ {
 		}
 	}
 }
 
-// startWithoutRoom opens a log where the nth write finds no room. It reports whether there was one.
-func startWithoutRoom(t *testing.T, lost string, nth int) bool {
+// startWithoutSpace opens a log where the nth write finds no room. It reports whether there was one.
+func startWithoutSpace(t *testing.T, lost string, nth int) bool {
 	t.Helper()
 	mem, plan := vfs.NewMem(), vfs.NewPlan()
 	mem.SetCapacity(1, 64<<20)

@@ -51,9 +51,9 @@ func TestProducerState(t *testing.T) {
 func TestTheStateStandsForSegmentsThatGo(t *testing.T) {
 	r := mustRig(t, vfs.NewMem())
 	l := r.create()
-	asked := 0
+	requested := 0
 	l.KeepState(func(end int64) []byte {
-		asked++
+		requested++
 		return fmt.Append(nil, "at ", end)
 	})
 	for _, end := range []int64{3, 6, 9} {
@@ -79,8 +79,8 @@ func TestTheStateStandsForSegmentsThatGo(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.fill(l, 3, 50)
-	if out, err := l.TrimTo(r.clk.Now(), 12, 12); err != nil || out.StartOffset != 12 || asked != 4 {
-		t.Fatalf("%+v, %v, asked %d times", out, err, asked)
+	if out, err := l.TrimTo(r.clk.Now(), 12, 12); err != nil || out.StartOffset != 12 || requested != 4 {
+		t.Fatalf("%+v, %v, asked %d times", out, err, requested)
 	}
 	if err := r.checkpoint(); err != nil {
 		t.Fatal(err)

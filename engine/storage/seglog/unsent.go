@@ -17,22 +17,22 @@ func (unsent Unsent) sentBelow(v *View) int64 {
 	return max(unsent(v.log.tp), v.start)
 }
 
-// Room returns how many more bytes the directory can take before its disk budget has to delete
+// SpaceLeft returns how many more bytes the directory can take before its disk budget has to delete
 // unsent records, or finds nothing to delete.
-func (unsent Unsent) Room(d *Dir) (int64, error) {
+func (unsent Unsent) SpaceLeft(d *Dir) (int64, error) {
 	usage, err := d.Usage()
 	if err != nil {
 		return 0, err
 	}
 	_, going := d.pendingTrims()
-	room := -d.excess(usage, going)
+	space := -d.excess(usage, going)
 	for _, v := range d.views() {
 		sent := unsent.sentBelow(&v)
 		for i := 0; v.removable && i+1 < len(v.segs) && v.endOf(i) <= sent; i++ {
-			room += v.segs[i].size
+			space += v.segs[i].size
 		}
 	}
-	return max(room, 0), nil
+	return max(space, 0), nil
 }
 
 // SizeFrom returns the size in bytes of the batches that have records at or beyond an offset.

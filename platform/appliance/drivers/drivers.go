@@ -16,11 +16,11 @@ import (
 type Device struct {
 	Kind     string // such as "Ethernet controller"
 	ID       string // vendor and product, or the device tree's name of the model
-	Place    string // bus and address
+	Location string // bus and address
 	Modalias string
 }
 
-func (d Device) String() string { return fmt.Sprintf("%s %s at %s", d.Kind, d.ID, d.Place) }
+func (d Device) String() string { return fmt.Sprintf("%s %s at %s", d.Kind, d.ID, d.Location) }
 
 // Wireless is the Kind of PCI network controllers that are not Ethernet.
 const Wireless = "wireless network controller"

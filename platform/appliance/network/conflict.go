@@ -64,7 +64,7 @@ func (n *Network) checkAddress(p *port, now clock.Now) (at time.Duration, more b
 	default:
 		c.sent, c.due = c.sent+1, now.Mono+checkInterval
 		// A probe that cannot be sent must not keep the machine from using its address.
-		_ = c.arp.ask(&lease.ARP{Card: p.mac, Sender: netip.IPv4Unspecified(), Target: address})
+		_ = c.arp.request(&lease.ARP{Card: p.mac, Sender: netip.IPv4Unspecified(), Target: address})
 	}
 	return p.check.due, true
 }

@@ -47,11 +47,11 @@ type placement struct {
 	link    string
 }
 
-// place decides through which link peers should reach each IPv4 address. Normally that is the link
+// chooseLinks decides through which link peers should reach each IPv4 address. Normally that is the link
 // that has the address. If that link has no carrier, place picks the first link in the same network
 // that has carrier. A link-local address never moves, because it is only unique on the link where
 // it was claimed.
-func place(links []found) (all []placement) {
+func chooseLinks(links []found) (all []placement) {
 	for _, owner := range links {
 		for _, p := range owner.Addresses {
 			switch {
@@ -82,7 +82,7 @@ type announcer struct {
 // changed. A machine with one link needs no such requests, because no address can have moved,
 // unless the machine has just lost a second link.
 func (a *announcer) observe(now time.Duration, links []found) {
-	placements := place(links)
+	placements := chooseLinks(links)
 	if !slices.Equal(placements, a.placements) && max(len(links), a.links) > 1 {
 		a.left, a.next = announceCount, now
 	}
@@ -112,7 +112,7 @@ func (n *Network) announce(now time.Duration) {
 		// A failure is not reported: it means that the link's state has changed, and such a change
 		// schedules new announcements anyway.
 		if w, err := openWire(p.found, unix.ETH_P_ARP, nil); err == nil {
-			_ = w.ask(&lease.ARP{Card: p.mac, Sender: at.address, Target: at.address})
+			_ = w.request(&lease.ARP{Card: p.mac, Sender: at.address, Target: at.address})
 			_ = w.file.Close()
 		}
 	}

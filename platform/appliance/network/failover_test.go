@@ -33,7 +33,7 @@ func TestPlace(t *testing.T) {
 		{"link-local", []found{linkWith("a", false, "169.254.1.1/16"), linkWith("b", true, "169.254.1.2/16")}, "169.254.1.2@b "},
 	} {
 		got := ""
-		for _, p := range place(c.links) {
+		for _, p := range chooseLinks(c.links) {
 			got += fmt.Sprintf("%s@%s ", p.address, p.link)
 		}
 		if got != c.want {

@@ -17,20 +17,20 @@ const (
 
 // gatewayHealth applies hysteresis to the results of probing a gateway.
 type gatewayHealth struct {
-	answers, everAnswered, failed bool
-	since                         time.Duration // when answers last changed
+	responds, everResponded, failed bool
+	since                           time.Duration // when responds last changed
 }
 
 // observe records a result, and reports whether failed has changed.
-func (h *gatewayHealth) observe(now time.Duration, answers bool) bool {
-	if answers != h.answers {
-		h.answers, h.since = answers, now
+func (h *gatewayHealth) observe(now time.Duration, responds bool) bool {
+	if responds != h.responds {
+		h.responds, h.since = responds, now
 	}
 	before := h.failed
 	switch {
-	case answers && (!h.everAnswered || now-h.since >= gatewayRecoverTime):
-		h.failed, h.everAnswered = false, true
-	case !answers && now-h.since >= gatewayFailTime:
+	case responds && (!h.everResponded || now-h.since >= gatewayRecoverTime):
+		h.failed, h.everResponded = false, true
+	case !responds && now-h.since >= gatewayFailTime:
 		h.failed = true
 	}
 	return h.failed != before
@@ -49,16 +49,16 @@ func (n *Network) probeGateways(now time.Duration, wanted []Link) {
 		}
 		silent := false
 		for g, h := range p.health {
-			if h.observe(now, p.carrier && gatewayReachable(p.index, g, h.answers)) {
+			if h.observe(now, p.carrier && gatewayReachable(p.index, g, h.responds)) {
 				n.dirty = true
 			}
-			silent = silent || !h.answers
+			silent = silent || !h.responds
 		}
 		if p.carrier && silent {
-			n.nextPoll = min(n.nextPoll, now+min(pollRetryMin<<min(p.unanswered, 10), pollRetryMax))
-			p.unanswered++
+			n.nextPoll = min(n.nextPoll, now+min(pollRetryMin<<min(p.unreachablePasses, 10), pollRetryMax))
+			p.unreachablePasses++
 		} else {
-			p.unanswered = 0
+			p.unreachablePasses = 0
 		}
 	}
 }
@@ -91,12 +91,12 @@ func (p *port) failedGateways() (failed []netip.Addr) {
 func gatewayReachable(index int, gateway netip.Addr, before bool) bool {
 	// With NTF_USE the kernel sends a probe if it has no MAC address for the neighbour, and changes
 	// nothing else (neigh_event_send).
-	ask := netlink.Neigh{LinkIndex: index, Family: netlink.FAMILY_V4, IP: gateway.AsSlice(), Flags: netlink.NTF_USE}
+	request := netlink.Neigh{LinkIndex: index, Family: netlink.FAMILY_V4, IP: gateway.AsSlice(), Flags: netlink.NTF_USE}
 	if gateway.Is6() {
-		ask.Family = netlink.FAMILY_V6
+		request.Family = netlink.FAMILY_V6
 	}
 	now := false
-	if neighbours, err := netlink.NeighList(index, ask.Family); err == nil {
+	if neighbours, err := netlink.NeighList(index, request.Family); err == nil {
 		for _, n := range neighbours {
 			if a, _ := netip.AddrFromSlice(n.IP); a.Unmap() != gateway {
 				continue
@@ -106,12 +106,12 @@ func gatewayReachable(index int, gateway netip.Addr, before bool) bool {
 			// wait 5 s.
 			if n.State&(netlink.NUD_STALE|netlink.NUD_DELAY) != 0 {
 				// Keep NTF_ROUTER: a neighbour that loses this flag loses its routes too.
-				ask.Flags, ask.State, ask.HardwareAddr = n.Flags&netlink.NTF_ROUTER, netlink.NUD_PROBE, n.HardwareAddr
+				request.Flags, request.State, request.HardwareAddr = n.Flags&netlink.NTF_ROUTER, netlink.NUD_PROBE, n.HardwareAddr
 			}
 		}
 	}
 	// A failure shows up in the neighbour's state at the next call.
-	_ = netlink.NeighSet(&ask)
+	_ = netlink.NeighSet(&request)
 	return now
 }
 

@@ -82,8 +82,8 @@ func (r *router) serve(options string) {
 			"--dhcp-option=option:router,192.0.2.1 --dhcp-option=option:dns-server,192.0.2.1 --dhcp-option=option:ntp-server,192.0.2.1 --domain=plant.example ", "192.0.2", r.net) + options)
 }
 
-// said returns the messages that the DHCP server logged since the last call.
-func (r *router) said() (messages []string) {
+// reported returns the messages that the DHCP server logged since the last call.
+func (r *router) reported() (messages []string) {
 	b, _ := os.ReadFile(r.log)
 	for _, word := range strings.Fields(string(b)) {
 		if kind, _, _ := strings.Cut(word, "("); strings.HasPrefix(kind, "DHCP") && len(kind) > 5 && strings.HasSuffix(word, "(lan)") {
@@ -189,10 +189,10 @@ func TestDHCPServer(t *testing.T) {
 	m := startMachine(t, dir, settings.Network{HostName: "press-3"})
 	s := m.await("an address", func(s State) bool { return strings.HasPrefix(ipv4(s), "192.0.2.") })
 	address := ipv4(s)
-	if !answered(s) {
-		s = m.await("a gateway that answers", func(s State) bool { return answered(s) })
+	if !responded(s) {
+		s = m.await("a gateway that answers", func(s State) bool { return responded(s) })
 	}
-	if got := r.said(); !slices.Equal(got, []string{"DHCPDISCOVER", "DHCPOFFER", "DHCPREQUEST", "DHCPACK"}) {
+	if got := r.reported(); !slices.Equal(got, []string{"DHCPDISCOVER", "DHCPOFFER", "DHCPREQUEST", "DHCPACK"}) {
 		t.Errorf("the server said %v", got)
 	}
 	if !slices.Equal(s.TimeServers, []string{"192.0.2.1"}) || !s.FromDHCP || len(s.Problems) > 0 {
@@ -207,7 +207,7 @@ func TestDHCPServer(t *testing.T) {
 	for began, renewed := time.Now(), make(chan bool, 1); ; {
 		m.post(func() {
 			c := m.ports["eth0"].client
-			renewed <- !c.Asking() && c.Lease().Ends.After(m.clock.Now().Wall.Add(59*time.Minute))
+			renewed <- !c.Waiting() && c.Lease().Ends.After(m.clock.Now().Wall.Add(59*time.Minute))
 		})
 		if <-renewed {
 			break
@@ -216,26 +216,26 @@ func TestDHCPServer(t *testing.T) {
 			t.Fatal("the lease was not renewed")
 		}
 	}
-	if got := r.said(); !slices.Equal(got, []string{"DHCPREQUEST", "DHCPACK"}) {
+	if got := r.reported(); !slices.Equal(got, []string{"DHCPREQUEST", "DHCPACK"}) {
 		t.Errorf("the server said %v", got)
 	}
 
 	// A cable that is pulled leaves the address. Its return is noticed.
 	r.run("ip link set lan down")
 	s = m.await("no cable", func(s State) bool { return !s.Links[0].Connected })
-	if ipv4(s) != address || answered(s) {
-		t.Errorf("has %s without a cable: %+v", ipv4(s), answered(s))
+	if ipv4(s) != address || responded(s) {
+		t.Errorf("has %s without a cable: %+v", ipv4(s), responded(s))
 	}
 	r.run("ip link set lan up")
-	m.await("the cable", func(s State) bool { return answered(s) && ipv4(s) == address })
+	m.await("the cable", func(s State) bool { return responded(s) && ipv4(s) == address })
 
 	// The next start asks for the same address at once.
 	m.stop()
 	loopback.IP(t, "addr flush dev eth0")
-	r.said()
+	r.reported()
 	m = startMachine(t, dir, settings.Network{HostName: "press-3"})
 	m.await("the same address", func(s State) bool { return ipv4(s) == address })
-	if got := r.said(); !slices.Equal(got, []string{"DHCPREQUEST", "DHCPACK"}) {
+	if got := r.reported(); !slices.Equal(got, []string{"DHCPREQUEST", "DHCPACK"}) {
 		t.Errorf("the server said %v", got)
 	}
 
@@ -248,7 +248,7 @@ func TestDHCPServer(t *testing.T) {
 	}
 	m.stop()
 	m = startMachine(t, dir, settings.Network{Cards: []settings.Card{fixed}})
-	s = m.await("a fixed address", func(s State) bool { return ipv4(s) == "192.0.2.20/24" && answered(s) && len(s.Links) == links })
+	s = m.await("a fixed address", func(s State) bool { return ipv4(s) == "192.0.2.20/24" && responded(s) && len(s.Links) == links })
 	if s.Links[links-1].Name != []string{"eth0", "eth0.7"}[links-1] || len(s.Problems) > 0 {
 		t.Errorf("%+v", s)
 	}
@@ -276,7 +276,7 @@ func TestAddressInUse(t *testing.T) {
 	})
 	m.speed = 10
 	s := m.await("another address", func(s State) bool { return strings.HasPrefix(ipv4(s), "192.0.2.") })
-	if got := r.said(); ipv4(s) == "192.0.2.50/24" || len(s.Problems) > 0 || !slices.Contains(got, "DHCPDECLINE") {
+	if got := r.reported(); ipv4(s) == "192.0.2.50/24" || len(s.Problems) > 0 || !slices.Contains(got, "DHCPDECLINE") {
 		t.Errorf("the server said %v; %+v", got, s)
 	}
 }
@@ -303,7 +303,7 @@ func TestRouterThatStartsLater(t *testing.T) {
 	r.run("kill -9 $(cat " + r.log + ".pid)")
 	m = startMachine(t, dir, settings.Network{})
 	m.speed = 10
-	m.await("the last address", func(s State) bool { return ipv4(s) == address && answered(s) })
+	m.await("the last address", func(s State) bool { return ipv4(s) == address && responded(s) })
 }
 
 // Routers say how a machine comes by IPv6 addresses and name servers.
@@ -328,10 +328,10 @@ func TestIPv6(t *testing.T) {
 		m := startMachine(t, dir, settings.Network{})
 		m.await("IPv6 "+c.mode, func(s State) bool {
 			text, _ := os.ReadFile(filepath.Join(dir, "resolv.conf"))
-			return len(s.Links) == 1 && strings.Contains(string(text), "nameserver 2001:db8:1::1\n") && len(s.Links[0].Answering) == 2 &&
+			return len(s.Links) == 1 && strings.Contains(string(text), "nameserver 2001:db8:1::1\n") && len(s.Links[0].Reachable) == 2 &&
 				slices.ContainsFunc(s.Links[0].Addresses, func(a netip.Prefix) bool { return strings.HasPrefix(a.String(), c.address) })
 		})
-		if c.mode == "" && !slices.Contains(r.said(), "DHCPREPLY") {
+		if c.mode == "" && !slices.Contains(r.reported(), "DHCPREPLY") {
 			t.Error("no DHCPv6 server was asked")
 		}
 		m.stop()
@@ -352,7 +352,7 @@ func TestSecondCard(t *testing.T) {
 	m := &machine{t: t, clock: &later{Clock: clock.System()}, states: make(chan State, 1000)}
 	m.run(New(Config{Etc: dir, Machine: "a7", Changed: func(s State) { m.states <- s }}))
 	gateways := func(s State, counts ...int) bool {
-		return len(s.Links) == 2 && len(s.Links[0].Answering) == counts[0] && len(s.Links[1].Answering) == counts[1]
+		return len(s.Links) == 2 && len(s.Links[0].Reachable) == counts[0] && len(s.Links[1].Reachable) == counts[1]
 	}
 	s := m.await("both", func(s State) bool { return gateways(s, 1, 1) })
 	if want := m.stable(found{Link: Link{Name: "eth1"}, random: true}).String(); s.Links[1].MAC != want || s.Links[0].MAC == want {
@@ -366,7 +366,7 @@ func TestSecondCard(t *testing.T) {
 	m.await("no cable", func(s State) bool { return !s.Links[0].Connected })
 	m.speed = 10
 	s = m.await("no gateway", func(s State) bool { return len(s.Links[0].Gateways) == 0 })
-	if len(s.Links[0].Addresses) == 0 || !answered(s) {
+	if len(s.Links[0].Addresses) == 0 || !responded(s) {
 		t.Errorf("%+v", s)
 	}
 	if out, err = exec.Command("ip", "route", "get", "203.0.113.1").CombinedOutput(); err != nil || !strings.Contains(string(out), "dev eth1") {
@@ -392,4 +392,4 @@ func TestCardThatComesLater(t *testing.T) {
 }
 
 func addressed(s State) bool { _, address, _ := s.Reaches(); return address }
-func answered(s State) bool  { _, _, gateway := s.Reaches(); return gateway }
+func responded(s State) bool { _, _, gateway := s.Reaches(); return gateway }

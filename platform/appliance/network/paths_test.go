@@ -61,8 +61,8 @@ func twoUplinks(t *testing.T) (routers []*router, s settings.Network) {
 	return routers, s
 }
 
-func allAnswer(s State) bool {
-	return len(s.Links) == 2 && len(s.Links[0].Answering)+len(s.Links[1].Answering) == 4 && len(s.Problems) == 0
+func allResponse(s State) bool {
+	return len(s.Links) == 2 && len(s.Links[0].Reachable)+len(s.Links[1].Reachable) == 4 && len(s.Problems) == 0
 }
 
 func dial(address string) (net.Conn, error) {
@@ -78,7 +78,7 @@ func TestRejectedPath(t *testing.T) {
 	routers, s := twoUplinks(t)
 	routers[0].run("echo 0 >/proc/sys/net/ipv4/icmp_ratelimit")
 	m := startMachine(t, t.TempDir(), s)
-	m.await("both gateways", allAnswer)
+	m.await("both gateways", allResponse)
 	for _, server := range servers {
 		m.speed = 1
 		routers[0].run("ip addr del " + server + " dev lo 2>/dev/null")
@@ -92,7 +92,7 @@ func TestRejectedPath(t *testing.T) {
 		}
 		routers[0].run("ip addr add " + server + " dev lo")
 		m.speed = 50
-		m.await("its end", func(s State) bool { return len(s.Failures) == 0 && allAnswer(s) })
+		m.await("its end", func(s State) bool { return len(s.Failures) == 0 && allResponse(s) })
 		if _, err := c.Write([]byte("x")); !errors.Is(err, unix.ECONNABORTED) {
 			t.Errorf("the connection to %s stays on the second link: %v", server, err)
 		}
@@ -114,7 +114,7 @@ func TestClientsOfTheSecondNetwork(t *testing.T) {
 	for _, closed := range []bool{true, false} {
 		s.Cards[1].UplinkOnly = closed
 		m := startMachine(t, t.TempDir(), s)
-		m.await("both gateways", func(s State) bool { return allAnswer(s) && s.Links[1].UplinkOnly == closed })
+		m.await("both gateways", func(s State) bool { return allResponse(s) && s.Links[1].UplinkOnly == closed })
 		for i, own := range []string{"198.51.100.9:40000", "[2001:db8:2::9]:40000"} {
 			if _, err := dial(s.Cards[1].Gateways[i]); err != nil {
 				t.Error(err)

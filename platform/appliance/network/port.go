@@ -47,11 +47,11 @@ type port struct {
 	checked  netip.Addr    // the leased address, once it may be used
 	declined int           // consecutive addresses that were in use
 
-	health     map[netip.Addr]*gatewayHealth // of the gateways of all routes
-	unanswered int                           // consecutive passes with an unreachable gateway
-	witnesses  []netip.Addr                  // neighbours that were known when one last responded
-	stall      stall
-	tuned      bool // disableFeatures has succeeded since the link came up
+	health            map[netip.Addr]*gatewayHealth // of the gateways of all routes
+	unreachablePasses int                           // consecutive passes with an unreachable gateway
+	witnesses         []netip.Addr                  // neighbours that were known when one last responded
+	stall             stall
+	tuned             bool // disableFeatures has succeeded since the link came up
 }
 
 func (p *port) alive(now clock.Now) bool {
@@ -140,7 +140,7 @@ func (n *Network) tick4(p *port, now clock.Now) (next time.Duration) {
 	n.fallBack(p, now)
 	if p.claim != nil {
 		if a := p.claim.Tick(now.Mono); a != nil {
-			n.problem(p.Name+": ARP", p.arp.ask(a))
+			n.problem(p.Name+": ARP", p.arp.request(a))
 		}
 		if at, more := p.claim.Due(); more {
 			next = min(next, at)
@@ -188,7 +188,7 @@ func (n *Network) fallBack(p *port, now clock.Now) {
 			return
 		}
 		if defence := p.claim.Receive(n.clock.Now().Mono, a); defence != nil {
-			n.problem(p.Name+": ARP", p.arp.ask(defence))
+			n.problem(p.Name+": ARP", p.arp.request(defence))
 		}
 	})
 }
@@ -233,7 +233,7 @@ func (n *Network) send(p *port, m *lease.Message) error {
 
 // granted closes the DHCP sockets once the exchange is complete.
 func (n *Network) granted(p *port) {
-	if !p.client.Asking() {
+	if !p.client.Waiting() {
 		n.closeDHCP(p)
 	}
 }
@@ -278,7 +278,7 @@ func (n *Network) receive6(p *port, payload []byte) {
 	if p.client6 == nil {
 		return
 	}
-	if p.client6.Receive(n.clock.Now(), payload); !p.client6.Asking() {
+	if p.client6.Receive(n.clock.Now(), payload); !p.client6.Waiting() {
 		n.closeDHCP6(p)
 	}
 }
@@ -313,7 +313,7 @@ func (n *Network) follow(p *port, f found, a settings.Addressing, need lease.Nee
 		p.lost = now.Mono
 	}
 	p.found = f
-	if !a.AsksDHCP() {
+	if !a.UsesDHCP() {
 		n.close4(p)
 	} else if p.client == nil {
 		last := netip.Addr{}

@@ -61,8 +61,8 @@ func (n *Network) stateOf(p *port) LinkState {
 		Waiting: p.client != nil && p.client.Silent(now) >= dhcpTimeout,
 	}
 	for _, g := range p.gateways {
-		if h := p.health[g]; h != nil && h.answers {
-			l.Answering = append(l.Answering, g)
+		if h := p.health[g]; h != nil && h.responds {
+			l.Reachable = append(l.Reachable, g)
 		}
 	}
 	routes := Link{Routes: slices.Clone(p.Routes)}

@@ -22,9 +22,9 @@ const (
 	witnessesMax   = 4
 )
 
-// hearing is one observation of an interface with its VLANs.
-type hearing struct {
-	carrier, heard bool
+// observation is one observation of an interface with its VLANs.
+type observation struct {
+	carrier, received bool
 	// known counts the machines that should respond. A gateway counts twice: one other machine may be a
 	// laptop, whose absence is no reason for a reboot.
 	known int
@@ -39,12 +39,12 @@ type stall struct {
 }
 
 // observe reports whether to reset the interface now, and whether resets have not helped.
-func (s *stall) observe(now time.Duration, h hearing) (reset, hopeless bool) {
+func (s *stall) observe(now time.Duration, h observation) (reset, hopeless bool) {
 	if h.carrier {
 		s.hadCarrier = now
 	}
 	switch {
-	case h.heard:
+	case h.received:
 		s.silent, s.lost = false, h.known
 	case !h.carrier:
 		if now-s.hadCarrier > renegotiateMax {
@@ -71,20 +71,20 @@ func (n *Network) recoverStalls(now time.Duration) {
 	if err != nil {
 		return // the next reconciliation tries again
 	}
-	cards, serving := map[string]hearing{}, false
+	cards, serving := map[string]observation{}, false
 	for _, p := range n.ports {
-		card, heard := cmp.Or(p.Parent, p.Name), p.carrier && p.hears(neighbours)
-		if p.stall.silent && !heard && now-p.stall.since > resetPauseMax {
+		card, received := cmp.Or(p.Parent, p.Name), p.carrier && p.receives(neighbours)
+		if p.stall.silent && !received && now-p.stall.since > resetPauseMax {
 			p.witnesses = nil // they have left
 		}
 		known := cards[card].known + len(p.witnesses)
 		for _, h := range p.health {
-			if h.everAnswered || !heard { // otherwise the link works, and the gateway does not exist
+			if h.everResponded || !received { // otherwise the link works, and the gateway does not exist
 				known += 2
 			}
 		}
-		cards[card] = hearing{cards[card].carrier || p.carrier, cards[card].heard || heard, known}
-		serving = serving || (heard && !p.UplinkOnly)
+		cards[card] = observation{cards[card].carrier || p.carrier, cards[card].received || received, known}
+		serving = serving || (received && !p.UplinkOnly)
 	}
 	for name, h := range cards {
 		p := n.ports[name]
@@ -99,9 +99,9 @@ func (n *Network) recoverStalls(now time.Duration) {
 	}
 }
 
-// hears reports whether a neighbour has recently responded on the link, which shows that sending works.
+// receives reports whether a neighbour has recently responded on the link, which shows that sending works.
 // If none has, it probes those that it knows.
-func (p *port) hears(neighbours []netlink.Neigh) (heard bool) {
+func (p *port) receives(neighbours []netlink.Neigh) (received bool) {
 	var witnesses []netip.Addr
 	machines := map[string]bool{}
 	for _, states := range []int{netlink.NUD_REACHABLE, netlink.NUD_STALE | netlink.NUD_DELAY | netlink.NUD_PROBE} {
@@ -111,14 +111,14 @@ func (p *port) hears(neighbours []netlink.Neigh) (heard bool) {
 				continue
 			}
 			machines[string(other.HardwareAddr)] = true
-			witnesses, heard = append(witnesses, address.Unmap()), heard || states == netlink.NUD_REACHABLE
+			witnesses, received = append(witnesses, address.Unmap()), received || states == netlink.NUD_REACHABLE
 		}
 	}
 	for _, h := range p.health {
-		heard = heard || h.answers
+		received = received || h.responds
 	}
 	witnesses = witnesses[:min(len(witnesses), witnessesMax)]
-	if heard {
+	if received {
 		p.witnesses = witnesses
 		return true
 	}

@@ -16,16 +16,16 @@ import (
 func TestSilenceLeadsToResetsAndAReboot(t *testing.T) {
 	const resets = "[3 6 12 24 48 96 156]"
 	for name, c := range map[string]struct {
-		before, then hearing
+		before, then observation
 		resets       string
 		reboot       int
 	}{
-		"a stall":           {hearing{true, true, 3}, hearing{true, false, 3}, resets, 15},
-		"after that reboot": {hearing{}, hearing{true, false, 2}, resets, 0},
-		"a laptop has left": {hearing{true, true, 1}, hearing{true, false, 1}, resets, 0},
-		"a peer responds":   {hearing{true, true, 3}, hearing{true, true, 3}, "[]", 0},
-		"no cable":          {hearing{true, true, 3}, hearing{false, false, 3}, "[]", 0},
-		"an empty network":  {hearing{}, hearing{true, false, 0}, "[]", 0},
+		"a stall":           {observation{true, true, 3}, observation{true, false, 3}, resets, 15},
+		"after that reboot": {observation{}, observation{true, false, 2}, resets, 0},
+		"a laptop has left": {observation{true, true, 1}, observation{true, false, 1}, resets, 0},
+		"a peer responds":   {observation{true, true, 3}, observation{true, true, 3}, "[]", 0},
+		"no cable":          {observation{true, true, 3}, observation{false, false, 3}, "[]", 0},
+		"an empty network":  {observation{}, observation{true, false, 0}, "[]", 0},
 	} {
 		var s stall
 		var minutes []int
@@ -36,7 +36,7 @@ func TestSilenceLeadsToResetsAndAReboot(t *testing.T) {
 			reset, hopeless := s.observe(now, c.then)
 			if reset {
 				minutes = append(minutes, minute)
-				s.observe(now+time.Second, hearing{})
+				s.observe(now+time.Second, observation{})
 			}
 			if hopeless && reboot == 0 {
 				reboot = minute
@@ -61,7 +61,7 @@ func TestStalledInterfaceIsReset(t *testing.T) {
 		Settings: settings.Network{Cards: []settings.Card{card}}, Etc: t.TempDir(), Changed: func(s State) { m.states <- s },
 		Stalled: func(link string) { m.states <- State{HostName: "stalled " + link} },
 	}))
-	m.await("the gateway", answered)
+	m.await("the gateway", responded)
 	tso := []uint32{unix.ETHTOOL_GTSO, 1}
 	if err := ethtool("eth0", tso); err != nil || tso[1] != 0 {
 		t.Errorf("segmentation offload is still on: %v", err)
@@ -73,5 +73,5 @@ func TestStalledInterfaceIsReset(t *testing.T) {
 	m.await("the request for a reboot", func(s State) bool { return s.HostName == "stalled eth0" })
 	m.speed = 10
 	r.run("ip addr add 192.0.2.1/24 dev lan")
-	m.await("the gateway again", func(s State) bool { return answered(s) && len(s.Problems) == 0 })
+	m.await("the gateway again", func(s State) bool { return responded(s) && len(s.Problems) == 0 })
 }

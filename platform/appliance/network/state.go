@@ -25,7 +25,7 @@ type LinkState struct {
 	Connected bool // the link has carrier
 	Addresses []netip.Prefix
 	Gateways  []netip.Addr
-	Answering []netip.Addr // the gateways that are reachable
+	Reachable []netip.Addr // the gateways that are reachable
 	Waiting   bool         // no DHCP server has responded yet
 
 	Routes     []Route
@@ -39,7 +39,7 @@ func (s State) Reaches() (link, address, gateway bool) {
 	for _, l := range s.Links {
 		link = link || l.Connected
 		address = address || l.Connected && slices.ContainsFunc(l.Addresses, func(p netip.Prefix) bool { return !p.Addr().IsLinkLocalUnicast() })
-		gateway = gateway || l.Connected && len(l.Answering) > 0
+		gateway = gateway || l.Connected && len(l.Reachable) > 0
 	}
 	return link, address, gateway
 }
@@ -66,7 +66,7 @@ func (s State) String() string {
 			b.WriteString("; no DHCP server responds")
 		}
 		for _, g := range l.Gateways {
-			if l.Connected && !slices.Contains(l.Answering, g) {
+			if l.Connected && !slices.Contains(l.Reachable, g) {
 				fmt.Fprintf(&b, "; gateway %s is unreachable", g)
 			}
 		}

@@ -140,8 +140,8 @@ func payload(frame []byte) []byte {
 	return udp[udpHeader:length]
 }
 
-// ask sends an ARP request (RFC 826).
-func (w *wire) ask(a *lease.ARP) error {
+// request sends an ARP request (RFC 826).
+func (w *wire) request(a *lease.ARP) error {
 	_, err := w.file.Write(arp.Packet(*a).Request())
 	return err
 }

@@ -128,8 +128,8 @@ func request(mailbox, message []uint32, messageAt uint32) error {
 			return errNoResponse
 		}
 	}
-	if answer := atomic.LoadUint32(&message[status]); answer != succeeded {
-		return fmt.Errorf("the Raspberry Pi's firmware rejected the tryboot request: %#x", answer)
+	if response := atomic.LoadUint32(&message[status]); response != succeeded {
+		return fmt.Errorf("the Raspberry Pi's firmware rejected the tryboot request: %#x", response)
 	}
 	return nil
 }

@@ -12,7 +12,7 @@ import (
 
 // The message is what Raspberry Pi's kernel sends for reboot "0 tryboot".
 func TestRequest(t *testing.T) {
-	for answer, good := range map[uint32]bool{succeeded: true, succeeded | 1: false} {
+	for response, good := range map[uint32]bool{succeeded: true, succeeded | 1: false} {
 		mailbox, message := make([]uint32, mailboxSize/4), make([]uint32, MessageSize/4)
 		seen := make(chan []uint32, 1)
 		go func() { // the firmware
@@ -23,10 +23,10 @@ func TestRequest(t *testing.T) {
 				words = append(words, atomic.LoadUint32(&message[i]))
 			}
 			seen <- words
-			atomic.StoreUint32(&message[1], answer)
+			atomic.StoreUint32(&message[1], response)
 		}()
 		if err := request(mailbox, message, MessageAt+chips[0].memoryBase); (err == nil) != good {
-			t.Errorf("answer %#x: %v", answer, err)
+			t.Errorf("answer %#x: %v", response, err)
 		}
 		if words := <-seen; !slices.Equal(words, []uint32{28, 0, 0x38064, 4, 0, 1, 0}) {
 			t.Errorf("the message is %#x", words)

@@ -221,8 +221,8 @@ func IsDomain(name string) bool {
 	return len(name) <= 253 && !slices.ContainsFunc(strings.Split(name, "."), func(l string) bool { return !label.MatchString(l) })
 }
 
-// AsksDHCP reports whether DHCPv4 is enabled.
-func (a Addressing) AsksDHCP() bool {
+// UsesDHCP reports whether DHCPv4 is enabled.
+func (a Addressing) UsesDHCP() bool {
 	if a.DHCP != nil {
 		return *a.DHCP
 	}

@@ -57,7 +57,7 @@ func (a Addressing) checkRoutes(fault func(format string, args ...any), networks
 	}
 	for _, r := range a.Routes {
 		to, via, err := r.Parse()
-		learns, learnsGateway := a.AsksDHCP(), a.AsksDHCP()
+		learns, learnsGateway := a.UsesDHCP(), a.UsesDHCP()
 		if to.Addr().Is6() {
 			learns, learnsGateway = a.TakesSLAAC(), a.TakesSLAAC() && a.HasDefaultRoute()
 		}

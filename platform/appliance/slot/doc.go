@@ -8,14 +8,14 @@
 //
 // # Boot states
 //
-// A slot's boot state (Standing) is Proven, Trying, Spare or Empty. A Proven slot has no boot
+// A slot's boot state (State) is Proven, Trying, Spare or Empty. A Proven slot has no boot
 // counter, so repeated power failures cannot exhaust it. The previous version becomes the Spare,
 // which boots if the other slot cannot. The running version's file is never written to, only
 // renamed.
 //
 // # An update from slot a to slot b
 //
-//  1. Prepare: b is removed. The new version is written to Place(b), synced and verified.
+//  1. Prepare: b is removed. The new version is written to StagingPath(b), synced and verified.
 //  2. Start: META records the trial. Then b becomes Trying, and the machine reboots.
 //  3. The new version runs, and Probation decides between Keep and GoBack.
 //  4. Keep: b becomes Proven, a becomes Spare, and META records the result. GoBack: META records

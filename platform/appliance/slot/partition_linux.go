@@ -128,7 +128,7 @@ const (
 )
 
 // Write writes and syncs one file of a new version. The file's name must be the path that
-// Loader.Place returns, or a path below it.
+// Loader.StagingPath returns, or a path below it.
 func (p Partition) Write(name string, r io.Reader) error {
 	return p.change(func() error { return p.write(name, r) })
 }

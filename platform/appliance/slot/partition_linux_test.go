@@ -65,7 +65,7 @@ func TestPartition(t *testing.T) {
 				t.Error(err)
 			}
 		}
-		if m := machine(B); m.Loader.Standings(m.Files)[B] != Proven || m.Meta.Good != B || m.Meta.Version != "2" {
+		if m := machine(B); m.Loader.States(m.Files)[B] != Proven || m.Meta.Good != B || m.Meta.Version != "2" {
 			t.Errorf("%T: %+v", c.loader, m)
 		}
 	}

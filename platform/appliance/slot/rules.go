@@ -41,8 +41,8 @@ var (
 // records whether the last update was kept or rolled back. Execute this plan at every boot, before
 // any other operation on the A/B slots.
 func (m Machine) Recover() Plan {
-	standing := m.Loader.Standings(m.Files)
-	own, other := standing[m.Booted], standing[m.Booted.Other()]
+	state := m.Loader.States(m.Files)
+	own, other := state[m.Booted], state[m.Booted.Other()]
 	trial := m.Meta.Trial
 	switch {
 	case own == Empty:
@@ -74,18 +74,18 @@ func (m Machine) Recover() Plan {
 // failed returns the plan for an update that has failed: the new version is in the other A/B slot,
 // but the machine booted the old version. The argument is the other slot's boot state. The plan
 // stores the reason for the failure in the META record.
-func (m Machine) failed(standing Standing) Plan {
+func (m Machine) failed(state State) Plan {
 	next := m.Meta
 	next.Failure = Failure{Version: m.Meta.Trial.Version, Why: m.Meta.Trial.Rejected}
 	if next.Failure.Why == "" {
 		next.Failure.Why = "the machine restarted before this version passed its trial"
-		if standing == Empty {
+		if state == Empty {
 			next.Failure.Why = "power was lost before this version first booted"
 		}
 	}
 	next.Trial = Trial{}
 	var steps []Step
-	if standing != Empty {
+	if state != Empty {
 		steps = m.Loader.Set(m.Files, m.Booted.Other(), Spare)
 	}
 	return Plan{Steps: append(steps, Record{next})}
@@ -107,7 +107,7 @@ func (m Machine) settle(s Slot) Plan {
 	}
 	next.Good, next.Trial = s, Trial{}
 	steps := m.Loader.Set(m.Files, s, Proven)
-	if m.Loader.Standings(m.Files)[s.Other()] != Empty {
+	if m.Loader.States(m.Files)[s.Other()] != Empty {
 		steps = append(steps, m.Loader.Set(m.Files, s.Other(), Spare)...)
 	}
 	if !next.equal(m.Meta) {
@@ -119,8 +119,8 @@ func (m Machine) settle(s Slot) Plan {
 // Prepare returns the path to which a new version must be written, and a plan that clears the
 // inactive A/B slot for it. After running the plan, the caller writes the update to that path,
 // syncs it and verifies it.
-func (m Machine) Prepare(u Update) (place string, p Plan, err error) {
-	own := m.Loader.Standings(m.Files)[m.Booted]
+func (m Machine) Prepare(u Update) (path string, p Plan, err error) {
+	own := m.Loader.States(m.Files)[m.Booted]
 	switch {
 	case own == Empty:
 		return "", Plan{}, ErrNoSlot
@@ -131,7 +131,7 @@ func (m Machine) Prepare(u Update) (place string, p Plan, err error) {
 	}
 	to := m.Booted.Other()
 	steps := append(m.Loader.Set(m.Files, m.Booted, Proven), m.Loader.Set(m.Files, to, Empty)...)
-	return m.Loader.Place(to), Plan{Steps: steps}, nil
+	return m.Loader.StagingPath(to), Plan{Steps: steps}, nil
 }
 
 // Start returns the plan that boots a completely written update on trial. The Health argument is
@@ -152,7 +152,7 @@ func (m Machine) Keep() Plan { return m.settle(m.Booted) }
 // the other A/B slot. If the other slot does not hold a version that is known to work (Proven), the
 // plan is empty and the running version stays.
 func (m Machine) GoBack(why string) Plan {
-	if m.Loader.Standings(m.Files)[m.Booted.Other()] != Proven {
+	if m.Loader.States(m.Files)[m.Booted.Other()] != Proven {
 		return Plan{}
 	}
 	next := m.Meta

@@ -28,18 +28,18 @@ func (s Slot) String() string {
 	return string(rune(s))
 }
 
-// Standing is a slot's boot state. It determines when the boot loader boots the slot.
-type Standing int
+// State is a slot's boot state. It determines when the boot loader boots the slot.
+type State int
 
 // The boot states.
 const (
-	Empty  Standing = iota // never boots: it holds no complete version
-	Spare                  // boots only if the other slot cannot, or if selected once
-	Trying                 // boots next, for a limited number of attempts
-	Proven                 // boots by default, unless the other slot is Trying
+	Empty  State = iota // never boots: it holds no complete version
+	Spare               // boots only if the other slot cannot, or if selected once
+	Trying              // boots next, for a limited number of attempts
+	Proven              // boots by default, unless the other slot is Trying
 )
 
-func (s Standing) String() string { return [...]string{"empty", "spare", "trying", "proven"}[s] }
+func (s State) String() string { return [...]string{"empty", "spare", "trying", "proven"}[s] }
 
 // File is a file or a directory on the boot partition.
 type File struct {
@@ -50,17 +50,17 @@ type File struct {
 
 // Loader abstracts how a board's boot loader is told which slot to boot.
 type Loader interface {
-	// Standings returns the boot state of both slots.
-	Standings(files []File) map[Slot]Standing
+	// States returns the boot state of both slots.
+	States(files []File) map[Slot]State
 
 	// Set returns the steps that put a slot into a boot state, or no steps if the slot is already
 	// in that state. Before a slot is set to Trying, a new version must have been written to the
-	// path that Place returns.
-	Set(files []File, s Slot, to Standing) []Step
+	// path that StagingPath returns.
+	Set(files []File, s Slot, to State) []Step
 
-	// Place returns the path to which a slot's new version is written before it becomes bootable. A
+	// StagingPath returns the path to which a slot's new version is written before it becomes bootable. A
 	// path that ends in a slash is a directory.
-	Place(s Slot) string
+	StagingPath(s Slot) string
 
 	// Once reports whether booting a new version on trial requires setting a one-shot flag in the
 	// firmware before the reboot, as on a Raspberry Pi.

@@ -55,7 +55,7 @@ func trialEntrySlot(name string) Slot {
 	if !ok {
 		return 0
 	}
-	s, _ := entryStanding(base + ".efi")
+	s, _ := entryState(base + ".efi")
 	return s
 }
 
@@ -66,8 +66,8 @@ func isTrialEntry(f File, s Slot) bool {
 
 var entryName = regexp.MustCompile(`(?i)^cairn-([ab])(\+[0-9]+)?(-[0-9]+)?\.efi$`)
 
-// entryStanding parses the slot and its boot state from a file name in EFI/Linux.
-func entryStanding(name string) (Slot, Standing) {
+// entryState parses the slot and its boot state from a file name in EFI/Linux.
+func entryState(name string) (Slot, State) {
 	m := entryName.FindStringSubmatch(name)
 	if m == nil {
 		return 0, Empty
@@ -84,19 +84,19 @@ func entryStanding(name string) (Slot, Standing) {
 	return s, Trying
 }
 
-func (SystemdBoot) Standings(files []File) map[Slot]Standing {
-	standings := map[Slot]Standing{A: Empty, B: Empty}
+func (SystemdBoot) States(files []File) map[Slot]State {
+	states := map[Slot]State{A: Empty, B: Empty}
 	for _, f := range files {
 		if dir, name := path.Split(f.Name); strings.EqualFold(dir, entryDir) && f.Size > 0 {
-			if s, standing := entryStanding(name); s != 0 {
-				standings[s] = max(standings[s], standing)
+			if s, state := entryState(name); s != 0 {
+				states[s] = max(states[s], state)
 			}
 		}
 	}
-	return standings
+	return states
 }
 
-func (l SystemdBoot) Set(files []File, s Slot, to Standing) (steps []Step) {
+func (l SystemdBoot) Set(files []File, s Slot, to State) (steps []Step) {
 	name := entryDir + "cairn-" + s.String()
 	switch to {
 	case Trying:
@@ -114,11 +114,11 @@ func (l SystemdBoot) Set(files []File, s Slot, to Standing) (steps []Step) {
 		if !strings.EqualFold(dir, entryDir) {
 			continue
 		}
-		of, standing := entryStanding(base)
+		of, state := entryState(base)
 		switch {
-		case to == Empty && (of == s || strings.EqualFold(f.Name, l.Place(s))):
+		case to == Empty && (of == s || strings.EqualFold(f.Name, l.StagingPath(s))):
 			steps = append(steps, Remove{f.Name})
-		case to != Empty && of == s && f.Size > 0 && standing != to && len(steps) == 0:
+		case to != Empty && of == s && f.Size > 0 && state != to && len(steps) == 0:
 			steps = append(steps, Rename{f.Name, name})
 		}
 	}
@@ -130,21 +130,21 @@ func (l SystemdBoot) try(files []File, s Slot) (steps []Step) {
 	base := "cairn-" + s.String()
 	i := slices.IndexFunc(files, func(f File) bool { return f.Size > 0 && isTrialEntry(f, s) })
 	if i < 0 {
-		return []Step{Rename{l.Place(s), entryDir + base + "+3.efi"}}
+		return []Step{Rename{l.StagingPath(s), entryDir + base + "+3.efi"}}
 	}
 	if name := trialEntryDir + base + "+3.conf"; !strings.EqualFold(files[i].Name, name) {
 		steps = append(steps, Rename{files[i].Name, name})
 	}
-	return append(steps, Rename{l.Place(s), entryDir + base + trialCounter + ".efi"})
+	return append(steps, Rename{l.StagingPath(s), entryDir + base + trialCounter + ".efi"})
 }
 
-func (SystemdBoot) Place(s Slot) string { return entryDir + "cairn-" + s.String() + ".tmp" }
+func (SystemdBoot) StagingPath(s Slot) string { return entryDir + "cairn-" + s.String() + ".tmp" }
 
 func (SystemdBoot) Once() bool { return false }
 
 // Selected returns the slot named by the EFI variable LoaderEntrySelected, in which systemd-boot
 // records the entry that it booted. It returns zero if the entry is not a slot.
 func Selected(entry string) Slot {
-	s, _ := entryStanding(entry)
+	s, _ := entryState(entry)
 	return cmp.Or(s, trialEntrySlot(entry))
 }

@@ -34,28 +34,28 @@ func letter(files []File, name string) (s Slot, at int64) {
 	return 0, 0
 }
 
-func (Tryboot) Standings(files []File) map[Slot]Standing {
-	standings := map[Slot]Standing{A: Empty, B: Empty}
+func (Tryboot) States(files []File) map[Slot]State {
+	states := map[Slot]State{A: Empty, B: Empty}
 	proven, _ := letter(files, "config.txt")
 	for _, f := range files {
 		for _, s := range []Slot{A, B} {
 			if f.Name == "cairn-"+s.String() {
-				standings[s] = Spare
+				states[s] = Spare
 				if s == proven {
-					standings[s] = Proven
+					states[s] = Proven
 				}
 			}
 		}
 	}
-	return standings
+	return states
 }
 
-func (l Tryboot) Set(files []File, s Slot, to Standing) []Step {
+func (l Tryboot) Set(files []File, s Slot, to State) []Step {
 	name := "config.txt"
 	switch to {
 	case Empty:
 		for _, f := range files {
-			if f.Name+"/" == l.Place(s) {
+			if f.Name+"/" == l.StagingPath(s) {
 				return []Step{Remove{f.Name}}
 			}
 		}
@@ -71,7 +71,7 @@ func (l Tryboot) Set(files []File, s Slot, to Standing) []Step {
 	return nil
 }
 
-func (Tryboot) Place(s Slot) string { return "cairn-" + s.String() + "/" }
+func (Tryboot) StagingPath(s Slot) string { return "cairn-" + s.String() + "/" }
 
 func (Tryboot) Once() bool { return true }
 
@@ -79,7 +79,7 @@ func (Tryboot) Once() bool { return true }
 // firmware booted.
 func Prefixed(property []byte) Slot {
 	for _, s := range []Slot{A, B} {
-		if strings.TrimRight(string(property), "\x00") == (Tryboot{}).Place(s) {
+		if strings.TrimRight(string(property), "\x00") == (Tryboot{}).StagingPath(s) {
 			return s
 		}
 	}

@@ -12,21 +12,21 @@ import (
 func TestAgree(t *testing.T) {
 	const ms = time.Millisecond
 	for _, c := range []struct {
-		name    string
-		answers []Answer
-		best    string // "": no agreement
-		wrong   []string
+		name      string
+		responses []Sample
+		best      string // "": no agreement
+		wrong     []string
 	}{
 		{"nobody answers", nil, "", nil},
-		{"one server decides alone", []Answer{{"a", time.Hour, ms}}, "a", nil},
-		{"two that disagree decide nothing", []Answer{{"a", 0, ms}, {"b", time.Hour, ms}}, "", nil},
-		{"the more exact one of two", []Answer{{"a", 0, 50 * ms}, {"b", 20 * ms, 20 * ms}}, "b", nil},
-		{"one of three is wrong", []Answer{{"a", time.Hour, ms}, {"b", 5 * ms, 30 * ms}, {"c", 2 * ms, 40 * ms}}, "b", []string{"a"}},
-		{"a wrong one that claims to be exact", []Answer{{"a", 0, 30 * ms}, {"b", 1000 * ms, 0}, {"c", 0, 20 * ms}}, "c", []string{"b"}},
-		{"half are not enough", []Answer{{"a", 0, ms}, {"b", 0, ms}, {"c", time.Hour, ms}, {"d", time.Hour, ms}}, "", nil},
-		{"jitter below the least error", []Answer{{"a", 0, 0}, {"b", 15 * ms, 0}}, "a", nil},
+		{"one server decides alone", []Sample{{"a", time.Hour, ms}}, "a", nil},
+		{"two that disagree decide nothing", []Sample{{"a", 0, ms}, {"b", time.Hour, ms}}, "", nil},
+		{"the more exact one of two", []Sample{{"a", 0, 50 * ms}, {"b", 20 * ms, 20 * ms}}, "b", nil},
+		{"one of three is wrong", []Sample{{"a", time.Hour, ms}, {"b", 5 * ms, 30 * ms}, {"c", 2 * ms, 40 * ms}}, "b", []string{"a"}},
+		{"a wrong one that claims to be exact", []Sample{{"a", 0, 30 * ms}, {"b", 1000 * ms, 0}, {"c", 0, 20 * ms}}, "c", []string{"b"}},
+		{"half are not enough", []Sample{{"a", 0, ms}, {"b", 0, ms}, {"c", time.Hour, ms}, {"d", time.Hour, ms}}, "", nil},
+		{"jitter below the least error", []Sample{{"a", 0, 0}, {"b", 15 * ms, 0}}, "a", nil},
 	} {
-		best, wrong, ok := Agree(c.answers)
+		best, wrong, ok := Agree(c.responses)
 		if best.Server != c.best || ok != (c.best != "") || !slices.Equal(wrong, c.wrong) {
 			t.Errorf("%s: %v %v %v, want %q without %v", c.name, best, wrong, ok, c.best, c.wrong)
 		}
@@ -41,20 +41,20 @@ func TestMostServersDecide(t *testing.T) {
 		}
 		truth := duration("truth", -time.Hour, time.Hour)
 		liars := rapid.IntRange(0, 4).Draw(t, "liars")
-		var answers []Answer
+		var responses []Sample
 		largest := errorMin
 		for i := range liars + 1 + rapid.IntRange(0, 3).Draw(t, "more") {
 			e := duration("error", 0, time.Second)
 			largest = max(largest, e)
-			answers = append(answers, Answer{fmt.Sprint("right", i), truth + duration("off", -e, e), e})
+			responses = append(responses, Sample{fmt.Sprint("right", i), truth + duration("off", -e, e), e})
 		}
 		for i := range liars {
-			answers = append(answers, Answer{fmt.Sprint("liar", i), duration("lie", -2*time.Hour, 2*time.Hour), duration("claim", 0, 10*time.Second)})
+			responses = append(responses, Sample{fmt.Sprint("liar", i), duration("lie", -2*time.Hour, 2*time.Hour), duration("claim", 0, 10*time.Second)})
 		}
-		answers = rapid.Permutation(answers).Draw(t, "order")
-		best, _, ok := Agree(answers)
+		responses = rapid.Permutation(responses).Draw(t, "order")
+		best, _, ok := Agree(responses)
 		if off := (best.Offset - truth).Abs(); !ok || off > 3*largest {
-			t.Fatalf("%v of %v: off by %v, and the right ones by %v at most", best, answers, off, largest)
+			t.Fatalf("%v of %v: off by %v, and the right ones by %v at most", best, responses, off, largest)
 		}
 	})
 }

@@ -93,7 +93,7 @@ func TestNTPHasPrecedence(t *testing.T) {
 	clock, server := at(built), serve(t, time.Until(truth), right)
 	k := offline(t, clock)
 	k.Servers = func() Servers { return Servers{Set: []string{server}} }
-	k.Peers = func() []Answer { return []Answer{{"node 2", year, time.Second}} }
+	k.Peers = func() []Sample { return []Sample{{"node 2", year, time.Second}} }
 	k.round(t.Context())
 	if err := k.setByHand(Request{Time: built.Add(2 * year), Received: time.Now()}); err == nil || !near(clock.Now(), truth) {
 		t.Errorf("the clock shows %v: %v", clock.Now(), err)
@@ -123,9 +123,9 @@ func TestTimeFromPeers(t *testing.T) {
 		k := offline(t, clock)
 		var source Source
 		k.Synchronised = func(s Source) { source = s }
-		k.Peers = func() (peers []Answer) {
+		k.Peers = func() (peers []Sample) {
 			for _, offset := range c.offsets {
-				peers = append(peers, Answer{"node", offset, time.Second})
+				peers = append(peers, Sample{"node", offset, time.Second})
 			}
 			return peers
 		}

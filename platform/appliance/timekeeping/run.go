@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	askTime       = 3 * time.Second // timeout for polling all NTP servers once, including DNS lookups
+	pollTimeout   = 3 * time.Second // timeout for polling all NTP servers once, including DNS lookups
 	serversMax    = 12
 	addressesMax  = 4 // addresses used per server name; an NTP pool name resolves to this many
 	rememberEvery = 10 * time.Minute
@@ -58,7 +58,7 @@ type Config struct {
 	Report func(what string)
 	// Peers returns the offsets to the cluster's nodes whose clocks are synchronised. It is called
 	// when NTP provides no time, and may be nil.
-	Peers func() []Answer
+	Peers func() []Sample
 	// Requests delivers requests to set the clock manually. It may be nil.
 	Requests <-chan Request
 	// Synchronised is called whenever a source has set or confirmed the clock. It may be nil.
@@ -113,15 +113,15 @@ func (k *keeper) report(what string) {
 // round polls the servers once and corrects the clock.
 func (k *keeper) round(ctx context.Context) {
 	first := !k.discipline.Set()
-	answers, errs := k.ask(ctx, k.Servers().names())
+	samples, errs := k.poll(ctx, k.Servers().names())
 	if ctx.Err() != nil {
 		return
 	}
-	best, wrong, ok := Agree(answers)
+	best, wrong, ok := Agree(samples)
 	if !ok {
 		k.discipline.Failed()
 		k.following = ""
-		k.report(disagreement(answers, errs) + k.followPeers())
+		k.report(disagreement(samples, errs) + k.followPeers())
 		return
 	}
 	k.following = NTP
@@ -140,7 +140,7 @@ func (k *keeper) round(ctx context.Context) {
 		k.report(err.Error())
 		return
 	}
-	what := fmt.Sprintf("the clock follows NTP (servers that agree: %d)", len(answers)-len(wrong))
+	what := fmt.Sprintf("the clock follows NTP (servers that agree: %d)", len(samples)-len(wrong))
 	if len(wrong) > 0 {
 		slices.Sort(wrong)
 		what += "; ignoring these servers, which disagree: " + strings.Join(wrong, ", ")
@@ -153,16 +153,16 @@ func (k *keeper) round(ctx context.Context) {
 }
 
 // disagreement describes why polling the NTP servers yielded no time.
-func disagreement(answers []Answer, errs []error) string {
-	if len(answers) == 0 {
+func disagreement(samples []Sample, errs []error) string {
+	if len(samples) == 0 {
 		return fmt.Sprintf("no NTP server provided the time: %v", errors.Join(errs...))
 	}
-	var said []string
-	for _, a := range answers {
-		said = append(said, fmt.Sprintf("%s by %v", a.Server, a.Offset.Round(time.Second)))
+	var texts []string
+	for _, a := range samples {
+		texts = append(texts, fmt.Sprintf("%s by %v", a.Server, a.Offset.Round(time.Second)))
 	}
-	slices.Sort(said)
-	return "NTP servers disagree on how far the clock is off: " + strings.Join(said, ", ")
+	slices.Sort(texts)
+	return "NTP servers disagree on how far the clock is off: " + strings.Join(texts, ", ")
 }
 
 // remember saves the time to the file and, once NTP has set the clock, to the hardware clock.
@@ -182,13 +182,13 @@ func (k *keeper) remember() {
 	}
 }
 
-// ask queries all servers concurrently.
-func (k *keeper) ask(ctx context.Context, names []string) (answers []Answer, errs []error) {
-	ctx, cancel := context.WithTimeout(ctx, askTime)
+// poll queries all servers concurrently.
+func (k *keeper) poll(ctx context.Context, names []string) (samples []Sample, errs []error) {
+	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
-	var mu sync.Mutex // protects the variables answers, errs and asked; never held while blocking
+	var mu sync.Mutex // protects the variables samples, errs and polled; never held while blocking
 	var all sync.WaitGroup
-	asked := map[string]bool{}
+	polled := map[string]bool{}
 	for _, name := range names {
 		all.Go(func() {
 			addresses, err := lookup(ctx, name)
@@ -202,8 +202,8 @@ func (k *keeper) ask(ctx context.Context, names []string) (answers []Answer, err
 				mu.Lock()
 				// Query each address only once, so that a server with several names does not count
 				// twice toward the majority.
-				skip := asked[address] || len(asked) >= serversMax
-				asked[address] = true
+				skip := polled[address] || len(polled) >= serversMax
+				polled[address] = true
 				mu.Unlock()
 				if skip {
 					continue
@@ -216,15 +216,15 @@ func (k *keeper) ask(ctx context.Context, names []string) (answers []Answer, err
 						errs = append(errs, cause(address, err))
 						return
 					}
-					answers = append(answers, a)
+					samples = append(samples, a)
 				})
 			}
 		})
 	}
 	all.Wait()
-	slices.SortFunc(answers, func(a, b Answer) int { return cmp.Compare(a.Server, b.Server) })
+	slices.SortFunc(samples, func(a, b Sample) int { return cmp.Compare(a.Server, b.Server) })
 	slices.SortFunc(errs, func(a, b error) int { return cmp.Compare(a.Error(), b.Error()) })
-	return answers, errs
+	return samples, errs
 }
 
 // lookup resolves a server name to host:port addresses.
@@ -248,22 +248,22 @@ func lookup(ctx context.Context, name string) ([]string, error) {
 }
 
 // query sends one NTP request to a server.
-func (k *keeper) query(ctx context.Context, address string) (Answer, error) {
+func (k *keeper) query(ctx context.Context, address string) (Sample, error) {
 	until, _ := ctx.Deadline()
 	r, err := ntp.QueryWithOptions(address, ntp.QueryOptions{
 		Timeout:       max(time.Until(until), time.Millisecond), // 0 would select the library's default of 5 s
 		GetSystemTime: k.Clock.Now,
 	})
 	if err != nil {
-		return Answer{}, err
+		return Sample{}, err
 	}
 	if err := r.Validate(); err != nil { // the server is unsynchronised or rate-limits us
-		return Answer{}, err
+		return Sample{}, err
 	}
 	if shown := r.Timestamps.ServerXmit; shown.Before(k.Built) {
-		return Answer{}, fmt.Errorf("the server reports %s, which is before this program was built", shown.UTC().Format(time.DateTime))
+		return Sample{}, fmt.Errorf("the server reports %s, which is before this program was built", shown.UTC().Format(time.DateTime))
 	}
-	return Answer{address, r.ClockOffset, r.RootDistance}, nil
+	return Sample{address, r.ClockOffset, r.RootDistance}, nil
 }
 
 // cause describes why a server provided no time. It strips the local port from the error, because

@@ -140,12 +140,12 @@ func TestFromServers(t *testing.T) {
 // A router that starts in 1970 itself is not believed, and what is wrong is said.
 func TestServersBeforeTheBuild(t *testing.T) {
 	clock := at(built)
-	var said string
-	k := &keeper{Config: Config{Clock: clock, Built: built, Report: func(what string) { said = what },
+	var reported string
+	k := &keeper{Config: Config{Clock: clock, Built: built, Report: func(what string) { reported = what },
 		Servers: func() Servers { return Servers{Set: []string{serve(t, time.Until(time.Unix(1000, 0)), right)}} }}}
 	k.round(t.Context())
-	if len(clock.steps)+len(clock.slews) > 0 || !strings.Contains(said, "the server reports 1970-01-01") {
-		t.Errorf("corrected by %v %v: %s", clock.steps, clock.slews, said)
+	if len(clock.steps)+len(clock.slews) > 0 || !strings.Contains(reported, "the server reports 1970-01-01") {
+		t.Errorf("corrected by %v %v: %s", clock.steps, clock.slews, reported)
 	}
 	if k.discipline.Next() != retryMin {
 		t.Errorf("the next round is after %v", k.discipline.Next())

@@ -57,7 +57,7 @@ func (c *Client) Try(ctx context.Context) (by int32, reasons []string) {
 	defer cancel()
 	slots := c.Vault.Record().Slots
 	nodes := slices.Sorted(maps.Keys(slots))
-	for i, err := range each(nodes, func(node int32) error { return c.ask(ctx, node, slots[node], cancel) }) {
+	for i, err := range each(nodes, func(node int32) error { return c.request(ctx, node, slots[node], cancel) }) {
 		if err == nil {
 			return nodes[i], nil
 		}
@@ -66,8 +66,8 @@ func (c *Client) Try(ctx context.Context) (by int32, reasons []string) {
 	return 0, reasons
 }
 
-// ask tries all addresses of a peer. Its error completes a sentence about that peer.
-func (c *Client) ask(ctx context.Context, node int32, slot vault.Slot, unlocked func()) error {
+// request tries all addresses of a peer. Its error completes a sentence about that peer.
+func (c *Client) request(ctx context.Context, node int32, slot vault.Slot, unlocked func()) error {
 	recovery, err := tang.NewRecovery(slot.Public, slot.JWE)
 	if err != nil {
 		return fmt.Errorf("has an invalid slot on this machine: %w", err)

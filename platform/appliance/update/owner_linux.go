@@ -124,15 +124,15 @@ func (o *Owner) Install(source io.Reader, before slot.Health) (slot.Plan, error)
 		return slot.Plan{}, err
 	}
 	u := slot.Update{Version: r.Manifest.Version, Index: r.Manifest.Index}
-	place := ""
+	path := ""
 	empty := func(m slot.Machine) (p slot.Plan, err error) {
-		place, p, err = m.Prepare(u)
+		path, p, err = m.Prepare(u)
 		return p, err
 	}
 	if _, err := o.follow(empty); err != nil {
 		return slot.Plan{}, err
 	}
-	if err := o.write(place, r); err != nil {
+	if err := o.write(path, r); err != nil {
 		_, emptyErr := o.follow(empty) // remove the partial update
 		return slot.Plan{}, errors.Join(err, emptyErr)
 	}
@@ -140,8 +140,8 @@ func (o *Owner) Install(source io.Reader, before slot.Health) (slot.Plan, error)
 }
 
 // write writes all files of an update and reads them back.
-func (o *Owner) write(place string, r *bundle.Reader) error {
-	if n := len(r.Manifest.Files); n != 1 && !strings.HasSuffix(place, "/") {
+func (o *Owner) write(path string, r *bundle.Reader) error {
+	if n := len(r.Manifest.Files); n != 1 && !strings.HasSuffix(path, "/") {
 		return fmt.Errorf("%w: it has %d files, but an update for a UEFI machine must have exactly one", bundle.ErrFormat, n)
 	}
 	for {
@@ -152,8 +152,8 @@ func (o *Owner) write(place string, r *bundle.Reader) error {
 		if err != nil {
 			return err
 		}
-		name := place
-		if strings.HasSuffix(place, "/") {
+		name := path
+		if strings.HasSuffix(path, "/") {
 			name += f.Name
 		}
 		if err := o.cfg.Partition.Write(name, r); err != nil {

@@ -28,11 +28,11 @@ const (
 type Listen = func(network, address string) (net.Listener, error)
 
 // Start runs a server on its Addr, with TLS if it has a TLSConfig. The log calls a connection what.
-func Start(server *http.Server, what string, listen Listen, log *slog.Logger) (err error) {
+func Start(server *http.Server, what string, open Listen, log *slog.Logger) (err error) {
 	var listener net.Listener
-	listener, err = door.NewQueue(door.Config{
-		What: what, Address: server.Addr, Listen: listen, Log: log,
-		Priority: descriptors.Operator, Places: &door.Places{Max: connectionsMax, StrangersMax: connectionsMax},
+	listener, err = listen.NewQueue(listen.Config{
+		What: what, Address: server.Addr, Listen: open, Log: log,
+		Priority: descriptors.Operator, Slots: &listen.Slots{Max: connectionsMax, UnauthenticatedMax: connectionsMax},
 	})
 	if err != nil {
 		return err

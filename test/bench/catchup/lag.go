@@ -27,8 +27,8 @@ const (
 	// long the load goes on when it has caught up.
 	beforeTime = 10 * time.Second
 	afterTime  = 5 * time.Second
-	// catchUpPatience bounds the catching up.
-	catchUpPatience = 5 * time.Minute
+	// catchUpTimeout bounds the catching up.
+	catchUpTimeout = 5 * time.Minute
 )
 
 // measureLag: three servers with a tree. The highest rate of writes is measured; a follower is
@@ -132,7 +132,7 @@ func (l *lag) run() (rows []table.Row, err error) {
 // what the leader had when it looked the same. It returns when the follower was started, and how
 // long it took.
 func (l *lag) bringBack(away uint64) (back time.Time, took time.Duration, err error) {
-	err = l.poll("the log goes on without the follower", catchUpPatience, func() (bool, error) {
+	err = l.poll("the log goes on without the follower", catchUpTimeout, func() (bool, error) {
 		now, err := l.leader.Zxid()
 		return now >= away+awayEntries && time.Since(l.samples.begun) > beforeTime, err
 	})
@@ -148,7 +148,7 @@ func (l *lag) bringBack(away uint64) (back time.Time, took time.Duration, err er
 	if err := l.follower.Spawn(); err != nil {
 		return back, 0, err
 	}
-	err = l.poll("the follower catches up", catchUpPatience, func() (bool, error) {
+	err = l.poll("the follower catches up", catchUpTimeout, func() (bool, error) {
 		if !l.follower.Running() {
 			return false, fmt.Errorf("server %d ended: %w", l.follower.ID, l.follower.Exit())
 		}

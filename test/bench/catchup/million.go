@@ -13,7 +13,7 @@ import (
 const (
 	millionMB      = 350 // resident
 	millionSeconds = 5   // to serve again
-	stopPatience   = 30 * time.Second
+	stopTimeout    = 30 * time.Second
 )
 
 // measureMillion: one server with a million znodes of 100 bytes; its memory when they have been
@@ -43,7 +43,7 @@ func (b *bench) measureMillion() (rows []table.Row, err error) {
 		name string
 		end  func() (note string, err error)
 	}{
-		{"a clean stop", func() (string, error) { return "page cache warm", s.Stop(s.PID(), stopPatience) }},
+		{"a clean stop", func() (string, error) { return "page cache warm", s.Stop(s.PID(), stopTimeout) }},
 		{"kill -9", func() (string, error) { s.Kill(); return "page cache warm", nil }},
 		{"kill -9, cold", func() (string, error) { s.Kill(); return measure.DropCache(s.Dir) }},
 	} {
@@ -77,7 +77,7 @@ const settleTime = 3 * time.Second
 
 // restart starts a server and says how long it took to serve.
 func (b *bench) restart(s *fleet.Server) (time.Duration, error) {
-	ctx, cancel := context.WithTimeout(b.ctx, startPatience)
+	ctx, cancel := context.WithTimeout(b.ctx, startTimeout)
 	defer cancel()
 	begin := time.Now()
 	if err := s.Spawn(); err != nil {

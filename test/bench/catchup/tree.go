@@ -31,8 +31,8 @@ func (t tree) written() (prefix string, count uint32) {
 // fillers is how many connections create the znodes.
 const fillers = 16
 
-// startPatience is how long servers may take to serve where the time is not what is measured.
-const startPatience = 2 * time.Minute
+// startTimeout is how long servers may take to serve where the time is not what is measured.
+const startTimeout = 2 * time.Minute
 
 func (b *bench) smallTree() tree { return b.scaled(tree{"small", 1_000_000, 100}) }
 
@@ -77,7 +77,7 @@ func (b *bench) settle(f *fleet.Fleet) error {
 	if err != nil {
 		return err
 	}
-	return b.poll("the followers have the whole tree", startPatience, func() (bool, error) {
+	return b.poll("the followers have the whole tree", startTimeout, func() (bool, error) {
 		for _, s := range f.Servers {
 			if got, err := s.Zxid(); err != nil || got < whole {
 				return false, nil // a follower that is brought a snapshot does not serve meanwhile
@@ -88,7 +88,7 @@ func (b *bench) settle(f *fleet.Fleet) error {
 }
 
 func (b *bench) fill(f *fleet.Fleet, t tree) error {
-	ctx, cancel := context.WithTimeout(b.ctx, startPatience)
+	ctx, cancel := context.WithTimeout(b.ctx, startTimeout)
 	defer cancel()
 	if err := f.Start(ctx); err != nil {
 		return err
@@ -132,15 +132,15 @@ func (b *bench) create(s *fleet.Server, prefix string, count uint32, size int) e
 }
 
 // poll waits until done, at most for patience.
-func (b *bench) poll(what string, patience time.Duration, done func() (bool, error)) error {
-	deadline := time.Now().Add(patience)
+func (b *bench) poll(what string, timeout time.Duration, done func() (bool, error)) error {
+	deadline := time.Now().Add(timeout)
 	for {
 		ok, err := done()
 		if err != nil || ok {
 			return err
 		}
 		if time.Now().After(deadline) {
-			return fmt.Errorf("%s: not within %v", what, patience)
+			return fmt.Errorf("%s: not within %v", what, timeout)
 		}
 		select {
 		case <-b.ctx.Done():

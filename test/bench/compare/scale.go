@@ -63,7 +63,7 @@ func (b *bench) restartFlushes(ctx context.Context, c *cluster, topic string) (f
 	if err != nil {
 		return 0, err
 	}
-	node := c.servers[0].(*box.Box)
+	node := c.servers[0].(*box.Node)
 	node.Kill()
 	if err := node.Start(ctx); err != nil {
 		return 0, err

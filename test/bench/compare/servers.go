@@ -89,7 +89,7 @@ func startCairn(ctx context.Context, binary string, c *cluster) error {
 	if err != nil {
 		return err
 	}
-	var nodes []*box.Box
+	var nodes []*box.Node
 	var brokers []string
 	for i, data := range c.data {
 		config := box.Config{Binary: binary, Data: data, Log: c.log(i), Prefix: c.prefix}

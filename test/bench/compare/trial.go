@@ -177,7 +177,7 @@ func (b *bench) loadOf(r row) stream.Load {
 // that were acknowledged just before are then on the card only in the commit journal.
 func (c *cluster) cutPower(ctx context.Context, s *stream.Stream, send stream.Send, rate float64) error {
 	const loadBefore = 3 * time.Second
-	node, restarted := c.servers[0].(*box.Box), make(chan error, 1)
+	node, restarted := c.servers[0].(*box.Node), make(chan error, 1)
 	time.AfterFunc(loadBefore, func() {
 		err := c.cards[0].CutPower(node.Kill)
 		if err == nil {

@@ -17,8 +17,8 @@ func newEcho(reply int) (func(*net.TCPConn) error, error) {
 	}
 	return func(c *net.TCPConn) error {
 		in := bufio.NewReader(c)
-		answer := make([]byte, reply)
-		binary.BigEndian.PutUint32(answer, uint32(reply-4))
+		response := make([]byte, reply)
+		binary.BigEndian.PutUint32(response, uint32(reply-4))
 		var request []byte
 		for {
 			head, err := in.Peek(4)
@@ -33,8 +33,8 @@ func newEcho(reply int) (func(*net.TCPConn) error, error) {
 			if err := readFull(in, request); err != nil {
 				return err
 			}
-			frames.SetCorrelation(answer, frames.XID(request))
-			if _, err := c.Write(answer); err != nil {
+			frames.SetCorrelation(response, frames.XID(request))
+			if _, err := c.Write(response); err != nil {
 				return err
 			}
 		}

@@ -37,16 +37,16 @@ func newSecureSender(path, topic string, batch, chunk int) (func(*net.TCPConn) e
 		c := tls.Server(raw, cfg)
 		in := bufio.NewReader(c)
 		request := make([]byte, len(template.Bytes))
-		answer := append(append(append([]byte(nil), before...), make([]byte, chunk)...), after...)
+		response := append(append(append([]byte(nil), before...), make([]byte, chunk)...), after...)
 		for {
 			if err := readFull(in, request); err != nil {
 				return err
 			}
-			frames.SetCorrelation(answer, frames.Correlation(request))
-			if _, err := f.ReadAt(answer[len(before):len(before)+chunk], template.OffsetOf(request)*int64(batch)); err != nil {
+			frames.SetCorrelation(response, frames.Correlation(request))
+			if _, err := f.ReadAt(response[len(before):len(before)+chunk], template.OffsetOf(request)*int64(batch)); err != nil {
 				return err
 			}
-			if _, err := c.Write(answer); err != nil {
+			if _, err := c.Write(response); err != nil {
 				return err
 			}
 		}

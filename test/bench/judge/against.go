@@ -31,28 +31,28 @@ type contest struct {
 	part    string // its name for -only
 	name    string
 	target  float64 // that the interval of the ratio must end below
-	prepare func(b *bench, at *box.Box) (load.Plan, error)
+	prepare func(b *bench, at *box.Node) (load.Plan, error)
 }
 
 var contests = []contest{
-	{"produce", "produce 1 KiB, acks=all", 1.05, func(b *bench, at *box.Box) (load.Plan, error) {
+	{"produce", "produce 1 KiB, acks=all", 1.05, func(b *bench, at *box.Node) (load.Plan, error) {
 		return b.producePlan(at.Kafka, "bench", produceShapes[0]), b.createTopic(at, "bench", 1)
 	}},
-	{"compressed", "produce 20 records compressed by zstd, acks=all", 1.10, func(b *bench, at *box.Box) (load.Plan, error) {
+	{"compressed", "produce 20 records compressed by zstd, acks=all", 1.10, func(b *bench, at *box.Node) (load.Plan, error) {
 		batch, err := frames.BatchOfText(textRecords, textBytes, 1)
 		if err != nil {
 			return load.Plan{}, err
 		}
 		return b.batchPlan(at.Kafka, "bench", batch, produceShapes[0]), b.createTopic(at, "bench", 1)
 	}},
-	{"fetch", "fetch by 64 KiB, page cache", 1.05, func(b *bench, at *box.Box) (load.Plan, error) {
+	{"fetch", "fetch by 64 KiB, page cache", 1.05, func(b *bench, at *box.Node) (load.Plan, error) {
 		batch, err := frames.BatchOfBytes(fetchBatchBytes, 1)
 		if err != nil {
 			return load.Plan{}, err
 		}
 		return b.fetchPlan(at.Kafka, fetchBatchBytes, againstFetched), b.fill(at, fetchTopic, batch, againstFetched)
 	}},
-	{"getdata", "getData of 128 bytes, 64 sessions", 1.05, func(b *bench, at *box.Box) (load.Plan, error) {
+	{"getdata", "getData of 128 bytes, 64 sessions", 1.05, func(b *bench, at *box.Node) (load.Plan, error) {
 		return b.getDataPlan(at.ZooKeeper, 64, false), createZnode(at)
 	}},
 }
@@ -120,7 +120,7 @@ func (b *bench) round(c contest, other *bench) (costs [2]float64, err error) {
 	if err != nil {
 		return costs, err
 	}
-	var at [2]*box.Box
+	var at [2]*box.Node
 	var plans [2]load.Plan
 	builds := [2]*bench{b, other}
 	earlier := rand.IntN(2) // who comes first finds other memory free, and another place on the disk
@@ -129,7 +129,7 @@ func (b *bench) round(c contest, other *bench) (costs [2]float64, err error) {
 		if err := os.MkdirAll(home, 0o755); err != nil {
 			return costs, err
 		}
-		if at[i], err = builds[i].startBox(home); err != nil {
+		if at[i], err = builds[i].startNode(home); err != nil {
 			return costs, err
 		}
 		defer at[i].Kill()

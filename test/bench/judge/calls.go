@@ -26,7 +26,7 @@ var (
 	sendfileCall = regexp.MustCompile(`(?m)^\d+ +(?:sendfile\(|<\.\.\. sendfile resumed>).*= (\d+)$`)
 )
 
-// measureCalls runs the box under strace: how many flush calls there are for a produce request with
+// measureCalls runs the node under strace: how many flush calls there are for a produce request with
 // 64 in flight, and how much of what is fetched leaves by sendfile. Nothing is timed here.
 func measureCalls(b *bench) ([]row, error) {
 	if _, err := exec.LookPath("strace"); err != nil {
@@ -37,7 +37,7 @@ func measureCalls(b *bench) ([]row, error) {
 		return nil, err
 	}
 	trace := filepath.Join(dir, "strace")
-	cairn, err := b.newBox(dir, "strace", "-f", "-qq", "--seccomp-bpf", "-o", trace,
+	cairn, err := b.newNode(dir, "strace", "-f", "-qq", "--seccomp-bpf", "-o", trace,
 		"-e", "trace=fdatasync,fsync,syncfs,sync_file_range,msync,sendfile")
 	if err != nil {
 		return nil, err
@@ -100,7 +100,7 @@ func traced(trace string, do func(mark func(bool)) error) ([]byte, error) {
 	return text[from:to], nil
 }
 
-func (b *bench) flushCalls(cairn *box.Box, trace string, s shape) (measure.Figures, error) {
+func (b *bench) flushCalls(cairn *box.Node, trace string, s shape) (measure.Figures, error) {
 	var figures measure.Figures
 	for i := range b.runs {
 		topic := fmt.Sprintf("calls-%d", i)
@@ -130,14 +130,14 @@ func (b *bench) flushCalls(cairn *box.Box, trace string, s shape) (measure.Figur
 // flushCounters are cairn's own counters of flush calls.
 var flushCounters = []string{"cairn_syncer_flushes_total", "cairn_raftlog_flushes_total"}
 
-// ownFlushes is flushCalls on a box without strace. It returns nothing if the box has no such
+// ownFlushes is flushCalls on a node without strace. It returns nothing if the node has no such
 // counters.
 func (b *bench) ownFlushes(s shape) (measure.Figures, error) {
 	dir, err := b.clear("counters")
 	if err != nil {
 		return nil, err
 	}
-	cairn, err := b.startBox(dir)
+	cairn, err := b.startNode(dir)
 	if err != nil {
 		return nil, err
 	}
@@ -164,8 +164,8 @@ func (b *bench) ownFlushes(s shape) (measure.Figures, error) {
 	return figures, nil
 }
 
-// counters sums the flush counters of the box over all their labels. ok is false if there are none.
-func counters(cairn *box.Box) (sum float64, ok bool) {
+// counters sums the flush counters of the node over all their labels. ok is false if there are none.
+func counters(cairn *box.Node) (sum float64, ok bool) {
 	page, err := cairn.Get("/metrics")
 	if err != nil {
 		return 0, false
@@ -188,7 +188,7 @@ func counters(cairn *box.Box) (sum float64, ok bool) {
 	return sum, ok
 }
 
-func (b *bench) sendfilePart(cairn *box.Box, trace string) (measure.Figures, error) {
+func (b *bench) sendfilePart(cairn *box.Node, trace string) (measure.Figures, error) {
 	batch, err := frames.BatchOfBytes(fetchBatchBytes, 1)
 	if err != nil {
 		return nil, err

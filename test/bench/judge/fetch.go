@@ -36,7 +36,7 @@ func measureFetch(b *bench) ([]row, error) {
 	if err != nil {
 		return nil, err
 	}
-	cairn, err := b.startBox(dir)
+	cairn, err := b.startNode(dir)
 	if err != nil {
 		return nil, err
 	}
@@ -62,7 +62,7 @@ func floorLog(dir string, batch []byte) (string, error) {
 	return file, os.WriteFile(file, bytes.Repeat(batch, fetchLogBytes/len(batch)), 0o644)
 }
 
-func (b *bench) fetchRow(cairn *box.Box, file string, chunk int) ([]row, error) {
+func (b *bench) fetchRow(cairn *box.Node, file string, chunk int) ([]row, error) {
 	floor, err := b.startFloor("fetch", "-file", file, "-batch", fmt.Sprint(fetchBatchBytes), "-chunk", fmt.Sprint(chunk))
 	if err != nil {
 		return nil, err
@@ -100,7 +100,7 @@ func (b *bench) fetchPlan(address string, chunk int, end int64) load.Plan {
 }
 
 // fill creates a topic of one partition and produces the batch so many times.
-func (b *bench) fill(cairn *box.Box, topic string, batch []byte, times int) error {
+func (b *bench) fill(cairn *box.Node, topic string, batch []byte, times int) error {
 	if err := b.createTopic(cairn, topic, 1); err != nil {
 		return err
 	}

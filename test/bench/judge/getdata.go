@@ -25,7 +25,7 @@ func measureGetData(b *bench) ([]row, error) {
 	if err != nil {
 		return nil, err
 	}
-	cairn, err := b.startBox(dir)
+	cairn, err := b.startNode(dir)
 	if err != nil {
 		return nil, err
 	}
@@ -72,7 +72,7 @@ func (b *bench) getDataPlan(address string, sessions int, echo bool) load.Plan {
 }
 
 // createZnode makes the znode that is read.
-func createZnode(cairn *box.Box) error {
+func createZnode(cairn *box.Node) error {
 	conn, _, err := zk.Connect([]string{cairn.ZooKeeper}, 10*time.Second, zk.WithLogInfo(false))
 	if err != nil {
 		return err

@@ -10,10 +10,10 @@ import (
 const (
 	idleTopic             = "idle-" // and a number
 	idlePartitionTargetKB = 20
-	// idleWakesTarget is how many times the context switches of a box with one partition one with
-	// many may have, and of boxes of a cluster the calls to read and to write: these beat and
+	// idleWakesTarget is how many times the context switches of a node with one partition one with
+	// many may have, and of nodes of a cluster the calls to read and to write: these beat and
 	// answer all the time, and how often Go's threads take turns at that moves by half with the
-	// threads that a process has ever needed. One box does next to nothing, so that a call more is
+	// threads that a process has ever needed. One node does next to nothing, so that a call more is
 	// a quarter.
 	idleWakesTarget = 1.15
 	// idleRest is how long partitions are left before they are looked at: half a minute after
@@ -27,32 +27,32 @@ const (
 	idleWindows                   = 5
 )
 
-// idleSteps are how many partitions there are, on one box and on three with a replica on each. What
-// more of them cost is told from the first step: a box without any has not done yet what a box does
+// idleSteps are how many partitions there are, on one node and on three with a replica on each. What
+// more of them cost is told from the first step: a node without any has not done yet what a node does
 // once (its threads, its connections to followers). The short form leaves out the last: 40,000
 // directories of partitions take longer to delete than all the rest.
 var idleSteps = []int{1, 1000, 10000}
 
-// idled is what boxes cost at one of the steps.
+// idled is what nodes cost at one of the steps.
 type idled struct {
-	anon            float64       // bytes of a box
-	switches, calls float64       // of a box, a second
-	cpu             float64       // of a box, milliseconds a second
-	open            int           // files of logs, of all boxes
+	anon            float64       // bytes of a node
+	switches, calls float64       // of a node, a second
+	cpu             float64       // of a node, milliseconds a second
+	open            int           // files of logs, of all nodes
 	created         time.Duration // until the partitions of this step were led
 }
 
-// idleFigures are those of all rounds, for one box or three, by the step.
+// idleFigures are those of all rounds, for one node or three, by the step.
 type idleFigures struct {
 	name  string
-	boxes int
+	nodes int
 	steps [][]idled // of each step, of each round
 }
 
-// measureIdle: what partitions cost that nobody uses, on one box, and on three with a replica of
-// each on every box. Both are looked at at the same time.
+// measureIdle: what partitions cost that nobody uses, on one node, and on three with a replica of
+// each on every node. Both are looked at at the same time.
 func measureIdle(b *bench) ([]row, error) {
-	figures := []*idleFigures{{boxes: 1}, {boxes: replicatedBoxes}}
+	figures := []*idleFigures{{nodes: 1}, {nodes: replicatedNodes}}
 	steps := idleSteps
 	if b.short {
 		steps = steps[:2]
@@ -72,20 +72,20 @@ func measureIdle(b *bench) ([]row, error) {
 	return rows, nil
 }
 
-// idleRound starts all boxes and takes them through the steps.
+// idleRound starts all nodes and takes them through the steps.
 func (b *bench) idleRound(figures []*idleFigures, steps []int) error {
 	dir, err := b.clear("idle")
 	if err != nil {
 		return err
 	}
-	var all []boxes
+	var all []nodes
 	defer func() {
 		for _, s := range all {
 			s.kill()
 		}
 	}()
 	for _, f := range figures {
-		started, err := b.startBoxes(dir, f.boxes)
+		started, err := b.startNodes(dir, f.nodes)
 		if err != nil {
 			return err
 		}
@@ -115,8 +115,8 @@ func (b *bench) idleRound(figures []*idleFigures, steps []int) error {
 	return nil
 }
 
-// idleLook lets the boxes come to rest, and looks at what they do then.
-func (b *bench) idleLook(all []boxes) ([]idled, error) {
+// idleLook lets the nodes come to rest, and looks at what they do then.
+func (b *bench) idleLook(all []nodes) ([]idled, error) {
 	rest := func(d time.Duration) error {
 		select {
 		case <-b.ctx.Done():
@@ -201,7 +201,7 @@ func (f *idleFigures) rows() []row {
 		}
 		calls := beside("calls to read and to write", func(i idled) float64 { return i.calls })
 		switches := beside("context switches of a box", func(i idled) float64 { return i.switches })
-		if f.boxes == 1 {
+		if f.nodes == 1 {
 			switches = switches.ratio(idleWakesTarget, false)
 		} else {
 			calls = calls.ratio(idleWakesTarget, false)

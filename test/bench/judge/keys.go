@@ -8,19 +8,19 @@ import (
 	"cairn/test/bench/measure"
 )
 
-// keysCostMost is how much more processor time three boxes may take that talk under TLS.
+// keysCostMost is how much more processor time three nodes may take that talk under TLS.
 const keysCostMost = 1.25
 
-// measureKeys: three boxes that talk under TLS, each by its key, beside three that talk in the clear.
+// measureKeys: three nodes that talk under TLS, each by its key, beside three that talk in the clear.
 // The replicas go over these connections, and so do the ensemble's messages.
 func measureKeys(b *bench) ([]row, error) {
 	dir, err := b.clear("keys")
 	if err != nil {
 		return nil, err
 	}
-	var sides [2]boxes
+	var sides [2]nodes
 	for i, name := range []string{"keys", "clear"} {
-		if sides[i], err = b.startBoxes(filepath.Join(dir, name), replicatedBoxes); err != nil {
+		if sides[i], err = b.startNodes(filepath.Join(dir, name), replicatedNodes); err != nil {
 			return nil, err
 		}
 		defer sides[i].kill()

@@ -25,7 +25,7 @@ type bench struct {
 	runs  int
 }
 
-// part is one group of rows that share a box.
+// part is one group of rows that share a node.
 type part struct {
 	name string
 	run  func(*bench) ([]row, error)

@@ -36,7 +36,7 @@ func measureProduce(b *bench) ([]row, error) {
 	if err != nil {
 		return nil, err
 	}
-	cairn, err := b.startBox(dir)
+	cairn, err := b.startNode(dir)
 	if err != nil {
 		return nil, err
 	}

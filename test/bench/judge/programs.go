@@ -22,20 +22,20 @@ import (
 	"cairn/test/nodes/box"
 )
 
-// startPatience is how long a box may take to be ready where the time is not what is measured.
-const startPatience = 60 * time.Second
+// startTimeout is how long a node may take to be ready where the time is not what is measured.
+const startTimeout = 60 * time.Second
 
-// stopPatience is how long a box may take to stop.
-const stopPatience = 30 * time.Second
+// stopTimeout is how long a node may take to stop.
+const stopTimeout = 30 * time.Second
 
-// newBox makes a box with its data in dir and starts nothing.
-func (b *bench) newBox(dir string, prefix ...string) (*box.Box, error) {
+// newNode makes a node with its data in dir and starts nothing.
+func (b *bench) newNode(dir string, prefix ...string) (*box.Node, error) {
 	return box.New(box.Config{Binary: b.cairn, Data: filepath.Join(dir, "data"), Log: filepath.Join(dir, "cairn.log"), Prefix: prefix})
 }
 
-// startBox starts a box and waits until it is ready. The caller kills it.
-func (b *bench) startBox(dir string) (*box.Box, error) {
-	started, err := b.newBox(dir)
+// startNode starts a node and waits until it is ready. The caller kills it.
+func (b *bench) startNode(dir string) (*box.Node, error) {
+	started, err := b.newNode(dir)
 	if err != nil {
 		return nil, err
 	}
@@ -46,14 +46,14 @@ func (b *bench) startBox(dir string) (*box.Box, error) {
 	return started, nil
 }
 
-func (b *bench) start(at *box.Box) error {
-	ctx, cancel := context.WithTimeout(b.ctx, startPatience)
+func (b *bench) start(at *box.Node) error {
+	ctx, cancel := context.WithTimeout(b.ctx, startTimeout)
 	defer cancel()
 	return at.Start(ctx)
 }
 
 // createTopic makes a topic and waits until its leaders answer.
-func (b *bench) createTopic(at *box.Box, topic string, partitions int32) error {
+func (b *bench) createTopic(at *box.Node, topic string, partitions int32) error {
 	return b.admin(at, func(ctx context.Context, client *kadm.Client) error {
 		if _, err := client.CreateTopic(ctx, partitions, 1, nil, topic); err != nil {
 			return fmt.Errorf("create topic %s: %w", topic, err)
@@ -74,7 +74,7 @@ func (b *bench) createTopic(at *box.Box, topic string, partitions int32) error {
 
 // deleteTopic deletes a topic and has its files written off, so that the next run does not pay for
 // it.
-func (b *bench) deleteTopic(at *box.Box, topic string) error {
+func (b *bench) deleteTopic(at *box.Node, topic string) error {
 	return b.admin(at, func(ctx context.Context, client *kadm.Client) error {
 		if _, err := client.DeleteTopic(ctx, topic); err != nil {
 			return fmt.Errorf("delete topic %s: %w", topic, err)
@@ -84,7 +84,7 @@ func (b *bench) deleteTopic(at *box.Box, topic string) error {
 }
 
 // endOffset is the end of a topic's partition 0.
-func (b *bench) endOffset(at *box.Box, topic string) (end int64, err error) {
+func (b *bench) endOffset(at *box.Node, topic string) (end int64, err error) {
 	err = b.admin(at, func(ctx context.Context, client *kadm.Client) error {
 		ends, err := client.ListEndOffsets(ctx, topic)
 		if err != nil {
@@ -100,13 +100,13 @@ func (b *bench) endOffset(at *box.Box, topic string) (end int64, err error) {
 	return end, err
 }
 
-func (b *bench) admin(at *box.Box, do func(context.Context, *kadm.Client) error) error {
+func (b *bench) admin(at *box.Node, do func(context.Context, *kadm.Client) error) error {
 	client, err := kgo.NewClient(kgo.SeedBrokers(at.Kafka))
 	if err != nil {
 		return err
 	}
 	defer client.Close()
-	ctx, cancel := context.WithTimeout(b.ctx, startPatience)
+	ctx, cancel := context.WithTimeout(b.ctx, startTimeout)
 	defer cancel()
 	return do(ctx, kadm.NewClient(client))
 }

@@ -39,7 +39,7 @@ func measureRecovery(b *bench) ([]row, error) {
 	if free := fs.Bavail * uint64(fs.Bsize); free < uint64(size)*3/2 {
 		return nil, fmt.Errorf("%s has %d bytes free, the log needs %d and some room", dir, free, size)
 	}
-	cairn, err := b.startBox(dir)
+	cairn, err := b.startNode(dir)
 	if err != nil {
 		return nil, err
 	}
@@ -94,8 +94,8 @@ func measureRecovery(b *bench) ([]row, error) {
 	return []row{r.absolute(recoveryTargetMs), first}, nil
 }
 
-// killUnderLoad kills the box while every partition is produced to.
-func (b *bench) killUnderLoad(cairn *box.Box) error {
+// killUnderLoad kills the node while every partition is produced to.
+func (b *bench) killUnderLoad(cairn *box.Node) error {
 	batch, err := frames.BatchOfBytes(64<<10, 2)
 	if err != nil {
 		return err
@@ -103,7 +103,7 @@ func (b *bench) killUnderLoad(cairn *box.Box) error {
 	ctx, cancel := context.WithCancel(b.ctx)
 	defer cancel()
 	plan := recoveryPlan(cairn.Kafka, batch)
-	plan.Measure = startPatience
+	plan.Measure = startTimeout
 	under := make(chan struct{}, 1)
 	plan.WarmUp = 500 * time.Millisecond
 	plan.Mark = func(begin bool) {

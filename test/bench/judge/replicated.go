@@ -11,12 +11,12 @@ import (
 )
 
 const (
-	replicatedBoxes      = 3
-	replicatedPartitions = 3 // led by all boxes
+	replicatedNodes      = 3
+	replicatedPartitions = 3 // led by all nodes
 	flushedOnAll         = "yes: fdatasync on every replica before the answer (one box: on it)"
 )
 
-// replicatedLoad is how a topic with a replica on every box is produced to.
+// replicatedLoad is how a topic with a replica on every node is produced to.
 type replicatedLoad struct {
 	records             int // in a batch; one batch in a request
 	connections, window int // connections to all partitions alike
@@ -31,20 +31,20 @@ func (l replicatedLoad) String() string {
 	return fmt.Sprintf("batches of %d records of 1 KiB, %d × %d in flight", l.records, l.connections, l.window)
 }
 
-// measureReplicated: three boxes on this machine and its disk, three replicas of every partition,
-// acks=all, beside one box with one replica. Both are up all the time, and one is loaded at a time.
-// The processor time is that of all boxes.
+// measureReplicated: three nodes on this machine and its disk, three replicas of every partition,
+// acks=all, beside one node with one replica. Both are up all the time, and one is loaded at a time.
+// The processor time is that of all nodes.
 func measureReplicated(b *bench) ([]row, error) {
 	dir, err := b.clear("replicated")
 	if err != nil {
 		return nil, err
 	}
-	three, err := b.startBoxes(dir, replicatedBoxes)
+	three, err := b.startNodes(dir, replicatedNodes)
 	if err != nil {
 		return nil, err
 	}
 	defer three.kill()
-	one, err := b.startBoxes(dir, 1)
+	one, err := b.startNodes(dir, 1)
 	if err != nil {
 		return nil, err
 	}
@@ -61,10 +61,10 @@ func measureReplicated(b *bench) ([]row, error) {
 }
 
 // replicatedRows measures one load in turn.
-func (b *bench) replicatedRows(three, one boxes, l replicatedLoad) ([]row, error) {
+func (b *bench) replicatedRows(three, one nodes, l replicatedLoad) ([]row, error) {
 	figures := [2]struct{ speed, perCPU, p50, p99 measure.Figures }{}
 	for i := range b.runs {
-		for side, at := range []boxes{three, one} {
+		for side, at := range []nodes{three, one} {
 			got, err := b.replicatedRun(at, fmt.Sprintf("replicated-%d-%d", l.records, i), l)
 			if err != nil {
 				return nil, fmt.Errorf("%s: %w", at.name(), err)
@@ -88,7 +88,7 @@ func (b *bench) replicatedRows(three, one boxes, l replicatedLoad) ([]row, error
 }
 
 // replicatedRun makes a topic, loads its leaders, and deletes it.
-func (b *bench) replicatedRun(at boxes, topic string, l replicatedLoad) (loaded, error) {
+func (b *bench) replicatedRun(at nodes, topic string, l replicatedLoad) (loaded, error) {
 	if _, err := at.createTopic(b.ctx, topic, replicatedPartitions); err != nil {
 		return loaded{}, err
 	}

@@ -12,7 +12,7 @@ import (
 
 const idleTime = 10 * time.Second
 
-// measureSize: memory of a fresh box that has been idle for 10 seconds, beside an idle floor
+// measureSize: memory of a fresh node that has been idle for 10 seconds, beside an idle floor
 // program, and the binary.
 func measureSize(b *bench) ([]row, error) {
 	var rss, anon, floorRSS, floorAnon measure.Figures
@@ -43,13 +43,13 @@ func measureSize(b *bench) ([]row, error) {
 	return append(rows, binary), nil
 }
 
-// idle starts a box and a floor and looks at both after a while of nothing.
+// idle starts a node and a floor and looks at both after a while of nothing.
 func (b *bench) idle() (ours, beside measure.Memory, err error) {
 	dir, err := b.clear("size")
 	if err != nil {
 		return ours, beside, err
 	}
-	cairn, err := b.startBox(dir)
+	cairn, err := b.startNode(dir)
 	if err != nil {
 		return ours, beside, err
 	}

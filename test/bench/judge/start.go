@@ -28,7 +28,7 @@ func measureStart(b *bench) ([]row, error) {
 	if err != nil {
 		return nil, err
 	}
-	cairn, err := b.startBox(dir)
+	cairn, err := b.startNode(dir)
 	if err != nil {
 		return nil, err
 	}
@@ -41,7 +41,7 @@ func measureStart(b *bench) ([]row, error) {
 	if err != nil {
 		return nil, err
 	}
-	clean := func() error { return cairn.Stop(stopPatience) }
+	clean := func() error { return cairn.Stop(stopTimeout) }
 	kill := func() error { cairn.Kill(); return nil }
 	var rows []row
 	for _, way := range []struct {
@@ -88,7 +88,7 @@ func (b *bench) starts() int {
 
 // firstAck starts a program and returns the milliseconds until it has acknowledged one record.
 func (b *bench) firstAck(address string, spawn func() error) (float64, error) {
-	ctx, cancel := context.WithTimeout(b.ctx, startPatience)
+	ctx, cancel := context.WithTimeout(b.ctx, startTimeout)
 	defer cancel()
 	request := frames.Produce(startTopic, 0, frames.Batch(1, recordBytes, 2)).Append(nil, 1)
 	begin := time.Now()
@@ -102,7 +102,7 @@ func (b *bench) firstAck(address string, spawn func() error) (float64, error) {
 		}
 		select {
 		case <-ctx.Done():
-			return 0, fmt.Errorf("no produce was acknowledged within %v, the last: %w", startPatience, err)
+			return 0, fmt.Errorf("no produce was acknowledged within %v, the last: %w", startTimeout, err)
 		case <-time.After(retryPause):
 		}
 	}

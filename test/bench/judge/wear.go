@@ -31,7 +31,7 @@ func measureWear(b *bench) ([]row, error) {
 	if err != nil {
 		return nil, err
 	}
-	cairn, err := b.startBox(dir)
+	cairn, err := b.startNode(dir)
 	if err != nil {
 		return nil, err
 	}

@@ -49,7 +49,7 @@ func dial(ctx context.Context, r *run, i int) (*conn, error) {
 	}
 	c := &conn{net: nc, talker: r.plan.Talker(i), run: r, index: i, in: bufio.NewReaderSize(nc, 64<<10), sent: make([]time.Time, r.plan.Window)}
 	c.next, c.oldest = 1, 1
-	_ = nc.SetDeadline(time.Now().Add(patience))
+	_ = nc.SetDeadline(time.Now().Add(waitMax))
 	if err := c.talker.Open(nc); err != nil {
 		nc.Close()
 		return nil, fmt.Errorf("connection %d: %w", i, err)
@@ -78,7 +78,7 @@ func (c *conn) drive() error {
 	}
 	for c.oldest != c.next || len(c.out) > 0 {
 		if len(c.out) > 0 && (c.in.Buffered() == 0 || len(c.out) > flushAt) {
-			_ = c.net.SetDeadline(time.Now().Add(patience))
+			_ = c.net.SetDeadline(time.Now().Add(waitMax))
 			if _, err := c.net.Write(c.out); err != nil {
 				return fmt.Errorf("connection %d: %w", c.index, err)
 			}

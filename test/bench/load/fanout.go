@@ -34,10 +34,10 @@ type FanOutResult struct {
 
 // watcher is one session that watches.
 type watcher struct {
-	net   net.Conn
-	in    *bufio.Reader
-	frame []byte
-	ask   []byte
+	net     net.Conn
+	in      *bufio.Reader
+	frame   []byte
+	request []byte
 }
 
 // fanRound is what one watcher says of one round.
@@ -49,7 +49,7 @@ type fanRound struct {
 // RunFanOut runs the rounds, one after the other. ctx ends it early with an error.
 func RunFanOut(ctx context.Context, plan FanOut) (FanOutResult, error) {
 	var result FanOutResult
-	heard := make(chan fanRound, 2*plan.Watchers) // of a round, and of what ends it early
+	received := make(chan fanRound, 2*plan.Watchers) // of a round, and of what ends it early
 	watchers := make([]*watcher, 0, plan.Watchers)
 	var group sync.WaitGroup
 	defer func() {
@@ -64,14 +64,14 @@ func RunFanOut(ctx context.Context, plan FanOut) (FanOutResult, error) {
 			return result, fmt.Errorf("watcher %d: %w", i, err)
 		}
 		watchers = append(watchers, w)
-		group.Go(func() { w.run(heard, plan.Rounds+1) })
+		group.Go(func() { w.run(received, plan.Rounds+1) })
 	}
 	setter, err := newWatcher(ctx, 0, &plan)
 	if err != nil {
 		return result, fmt.Errorf("the session that writes: %w", err)
 	}
 	defer setter.net.Close()
-	if _, err := gather(ctx, heard, plan.Watchers, time.Time{}, nil); err != nil {
+	if _, err := gather(ctx, received, plan.Watchers, time.Time{}, nil); err != nil {
 		return result, err
 	}
 	var events, lasts histogram
@@ -89,7 +89,7 @@ func RunFanOut(ctx context.Context, plan FanOut) (FanOutResult, error) {
 		if round == 0 {
 			into = nil
 		}
-		last, err := gather(ctx, heard, plan.Watchers, sent, into)
+		last, err := gather(ctx, received, plan.Watchers, sent, into)
 		if err != nil {
 			return result, fmt.Errorf("round %d: %w", round, err)
 		}
@@ -113,13 +113,13 @@ func markTo(mark func(bool), begin bool) {
 
 // gather waits until every watcher has its event and watches again, and returns the time from sent
 // to the last event.
-func gather(ctx context.Context, heard <-chan fanRound, watchers int, sent time.Time, into *histogram) (time.Duration, error) {
+func gather(ctx context.Context, received <-chan fanRound, watchers int, sent time.Time, into *histogram) (time.Duration, error) {
 	var last time.Duration
-	timeout := time.NewTimer(patience)
+	timeout := time.NewTimer(waitMax)
 	defer timeout.Stop()
 	for n := range watchers {
 		select {
-		case r := <-heard:
+		case r := <-received:
 			if r.err != nil {
 				return 0, r.err
 			}
@@ -130,7 +130,7 @@ func gather(ctx context.Context, heard <-chan fanRound, watchers int, sent time.
 		case <-ctx.Done():
 			return 0, ctx.Err()
 		case <-timeout.C:
-			return 0, fmt.Errorf("%d of %d watchers were told within %v", n, watchers, patience)
+			return 0, fmt.Errorf("%d of %d watchers were told within %v", n, watchers, waitMax)
 		}
 	}
 	return last, nil
@@ -141,32 +141,32 @@ func newWatcher(ctx context.Context, i int, plan *FanOut) (*watcher, error) {
 	if err != nil {
 		return nil, err
 	}
-	_ = nc.SetDeadline(time.Now().Add(patience))
+	_ = nc.SetDeadline(time.Now().Add(waitMax))
 	if err := openSession(nc); err != nil {
 		nc.Close()
 		return nil, err
 	}
 	_ = nc.SetDeadline(time.Time{})
-	return &watcher{net: nc, in: bufio.NewReaderSize(nc, 1<<10), ask: frames.GetDataWatch(plan.Path).Append(nil, 1)}, nil
+	return &watcher{net: nc, in: bufio.NewReaderSize(nc, 1<<10), request: frames.GetDataWatch(plan.Path).Append(nil, 1)}, nil
 }
 
 // run watches, and watches again after each event, and says so each time.
-func (w *watcher) run(heard chan<- fanRound, rounds int) {
+func (w *watcher) run(received chan<- fanRound, rounds int) {
 	err := w.watch()
-	heard <- fanRound{err: err}
+	received <- fanRound{err: err}
 	for n := 0; n < rounds && err == nil; n++ {
 		var at time.Time
 		if err = w.read(true); err == nil {
 			at = time.Now()
 			err = w.watch()
 		}
-		heard <- fanRound{event: at, err: err}
+		received <- fanRound{event: at, err: err}
 	}
 }
 
 // watch asks for the znode and leaves a watch.
 func (w *watcher) watch() error {
-	if _, err := w.net.Write(w.ask); err != nil {
+	if _, err := w.net.Write(w.request); err != nil {
 		return err
 	}
 	return w.read(false)
@@ -174,7 +174,7 @@ func (w *watcher) watch() error {
 
 // set writes a request and reads its reply.
 func (w *watcher) set(request []byte) error {
-	_ = w.net.SetDeadline(time.Now().Add(patience))
+	_ = w.net.SetDeadline(time.Now().Add(waitMax))
 	if _, err := w.net.Write(request); err != nil {
 		return err
 	}

@@ -12,8 +12,8 @@ import (
 	"time"
 )
 
-// patience is how long a connection may take to answer before the run has failed.
-const patience = 30 * time.Second
+// waitMax is how long a connection may take to answer before the run has failed.
+const waitMax = 30 * time.Second
 
 // Talker makes the requests of one connection and judges the responses.
 type Talker interface {

@@ -93,8 +93,8 @@ func TestRunByTime(t *testing.T) {
 }
 
 func TestRunUntilNothingMoreIsAsked(t *testing.T) {
-	asked := func(int) Talker { return &limited{Talker: getter(0), left: 100} }
-	plan := Plan{Addresses: []string{serve(t, 10, -1), serve(t, 10, -1)}, Connections: 3, Window: 7, Talker: asked, UntilDone: true}
+	requested := func(int) Talker { return &limited{Talker: getter(0), left: 100} }
+	plan := Plan{Addresses: []string{serve(t, 10, -1), serve(t, 10, -1)}, Connections: 3, Window: 7, Talker: requested, UntilDone: true}
 	result, err := Run(context.Background(), plan)
 	if err != nil || result.Requests != 300 {
 		t.Fatalf("%+v, error %v", result, err)

@@ -43,7 +43,7 @@ func (c *conn) sendPaced(inFlight chan<- time.Time, broken <-chan struct{}) erro
 		case <-broken:
 			return nil // the reader says why
 		}
-		_ = c.net.SetWriteDeadline(time.Now().Add(patience))
+		_ = c.net.SetWriteDeadline(time.Now().Add(waitMax))
 		if _, err := c.net.Write(c.out); err != nil {
 			return err
 		}
@@ -53,7 +53,7 @@ func (c *conn) sendPaced(inFlight chan<- time.Time, broken <-chan struct{}) erro
 
 func (c *conn) receivePaced(inFlight <-chan time.Time) error {
 	for due := range inFlight {
-		_ = c.net.SetReadDeadline(time.Now().Add(patience))
+		_ = c.net.SetReadDeadline(time.Now().Add(waitMax))
 		if err := c.receiveSince(due); err != nil {
 			return fmt.Errorf("connection %d, request %d: %w", c.index, c.oldest, err)
 		}

@@ -12,7 +12,7 @@ const (
 	windowTime = 5 * time.Second
 )
 
-// arrival is how many bytes of a topic's logs a box had over time. One goroutine looks until end;
+// arrival is how many bytes of a topic's logs a node had over time. One goroutine looks until end;
 // then it may be read.
 type arrival struct {
 	all    []arrived
@@ -26,7 +26,7 @@ type arrived struct {
 	bytes int64
 }
 
-// watchArrival begins to look at the segments in a box's data directory.
+// watchArrival begins to look at the segments in a node's data directory.
 func watchArrival(data, topic string) *arrival {
 	a := &arrival{stop: make(chan struct{}), over: make(chan struct{})}
 	go func() {

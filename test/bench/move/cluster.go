@@ -19,18 +19,18 @@ import (
 	"cairn/test/nodes/box"
 )
 
-// startPatience bounds a start, and what the controller is asked for.
-const startPatience = 60 * time.Second
+// startTimeout bounds a start, and what the controller is asked for.
+const startTimeout = 60 * time.Second
 
-// cluster is a number of boxes that are one cluster. The main goroutine owns it.
+// cluster is a number of nodes that are one cluster. The main goroutine owns it.
 type cluster struct {
-	boxes []*box.Box // the i-th is broker i+1
+	nodes []*box.Node // the i-th is broker i+1
 	data  []string
 	kafka *kgo.Client
 	admin *kadm.Client
 }
 
-// startCluster starts so many boxes below dir and waits until all of them are registered. The
+// startCluster starts so many nodes below dir and waits until all of them are registered. The
 // caller closes it.
 func startCluster(ctx context.Context, binary, dir string, n int) (c *cluster, err error) {
 	c = &cluster{}
@@ -39,9 +39,9 @@ func startCluster(ctx context.Context, binary, dir string, n int) (c *cluster, e
 			c.close()
 		}
 	}()
-	ctx, cancel := context.WithTimeout(ctx, startPatience)
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
-	var links, joins, doors []string
+	var links, joins, listeners []string
 	for range n {
 		link, err := loopback.Address()
 		if err != nil {
@@ -55,17 +55,17 @@ func startCluster(ctx context.Context, binary, dir string, n int) (c *cluster, e
 		if err != nil {
 			return c, err
 		}
-		c.boxes, c.data, doors = append(c.boxes, b), append(c.data, data), append(doors, b.Kafka)
+		c.nodes, c.data, listeners = append(c.nodes, b), append(c.data, data), append(listeners, b.Kafka)
 		if err := b.Spawn(); err != nil {
 			return c, err
 		}
 	}
-	for _, b := range c.boxes {
+	for _, b := range c.nodes {
 		if err := b.Ready(ctx); err != nil {
 			return c, err
 		}
 	}
-	if c.kafka, err = kgo.NewClient(kgo.SeedBrokers(doors...), kgo.MetadataMinAge(10*time.Millisecond)); err != nil {
+	if c.kafka, err = kgo.NewClient(kgo.SeedBrokers(listeners...), kgo.MetadataMinAge(10*time.Millisecond)); err != nil {
 		return c, err
 	}
 	c.admin = kadm.NewClient(c.kafka)
@@ -75,12 +75,12 @@ func startCluster(ctx context.Context, binary, dir string, n int) (c *cluster, e
 	})
 }
 
-// close ends the boxes.
+// close ends the nodes.
 func (c *cluster) close() {
 	if c.kafka != nil {
 		c.kafka.Close()
 	}
-	for _, b := range c.boxes {
+	for _, b := range c.nodes {
 		b.Kill()
 	}
 }
@@ -88,7 +88,7 @@ func (c *cluster) close() {
 // create makes a topic of which the i-th partition is on the i-th of these lists of brokers, and
 // waits until the first of each leads.
 func (c *cluster) create(ctx context.Context, topic string, replicas [][]int32) error {
-	ctx, cancel := context.WithTimeout(ctx, startPatience)
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	one := kmsg.NewCreateTopicsRequestTopic()
 	one.Topic, one.NumPartitions, one.ReplicationFactor = topic, -1, -1
@@ -133,7 +133,7 @@ func (c *cluster) settled(ctx context.Context, topic string, replicas [][]int32)
 func (c *cluster) throttle(ctx context.Context, topic string, rate int64, from, to [][]int32) error {
 	value := strconv.FormatInt(rate, 10)
 	var brokers []int32
-	for i := range c.boxes {
+	for i := range c.nodes {
 		brokers = append(brokers, int32(i+1))
 	}
 	leaders, followers := "", ""
@@ -195,9 +195,9 @@ func (c *cluster) moving(ctx context.Context, topic string, partitions int) (boo
 	return len(got) > 0, err
 }
 
-// cpu is the processor time that each box has used.
+// cpu is the processor time that each node has used.
 func (c *cluster) cpu() (used []time.Duration, err error) {
-	for _, b := range c.boxes {
+	for _, b := range c.nodes {
 		one, err := measure.CPU(b.PID())
 		if err != nil {
 			return nil, err

@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	boxCount  = 4
+	nodeCount = 4
 	loadTopic = "load"
 	moveTopic = "moved"
 	// recordBytes is the record of the load's requests, connections and window how they are spread
@@ -29,8 +29,8 @@ const (
 	latenessMax = 2.0 // p99 during the move, beside the p99 before it and after it
 )
 
-// Where the replicas are. The load is on all boxes, three replicas of each partition, every box
-// leads as many; what moves is led by boxes 1 and 2, and goes to box 3: as leader of half of it.
+// Where the replicas are. The load is on all nodes, three replicas of each partition, every node
+// leads as many; what moves is led by nodes 1 and 2, and goes to node 3: as leader of half of it.
 var (
 	loadReplicas = [][]int32{{1, 2, 3}, {2, 3, 4}, {3, 4, 1}, {4, 1, 2}, {1, 3, 4}, {2, 4, 1}, {3, 1, 2}, {4, 2, 3}}
 	moveFrom     = [][]int32{{1, 2}, {2, 1}, {1, 2}, {2, 1}}
@@ -40,7 +40,7 @@ var (
 
 // measure runs everything.
 func (b *bench) measure() (rows []table.Row, err error) {
-	c, err := startCluster(b.ctx, b.cairn, b.dir, boxCount)
+	c, err := startCluster(b.ctx, b.cairn, b.dir, nodeCount)
 	if err != nil {
 		return nil, err
 	}
@@ -88,7 +88,7 @@ func (b *bench) measure() (rows []table.Row, err error) {
 // rows are what was seen.
 func (b *bench) rows(most load.Result, rate float64, before, after load.Result, m moved, cache string) []table.Row {
 	bytes := m.arrival.all[len(m.arrival.all)-1].bytes - m.arrival.all[0].bytes
-	name := fmt.Sprintf("%d boxes, %.0f MB to another box while %.0f %% of the most is produced", boxCount, float64(bytes)/1e6, 100*b.part)
+	name := fmt.Sprintf("%d boxes, %.0f MB to another box while %.0f %% of the most is produced", nodeCount, float64(bytes)/1e6, 100*b.part)
 	limit := table.AtMost
 	if b.rate == 0 {
 		name, limit = name+", no throttle", 0
@@ -99,7 +99,7 @@ func (b *bench) rows(most load.Result, rate float64, before, after load.Result, 
 	beside := func(now, was, is time.Duration) float64 { return 2 * now.Seconds() / (was + is).Seconds() }
 	quiet := func(r load.Result) string { return fmt.Sprintf("p50 %.2f ms, p99 %.2f ms", ms(r.P50), ms(r.P99)) }
 	return []table.Row{
-		{Name: fmt.Sprintf("%d boxes: most produced, 1 KiB a request, %d partitions with three replicas, %d × %d in flight", boxCount, len(loadReplicas), connections, window),
+		{Name: fmt.Sprintf("%d boxes: most produced, 1 KiB a request, %d partitions with three replicas, %d × %d in flight", nodeCount, len(loadReplicas), connections, window),
 			Value: most.PerSecond(), Unit: "requests/s", Note: quiet(most)},
 		{Name: name + ": bytes moved, highest over 5 s", Value: m.arrival.highest(windowTime) / 1e6, Unit: "MB/s", Target: float64(b.rate) / 1e6, Promise: limit,
 			Note: fmt.Sprintf("highest over 1 s %s MB/s; %s", measure.Number(m.arrival.highest(time.Second)/1e6), cache)},
@@ -110,7 +110,7 @@ func (b *bench) rows(most load.Result, rate float64, before, after load.Result, 
 		{Name: name + ": p99 beside the mean of before and after", Value: beside(m.served.P99, before.P99, after.P99), Unit: "times", Target: latenessMax, Promise: table.AtMost},
 		{Name: name + ": p50 of the requests", Value: ms(m.served.P50), Unit: "ms", Note: fmt.Sprintf("%s times before and after", measure.Number(beside(m.served.P50, before.P50, after.P50)))},
 		{Name: name + ": processor time of the box that gets the replicas", Value: 1e3 * m.cpu[receiver-1].Seconds() / m.took.Seconds(), Unit: "ms/s",
-			Note: fmt.Sprintf("boxes 1 to %d: %v", boxCount, m.cpu)},
+			Note: fmt.Sprintf("boxes 1 to %d: %v", nodeCount, m.cpu)},
 	}
 }
 
@@ -142,7 +142,7 @@ func (b *bench) lanes(c *cluster, topic string, replicas [][]int32, batch []byte
 	var addresses []string
 	var requests []*frames.Request
 	for p, list := range replicas {
-		addresses = append(addresses, c.boxes[list[0]-1].Kafka)
+		addresses = append(addresses, c.nodes[list[0]-1].Kafka)
 		requests = append(requests, frames.Produce(topic, int32(p), batch))
 	}
 	return load.Plan{Addresses: addresses, Talker: func(i int) load.Talker {
@@ -198,11 +198,11 @@ func (b *bench) move(c *cluster, rate float64) (m moved, err error) {
 	return m, errors.Join(err, served.err, m.arrival.end())
 }
 
-// movePatience bounds a move.
-const movePatience = 10 * time.Minute
+// moveTimeout bounds a move.
+const moveTimeout = 10 * time.Minute
 
 func (b *bench) moveNow(c *cluster, m *moved) error {
-	ctx, cancel := context.WithTimeout(b.ctx, movePatience)
+	ctx, cancel := context.WithTimeout(b.ctx, moveTimeout)
 	defer cancel()
 	used, err := c.cpu()
 	if err != nil {

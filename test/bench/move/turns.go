@@ -69,7 +69,7 @@ func (b *bench) takeTurns(c *cluster, rate float64) ([]table.Row, error) {
 	if len(ratios) == 0 {
 		return nil, fmt.Errorf("what moves is too little for a turn of %v", turnTime)
 	}
-	name := fmt.Sprintf("%d boxes, a move that goes at %.0f MB/s and rests in turns of %v while %.0f %% of the most is produced", boxCount, float64(b.rate)/1e6, turnTime, 100*b.part)
+	name := fmt.Sprintf("%d boxes, a move that goes at %.0f MB/s and rests in turns of %v while %.0f %% of the most is produced", nodeCount, float64(b.rate)/1e6, turnTime, 100*b.part)
 	return []table.Row{
 		{Name: name + ": bytes moved, mean of the turns", Value: float64(bytes) / 1e6 / took.Seconds(), Unit: "MB/s", Target: float64(b.rate) / 1e6, Promise: table.AtMost},
 		{Name: name + ": p99 of the requests while it goes beside while it rests, median of the pairs", Value: ratios.Median(), Unit: "times", Target: latenessMax, Promise: table.AtMost,

@@ -18,8 +18,8 @@ const (
 	memoryFlag = "512MiB"
 )
 
-// startPatience is how long an ensemble may take to serve.
-const startPatience = 60 * time.Second
+// startTimeout is how long an ensemble may take to serve.
+const startTimeout = 60 * time.Second
 
 // pair is cairn and ZooKeeper, both running, in this order.
 type pair [2]*fleet.Fleet
@@ -50,7 +50,7 @@ func (b *bench) start(servers int, name string) (pair, error) {
 }
 
 func (b *bench) ready(f *fleet.Fleet) error {
-	ctx, cancel := context.WithTimeout(b.ctx, startPatience)
+	ctx, cancel := context.WithTimeout(b.ctx, startTimeout)
 	defer cancel()
 	if err := f.Start(ctx); err != nil {
 		return err

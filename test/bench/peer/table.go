@@ -116,9 +116,9 @@ func (w *writer) pair(name, unit string, figures [2]measure.Figures, verdict str
 }
 
 // verdict says whether a target is met, where there is one.
-func verdict(asked, met bool, target string) string {
+func verdict(requested, met bool, target string) string {
 	switch {
-	case !asked:
+	case !requested:
 		return "-"
 	case met:
 		return "met (" + target + ")"

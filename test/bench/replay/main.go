@@ -35,7 +35,7 @@ const (
 	extraMax = 15 * time.Second
 	// journalFileBytes is the size of each of the journal's two files.
 	journalFileBytes = 16 << 20
-	patience         = 10 * time.Minute
+	timeout          = 10 * time.Minute
 )
 
 func main() {
@@ -52,7 +52,7 @@ func main() {
 }
 
 func compare(ctx context.Context, cairn, baseline string, partitions int32) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	with := &trial{binary: cairn, partitions: partitions}
 	if err := with.run(ctx, with.fillJournal); err != nil || baseline == "" {
@@ -82,7 +82,7 @@ type trial struct {
 	partitions int32
 
 	card   *card.Card
-	node   *box.Box
+	node   *box.Node
 	client *kgo.Client
 	rounds int64 // acknowledged records in each partition
 
@@ -144,7 +144,7 @@ func (t *trial) restart(ctx context.Context) error {
 		return err
 	}
 	began = time.Now()
-	if err := t.node.Stop(patience); err != nil {
+	if err := t.node.Stop(timeout); err != nil {
 		return err
 	}
 	fmt.Printf("%s: %d partitions with %d records each: start after a power failure %.1f s, clean stop %.1f s\n",

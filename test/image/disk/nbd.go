@@ -13,17 +13,17 @@ import (
 
 // Numbers of the protocol (doc/proto.md of the NBD project).
 const (
-	magicServer  = 0x4e42444d41474943 // "NBDMAGIC"
-	magicOption  = 0x49484156454f5054 // "IHAVEOPT"
-	magicAnswer  = 0x0003e889045565a9
-	magicRequest = 0x25609513
-	magicReply   = 0x67446698
+	magicServer   = 0x4e42444d41474943 // "NBDMAGIC"
+	magicOption   = 0x49484156454f5054 // "IHAVEOPT"
+	magicResponse = 0x0003e889045565a9
+	magicRequest  = 0x25609513
+	magicReply    = 0x67446698
 
 	fixedNewstyle, noZeroes = 1 << 0, 1 << 1 // flags of the handshake
 
 	optionName, optionAbort, optionInfo, optionGo = 1, 2, 6, 7
 
-	answerDone, answerInfo, answerUnsupported = 1, 3, 1<<31 + 1
+	responseDone, responseInfo, responseUnsupported = 1, 3, 1<<31 + 1
 
 	hasFlags, takesFlush, takesFUA = 1 << 0, 1 << 2, 1 << 3 // flags of the disk
 
@@ -172,8 +172,8 @@ func (d *Disk) greet(in io.Reader, out io.Writer) error {
 		if _, err := io.CopyN(io.Discard, in, int64(option.Size)); err != nil {
 			return err
 		}
-		answer := func(kind uint32, data []byte) error {
-			b := binary.BigEndian.AppendUint64(nil, magicAnswer)
+		respond := func(kind uint32, data []byte) error {
+			b := binary.BigEndian.AppendUint64(nil, magicResponse)
 			b = binary.BigEndian.AppendUint32(b, option.Number)
 			b = binary.BigEndian.AppendUint32(b, kind)
 			b = binary.BigEndian.AppendUint32(b, uint32(len(data)))
@@ -189,14 +189,14 @@ func (d *Disk) greet(in io.Reader, out io.Writer) error {
 			_, err = out.Write(about)
 			return err
 		case optionAbort:
-			return errors.Join(errLeft, answer(answerDone, nil))
+			return errors.Join(errLeft, respond(responseDone, nil))
 		case optionInfo, optionGo:
-			err = errors.Join(answer(answerInfo, append([]byte{0, 0}, about...)), answer(answerDone, nil))
+			err = errors.Join(respond(responseInfo, append([]byte{0, 0}, about...)), respond(responseDone, nil))
 			if option.Number == optionGo {
 				return err
 			}
 		default:
-			err = answer(answerUnsupported, nil)
+			err = respond(responseUnsupported, nil)
 		}
 		if err != nil {
 			return err

@@ -51,8 +51,8 @@ func (c *client) expect(want string) {
 	}
 }
 
-// ask gives a command, and expects an error code and data.
-func (c *client) ask(flags, command uint16, at uint64, size uint32, body []byte, code uint32, want []byte) {
+// request gives a command, and expects an error code and data.
+func (c *client) request(flags, command uint16, at uint64, size uint32, body []byte, code uint32, want []byte) {
 	c.t.Helper()
 	c.send(uint32(magicRequest), flags, command, uint64(7), at, size, body)
 	head := binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint32(nil, magicReply), code)
@@ -72,15 +72,15 @@ func TestMachineUsesDiskUntilItsPowerIsCut(t *testing.T) {
 	go func() { served <- d.Serve(l) }()
 
 	c := connect(t, socket)
-	c.ask(0, commandRead, 0, SectorSize, nil, 0, sector(9))
-	c.ask(0, commandWrite, 0, SectorSize, sector(1), 0, nil)
-	c.ask(0, commandFlush, 0, 0, nil, 0, nil)
-	c.ask(0, commandWrite, 0, SectorSize, sector(2), 0, nil)
-	c.ask(flagFUA, commandWrite, SectorSize, SectorSize, sector(3), 0, nil)
-	c.ask(0, commandWrite, 2*SectorSize, SectorSize, commit, 0, nil)
-	c.ask(0, commandRead, 0, 2*SectorSize, nil, 0, append(sector(2), sector(3)...))
-	c.ask(0, commandRead, sectors*SectorSize, 1, nil, errorInvalid, nil)
-	c.ask(0, 9, 0, 0, nil, errorInvalid, nil)
+	c.request(0, commandRead, 0, SectorSize, nil, 0, sector(9))
+	c.request(0, commandWrite, 0, SectorSize, sector(1), 0, nil)
+	c.request(0, commandFlush, 0, 0, nil, 0, nil)
+	c.request(0, commandWrite, 0, SectorSize, sector(2), 0, nil)
+	c.request(flagFUA, commandWrite, SectorSize, SectorSize, sector(3), 0, nil)
+	c.request(0, commandWrite, 2*SectorSize, SectorSize, commit, 0, nil)
+	c.request(0, commandRead, 0, 2*SectorSize, nil, 0, append(sector(2), sector(3)...))
+	c.request(0, commandRead, sectors*SectorSize, 1, nil, errorInvalid, nil)
+	c.request(0, 9, 0, 0, nil, errorInvalid, nil)
 
 	if err := d.Cut(nil); err != nil {
 		t.Fatal(err)
@@ -93,8 +93,8 @@ func TestMachineUsesDiskUntilItsPowerIsCut(t *testing.T) {
 	_ = c.conn.Close()
 
 	c = connect(t, socket)
-	c.ask(0, commandRead, 0, 2*SectorSize, nil, 0, append(sector(1), sector(3)...))
-	c.ask(0, commandRead, 2*SectorSize, SectorSize, nil, 0, commit)
+	c.request(0, commandRead, 0, 2*SectorSize, nil, 0, append(sector(1), sector(3)...))
+	c.request(0, commandRead, 2*SectorSize, SectorSize, nil, 0, commit)
 	_ = c.conn.Close()
 	_ = l.Close()
 	if err := <-served; err != nil {

@@ -11,7 +11,7 @@ import (
 
 // Monitor is qemu's own control of a machine (QMP): its buttons, and what happens to it.
 type Monitor struct {
-	answers chan message
+	responses chan message
 
 	mu     sync.Mutex // held during a command
 	conn   net.Conn
@@ -28,8 +28,8 @@ type message struct {
 }
 
 const (
-	answerMax = 30 * time.Second // of a machine that is busy
-	eventsMax = 1000             // that nobody has looked at
+	responseMax = 30 * time.Second // of a machine that is busy
+	eventsMax   = 1000             // that nobody has looked at
 )
 
 // dialMonitor waits until qemu listens, or has ended.
@@ -46,28 +46,28 @@ func dialMonitor(socket string, ended <-chan struct{}) (*Monitor, error) {
 		case <-time.After(10 * time.Millisecond):
 		}
 	}
-	m := &Monitor{answers: make(chan message), conn: c, events: make(chan string, eventsMax)}
+	m := &Monitor{responses: make(chan message), conn: c, events: make(chan string, eventsMax)}
 	go m.listen()
 	return m, m.Do("qmp_capabilities", nil)
 }
 
 func (m *Monitor) listen() {
-	defer close(m.answers)
+	defer close(m.responses)
 	defer close(m.events)
 	in := json.NewDecoder(m.conn)
 	for {
-		var said message
-		if err := in.Decode(&said); err != nil {
+		var reported message
+		if err := in.Decode(&reported); err != nil {
 			return
 		}
 		switch {
-		case said.Event != "":
+		case reported.Event != "":
 			select {
-			case m.events <- said.Event:
+			case m.events <- reported.Event:
 			default: // nobody looks
 			}
-		case said.Return != nil || said.Error != nil:
-			m.answers <- said
+		case reported.Return != nil || reported.Error != nil:
+			m.responses <- reported
 		}
 	}
 }
@@ -84,15 +84,15 @@ func (m *Monitor) Do(command string, arguments map[string]any) error {
 		return fmt.Errorf("%s: %w", command, err)
 	}
 	select {
-	case said, ok := <-m.answers:
+	case reported, ok := <-m.responses:
 		if !ok {
 			return fmt.Errorf("%s: qemu has ended", command)
 		}
-		if said.Error != nil {
-			return fmt.Errorf("%s: %s", command, said.Error.Text)
+		if reported.Error != nil {
+			return fmt.Errorf("%s: %s", command, reported.Error.Text)
 		}
 		return nil
-	case <-time.After(answerMax):
+	case <-time.After(responseMax):
 		return fmt.Errorf("%s: qemu does not answer", command)
 	}
 }

@@ -36,14 +36,14 @@ func (s *Serial) listen(out io.Reader) {
 	lines := bufio.NewReader(out)
 	for {
 		line, err := lines.ReadString('\n')
-		s.hear(strings.TrimRight(line, "\r\n"), time.Now(), err != nil)
+		s.receive(strings.TrimRight(line, "\r\n"), time.Now(), err != nil)
 		if err != nil {
 			return
 		}
 	}
 }
 
-func (s *Serial) hear(line string, now time.Time, over bool) {
+func (s *Serial) receive(line string, now time.Time, over bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if found := stamp.FindStringSubmatch(line); found != nil {

@@ -36,7 +36,7 @@ type options struct {
 }
 
 func main() {
-	enterSandboxIfAsked()
+	enterSandboxIfRequested()
 	var o options
 	flag.IntVar(&o.sample, "sample", 60, "the number of mutants to draw, or 0 for all")
 	flag.Uint64Var(&o.seed, "seed", uint64(time.Now().Unix()), "the seed of the sample")

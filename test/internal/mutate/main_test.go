@@ -11,7 +11,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	enterSandboxIfAsked()
+	enterSandboxIfRequested()
 	m.Run()
 }
 

@@ -37,7 +37,7 @@ type result struct {
 }
 
 // runSandboxed runs a command with read-only file systems, limited memory and time, and its own
-// network and processes. It starts this program again, which must call enterSandboxIfAsked.
+// network and processes. It starts this program again, which must call enterSandboxIfRequested.
 func runSandboxed(dir string, env []string, limit usage, command ...string) (result, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), limit.elapsed)
 	defer cancel()
@@ -62,8 +62,8 @@ func runSandboxed(dir string, env []string, limit usage, command ...string) (res
 	return result{passed: state.Success(), killed: !state.Exited(), output: string(output), used: used}, nil
 }
 
-// enterSandboxIfAsked does not return in a process that runSandboxed started.
-func enterSandboxIfAsked() {
+// enterSandboxIfRequested does not return in a process that runSandboxed started.
+func enterSandboxIfRequested() {
 	if len(os.Args) > 3 && os.Args[1] == sandboxArgument && os.Getpid() == 1 {
 		fmt.Fprintln(os.Stderr, enterSandbox(os.Args[2], os.Args[3:]))
 		os.Exit(sandboxFailed)

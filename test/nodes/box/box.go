@@ -26,8 +26,8 @@ type Config struct {
 	Flags  []string // further flags of `cairn start`
 }
 
-// Box is one cairn process, or the place where it was.
-type Box struct {
+// Node is one cairn process, or the place where it was.
+type Node struct {
 	Kafka     string // host:port, the same over restarts
 	ZooKeeper string
 	HTTP      string
@@ -37,8 +37,8 @@ type Box struct {
 }
 
 // New picks three free loopback ports and starts nothing.
-func New(cfg Config) (*Box, error) {
-	b := &Box{cfg: cfg}
+func New(cfg Config) (*Node, error) {
+	b := &Node{cfg: cfg}
 	for _, address := range []*string{&b.Kafka, &b.ZooKeeper, &b.HTTP} {
 		free, err := loopback.Address()
 		if err != nil {
@@ -50,16 +50,16 @@ func New(cfg Config) (*Box, error) {
 }
 
 // Use has the next Spawn start another build of cairn.
-func (b *Box) Use(binary string) { b.cfg.Binary = binary }
+func (b *Node) Use(binary string) { b.cfg.Binary = binary }
 
 // AddFlags gives the next Spawn further flags.
-func (b *Box) AddFlags(flags ...string) { b.cfg.Flags = append(b.cfg.Flags, flags...) }
+func (b *Node) AddFlags(flags ...string) { b.cfg.Flags = append(b.cfg.Flags, flags...) }
 
 // Data is the box's data directory.
-func (b *Box) Data() string { return b.cfg.Data }
+func (b *Node) Data() string { return b.cfg.Data }
 
 // Spawn starts the process and does not wait for it to serve.
-func (b *Box) Spawn() error {
+func (b *Node) Spawn() error {
 	args := append([]string{}, b.cfg.Prefix...)
 	args = append(args, b.cfg.Binary, "start", "--data", b.cfg.Data,
 		"--kafka-listen", b.Kafka, "--zookeeper-listen", b.ZooKeeper, "--http-listen", b.HTTP)
@@ -67,7 +67,7 @@ func (b *Box) Spawn() error {
 }
 
 // Start spawns the process and waits until it is ready.
-func (b *Box) Start(ctx context.Context) error {
+func (b *Node) Start(ctx context.Context) error {
 	if err := b.Spawn(); err != nil {
 		return err
 	}
@@ -75,7 +75,7 @@ func (b *Box) Start(ctx context.Context) error {
 }
 
 // Ready waits until /readyz answers 200. It fails when ctx ends or the process does.
-func (b *Box) Ready(ctx context.Context) error {
+func (b *Node) Ready(ctx context.Context) error {
 	for {
 		if Ready(b.HTTP) {
 			return nil
@@ -104,7 +104,7 @@ func Ready(address string) bool {
 }
 
 // Get returns the body of a page of the box's HTTP port.
-func (b *Box) Get(path string) ([]byte, error) {
+func (b *Node) Get(path string) ([]byte, error) {
 	response, err := client.Get("http://" + b.HTTP + path)
 	if err != nil {
 		return nil, err
@@ -117,18 +117,18 @@ func (b *Box) Get(path string) ([]byte, error) {
 }
 
 // PID is the process that Spawn has started: cairn's, or the Prefix's.
-func (b *Box) PID() int { return b.process.PID() }
+func (b *Node) PID() int { return b.process.PID() }
 
 // Running says whether the process is there.
-func (b *Box) Running() bool { return b.process.Running() }
+func (b *Node) Running() bool { return b.process.Running() }
 
 // Kill ends the process as a power cut would end it, save for what the kernel has cached, and waits
 // for its end.
-func (b *Box) Kill() { b.process.Kill() }
+func (b *Node) Kill() { b.process.Kill() }
 
 // KillTraced is Kill for a box below strace, which is its Prefix and ends with it. Killing strace
 // first would leave the box running.
-func (b *Box) KillTraced() {
+func (b *Node) KillTraced() {
 	if !b.Running() {
 		return
 	}
@@ -141,16 +141,16 @@ func (b *Box) KillTraced() {
 
 // Stop asks the process to end (SIGTERM) and waits. A process that does not end in time is killed
 // and reported.
-func (b *Box) Stop(patience time.Duration) error {
+func (b *Node) Stop(timeout time.Duration) error {
 	if !b.Running() {
 		return errors.New("the box ended by itself")
 	}
-	return b.StopProcess(b.PID(), patience)
+	return b.StopProcess(b.PID(), timeout)
 }
 
 // StopProcess is Stop for a box under a Prefix, whose own id is pid.
-func (b *Box) StopProcess(pid int, patience time.Duration) error {
-	if err := b.process.Stop(pid, patience); err != nil {
+func (b *Node) StopProcess(pid int, timeout time.Duration) error {
+	if err := b.process.Stop(pid, timeout); err != nil {
 		return fmt.Errorf("stop the box: %w", err)
 	}
 	return nil

@@ -12,7 +12,7 @@ import (
 
 // Join makes so many boxes that are one cluster, each with its data and its log below dir. One
 // alone is told of no other. A prefix is the command that runs each.
-func Join(binary, dir string, count int, prefix ...string) ([]*Box, error) {
+func Join(binary, dir string, count int, prefix ...string) ([]*Node, error) {
 	var members []string
 	for range count {
 		address, err := loopback.Address()
@@ -21,7 +21,7 @@ func Join(binary, dir string, count int, prefix ...string) ([]*Box, error) {
 		}
 		members = append(members, address)
 	}
-	var all []*Box
+	var all []*Node
 	for i := range count {
 		home := filepath.Join(dir, fmt.Sprintf("box-%d-of-%d", i+1, count))
 		if err := os.MkdirAll(home, 0o755); err != nil {

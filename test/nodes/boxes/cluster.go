@@ -26,7 +26,7 @@ const (
 type Cluster struct {
 	Network *Network
 	// Flags are given to a box's `cairn start` beside its zoo.cfg; nil for none.
-	Flags   func(box int) []string
+	Flags   func(nodeID int) []string
 	binary  string
 	dir     string
 	process [Count + 1]process.Process
@@ -35,8 +35,8 @@ type Cluster struct {
 // NewCluster writes the boxes' configurations into dir and starts nothing.
 func NewCluster(network *Network, binary, dir string) (*Cluster, error) {
 	c := &Cluster{Network: network, binary: binary, dir: dir}
-	for box := 1; box <= Count; box++ {
-		data := c.Data(box)
+	for nodeID := 1; nodeID <= Count; nodeID++ {
+		data := c.Data(nodeID)
 		if err := os.MkdirAll(data, 0o755); err != nil {
 			return nil, err
 		}
@@ -48,7 +48,7 @@ func NewCluster(network *Network, binary, dir string) (*Cluster, error) {
 		if err := os.WriteFile(filepath.Join(data, "zoo.cfg"), []byte(text), 0o644); err != nil {
 			return nil, err
 		}
-		if err := os.WriteFile(filepath.Join(data, "myid"), fmt.Appendf(nil, "%d\n", box), 0o644); err != nil {
+		if err := os.WriteFile(filepath.Join(data, "myid"), fmt.Appendf(nil, "%d\n", nodeID), 0o644); err != nil {
 			return nil, err
 		}
 	}
@@ -56,55 +56,59 @@ func NewCluster(network *Network, binary, dir string) (*Cluster, error) {
 }
 
 // Data is a box's dataDir: what cairn keeps is below it.
-func (c *Cluster) Data(box int) string { return filepath.Join(c.dir, fmt.Sprintf("box%d", box)) }
+func (c *Cluster) Data(nodeID int) string { return filepath.Join(c.dir, fmt.Sprintf("box%d", nodeID)) }
 
 // Address is where clients find a box.
-func (c *Cluster) Address(box int) string { return c.Network.ClientAddress(box) + ":2181" }
+func (c *Cluster) Address(nodeID int) string { return c.Network.ClientAddress(nodeID) + ":2181" }
 
 // Log is the file with a box's output.
-func (c *Cluster) Log(box int) string { return filepath.Join(c.dir, fmt.Sprintf("box%d.log", box)) }
+func (c *Cluster) Log(nodeID int) string {
+	return filepath.Join(c.dir, fmt.Sprintf("box%d.log", nodeID))
+}
 
 // Start starts a box's process and does not wait for it to serve.
-func (c *Cluster) Start(box int) error {
-	args := []string{"ip", "netns", "exec", c.Network.Namespace(box), c.binary, "start", "--zoo-cfg", filepath.Join(c.Data(box), "zoo.cfg")}
+func (c *Cluster) Start(nodeID int) error {
+	args := []string{"ip", "netns", "exec", c.Network.Namespace(nodeID), c.binary, "start", "--zoo-cfg", filepath.Join(c.Data(nodeID), "zoo.cfg")}
 	if c.Flags != nil {
-		args = append(args, c.Flags(box)...)
+		args = append(args, c.Flags(nodeID)...)
 	}
-	return c.process[box].Start(c.Log(box), nil, args...)
+	return c.process[nodeID].Start(c.Log(nodeID), nil, args...)
 }
 
 // Kill ends boxes with SIGKILL at the same instant and waits for their end.
-func (c *Cluster) Kill(boxes ...int) {
-	for _, box := range boxes {
-		_ = c.process[box].Signal(syscall.SIGKILL) // it may have ended
+func (c *Cluster) Kill(nodes ...int) {
+	for _, nodeID := range nodes {
+		_ = c.process[nodeID].Signal(syscall.SIGKILL) // it may have ended
 	}
-	for _, box := range boxes {
-		c.process[box].Forget()
+	for _, nodeID := range nodes {
+		c.process[nodeID].Forget()
 	}
 }
 
 // Ended reports whether a box that was started has ended by itself.
-func (c *Cluster) Ended(box int) bool { return c.process[box].Started() && !c.process[box].Running() }
+func (c *Cluster) Ended(nodeID int) bool {
+	return c.process[nodeID].Started() && !c.process[nodeID].Running()
+}
 
 // PID is the id of a box's process, 0 when it was not started. Its mount namespace is its own.
-func (c *Cluster) PID(box int) int {
-	if c.process[box].Started() {
-		return c.process[box].PID()
+func (c *Cluster) PID(nodeID int) int {
+	if c.process[nodeID].Started() {
+		return c.process[nodeID].PID()
 	}
 	return 0
 }
 
 // Halt stops a box's process (SIGSTOP) and Resume lets it go on.
-func (c *Cluster) Halt(box int) error { return c.process[box].Signal(syscall.SIGSTOP) }
+func (c *Cluster) Halt(nodeID int) error { return c.process[nodeID].Signal(syscall.SIGSTOP) }
 
 // Resume is the end of Halt.
-func (c *Cluster) Resume(box int) error { return c.process[box].Signal(syscall.SIGCONT) }
+func (c *Cluster) Resume(nodeID int) error { return c.process[nodeID].Signal(syscall.SIGCONT) }
 
 // Crashed names a box whose process ended by itself.
 func (c *Cluster) Crashed() error {
-	for box := 1; box <= Count; box++ {
-		if c.Ended(box) {
-			return fmt.Errorf("box %d ended by itself: %v; its log is %s", box, c.process[box].Exit(), c.Log(box))
+	for nodeID := 1; nodeID <= Count; nodeID++ {
+		if c.Ended(nodeID) {
+			return fmt.Errorf("box %d ended by itself: %v; its log is %s", nodeID, c.process[nodeID].Exit(), c.Log(nodeID))
 		}
 	}
 	return nil
@@ -113,26 +117,26 @@ func (c *Cluster) Crashed() error {
 // Close asks all processes to end, and kills those that do not. It names those, and those that
 // ended with a failure.
 func (c *Cluster) Close() error {
-	for box := 1; box <= Count; box++ {
-		_ = c.process[box].Signal(syscall.SIGTERM) // it may have ended
-		_ = c.process[box].Signal(syscall.SIGCONT)
+	for nodeID := 1; nodeID <= Count; nodeID++ {
+		_ = c.process[nodeID].Signal(syscall.SIGTERM) // it may have ended
+		_ = c.process[nodeID].Signal(syscall.SIGCONT)
 	}
 	var failures []error
 	deadline := time.After(stopMax)
-	for box := 1; box <= Count; box++ {
-		p := &c.process[box]
+	for nodeID := 1; nodeID <= Count; nodeID++ {
+		p := &c.process[nodeID]
 		if !p.Started() {
 			continue
 		}
 		select {
 		case <-p.Ended():
 			if p.Exit() != nil {
-				failures = append(failures, fmt.Errorf("box %d ended with %w", box, p.Exit()))
+				failures = append(failures, fmt.Errorf("box %d ended with %w", nodeID, p.Exit()))
 			}
 		case <-deadline:
-			failures = append(failures, fmt.Errorf("box %d has not ended %v after SIGTERM", box, stopMax))
+			failures = append(failures, fmt.Errorf("box %d has not ended %v after SIGTERM", nodeID, stopMax))
 		}
-		c.Kill(box)
+		c.Kill(nodeID)
 	}
 	return errors.Join(failures...)
 }
@@ -141,12 +145,12 @@ func (c *Cluster) Close() error {
 // caller asks again.
 func (c *Cluster) Leader() int {
 	leader := 0
-	for box := 1; box <= Count; box++ {
-		if fleet.Mode(c.Address(box), wordTimeout) == "leader" {
+	for nodeID := 1; nodeID <= Count; nodeID++ {
+		if fleet.Mode(c.Address(nodeID), wordTimeout) == "leader" {
 			if leader != 0 {
 				return 0
 			}
-			leader = box
+			leader = nodeID
 		}
 	}
 	return leader
@@ -158,11 +162,11 @@ func (c *Cluster) Whole(ctx context.Context) (leader int, err error) {
 	defer cancel()
 	for {
 		modes := map[string]int{}
-		for box := 1; box <= Count; box++ {
-			m := fleet.Mode(c.Address(box), wordTimeout)
+		for nodeID := 1; nodeID <= Count; nodeID++ {
+			m := fleet.Mode(c.Address(nodeID), wordTimeout)
 			modes[m]++
 			if m == "leader" {
-				leader = box
+				leader = nodeID
 			}
 		}
 		if modes["leader"] == 1 && modes["follower"] == Count-1 {

@@ -42,9 +42,9 @@ func (p Parting) All() bool { return len(p.Others) == Count-1 }
 // where the kind is "oneway".
 func Part(kind string, victim int, random *rand.Rand) Parting {
 	var p Parting
-	for box := 1; box <= Count; box++ {
-		if box != victim {
-			p.Others = append(p.Others, box)
+	for nodeID := 1; nodeID <= Count; nodeID++ {
+		if nodeID != victim {
+			p.Others = append(p.Others, nodeID)
 		}
 	}
 	if random.IntN(4) == 0 {

@@ -74,24 +74,24 @@ func (n *Network) build() error {
 		fmt.Fprintf(&here, "link add %s%s type bridge\nlink set %s%s up\n", n.name, bridge, n.name, bridge)
 	}
 	fmt.Fprintf(&here, "addr add 198.19.%d.254/24 dev %sc\n", n.octet, n.name)
-	for box := 1; box <= Count; box++ {
-		fmt.Fprintf(&here, "netns add %s\n", n.Namespace(box))
+	for nodeID := 1; nodeID <= Count; nodeID++ {
+		fmt.Fprintf(&here, "netns add %s\n", n.Namespace(nodeID))
 		for _, bridge := range []string{"p", "c"} {
-			outer := fmt.Sprintf("%s%s%d", n.name, bridge, box)
+			outer := fmt.Sprintf("%s%s%d", n.name, bridge, nodeID)
 			fmt.Fprintf(&here, "link add %s type veth peer name e%s netns %s\nlink set %s master %s%s up\n",
-				outer, bridge, n.Namespace(box), outer, n.name, bridge)
+				outer, bridge, n.Namespace(nodeID), outer, n.name, bridge)
 		}
 	}
 	if err := command(here.String(), "ip", "-batch", "-"); err != nil {
 		return err
 	}
-	for box := 1; box <= Count; box++ {
+	for nodeID := 1; nodeID <= Count; nodeID++ {
 		there := fmt.Sprintf("link set lo up\naddr add 198.18.%d.%d/24 dev ep\naddr add 198.19.%d.%d/24 dev ec\nlink set ep up\nlink set ec up\n",
-			n.octet, box, n.octet, box)
-		if err := command(there, "ip", "-n", n.Namespace(box), "-batch", "-"); err != nil {
+			n.octet, nodeID, n.octet, nodeID)
+		if err := command(there, "ip", "-n", n.Namespace(nodeID), "-batch", "-"); err != nil {
 			return err
 		}
-		if err := n.nft(box, fmt.Sprintf("table ip %s {\n chain heard {\n  type filter hook input priority 0; policy accept;\n }\n}\n", table)); err != nil {
+		if err := n.nft(nodeID, fmt.Sprintf("table ip %s {\n chain heard {\n  type filter hook input priority 0; policy accept;\n }\n}\n", table)); err != nil {
 			return fmt.Errorf("%w (the kernel must have nf_tables)", err)
 		}
 	}
@@ -99,13 +99,15 @@ func (n *Network) build() error {
 }
 
 // Namespace is the name of a box's.
-func (n *Network) Namespace(box int) string { return fmt.Sprintf("%s-%d", n.name, box) }
+func (n *Network) Namespace(nodeID int) string { return fmt.Sprintf("%s-%d", n.name, nodeID) }
 
 // PeerAddress is where the other boxes find a box.
-func (n *Network) PeerAddress(box int) string { return fmt.Sprintf("198.18.%d.%d", n.octet, box) }
+func (n *Network) PeerAddress(nodeID int) string { return fmt.Sprintf("198.18.%d.%d", n.octet, nodeID) }
 
 // ClientAddress is where clients find it.
-func (n *Network) ClientAddress(box int) string { return fmt.Sprintf("198.19.%d.%d", n.octet, box) }
+func (n *Network) ClientAddress(nodeID int) string {
+	return fmt.Sprintf("198.19.%d.%d", n.octet, nodeID)
+}
 
 // Set cuts the links that are told, and heals the others. It returns when all is in force. Packets
 // are dropped where they arrive: the sender's kernel does not know.
@@ -113,26 +115,26 @@ func (n *Network) Set(links Links) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	var changed []int
-	for box := 1; box <= Count; box++ {
+	for nodeID := 1; nodeID <= Count; nodeID++ {
 		for from := 1; from <= Count; from++ {
-			if links[from][box] != n.now[from][box] {
-				changed = append(changed, box)
+			if links[from][nodeID] != n.now[from][nodeID] {
+				changed = append(changed, nodeID)
 				break
 			}
 		}
 	}
 	failures := make([]error, len(changed))
 	var all sync.WaitGroup
-	for i, box := range changed {
+	for i, nodeID := range changed {
 		all.Go(func() {
 			var rules strings.Builder
 			fmt.Fprintf(&rules, "flush chain ip %s heard\n", table)
 			for from := 1; from <= Count; from++ {
-				if links[from][box] {
+				if links[from][nodeID] {
 					fmt.Fprintf(&rules, "add rule ip %s heard ip saddr %s drop\n", table, n.PeerAddress(from))
 				}
 			}
-			failures[i] = n.nft(box, rules.String())
+			failures[i] = n.nft(nodeID, rules.String())
 		})
 	}
 	all.Wait()
@@ -140,8 +142,8 @@ func (n *Network) Set(links Links) error {
 	return errors.Join(failures...)
 }
 
-func (n *Network) nft(box int, rules string) error {
-	return command(rules, "ip", "netns", "exec", n.Namespace(box), "nft", "-f", "-")
+func (n *Network) nft(nodeID int, rules string) error {
+	return command(rules, "ip", "netns", "exec", n.Namespace(nodeID), "nft", "-f", "-")
 }
 
 // Close removes everything. The processes in the namespaces must have ended.
@@ -151,8 +153,8 @@ func (n *Network) Close() error { return remove(n.name) }
 // bridge that is not there any more is no failure.
 func remove(name string) error {
 	var failures []error
-	for box := 1; box <= Count; box++ {
-		if ns := fmt.Sprintf("%s-%d", name, box); exists("/run/netns/" + ns) {
+	for nodeID := 1; nodeID <= Count; nodeID++ {
+		if ns := fmt.Sprintf("%s-%d", name, nodeID); exists("/run/netns/" + ns) {
 			failures = append(failures, command("", "ip", "netns", "del", ns))
 		}
 	}
@@ -160,8 +162,8 @@ func remove(name string) error {
 		if exists("/sys/class/net/" + name + bridge) {
 			failures = append(failures, command("", "ip", "link", "del", name+bridge))
 		}
-		for box := 1; box <= Count; box++ { // a namespace ends a moment after its name
-			if outer := fmt.Sprintf("%s%s%d", name, bridge, box); exists("/sys/class/net/" + outer) {
+		for nodeID := 1; nodeID <= Count; nodeID++ { // a namespace ends a moment after its name
+			if outer := fmt.Sprintf("%s%s%d", name, bridge, nodeID); exists("/sys/class/net/" + outer) {
 				_ = command("", "ip", "link", "del", outer) // it may be gone by now
 			}
 		}
@@ -193,7 +195,7 @@ func sweep() error {
 func (n *Network) Octet() int { return n.octet }
 
 // freeOctet finds addresses that no other run on this machine has.
-func freeOctet(asked int) (int, error) {
+func freeOctet(requested int) (int, error) {
 	addresses, err := net.InterfaceAddrs()
 	if err != nil {
 		return 0, err
@@ -204,11 +206,11 @@ func freeOctet(asked int) (int, error) {
 			used[ip.String()] = true
 		}
 	}
-	if asked != 0 {
-		if used[fmt.Sprintf("198.19.%d.254", asked)] {
-			return 0, fmt.Errorf("the network 198.19.%d.x is in use, by another run of the same", asked)
+	if requested != 0 {
+		if used[fmt.Sprintf("198.19.%d.254", requested)] {
+			return 0, fmt.Errorf("the network 198.19.%d.x is in use, by another run of the same", requested)
 		}
-		return asked, nil
+		return requested, nil
 	}
 	for try := range 250 {
 		octet := (os.Getpid()+try)%250 + 1

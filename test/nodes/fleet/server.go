@@ -105,8 +105,8 @@ func Word(address, word string, wait time.Duration) (string, error) {
 	if _, err := io.WriteString(c, word); err != nil {
 		return "", err
 	}
-	answer, err := io.ReadAll(io.LimitReader(c, 1<<20))
-	return string(answer), err
+	response, err := io.ReadAll(io.LimitReader(c, 1<<20))
+	return string(response), err
 }
 
 // Monitor is one number of the word mntr.

@@ -135,7 +135,7 @@ func (p *Process) Trace() {
 
 // Stop asks the process pid, the program or one below it, to end (SIGTERM) and waits for the
 // program's end. One that does not end in time is killed and reported.
-func (p *Process) Stop(pid int, patience time.Duration) error {
+func (p *Process) Stop(pid int, timeout time.Duration) error {
 	if !p.Running() {
 		return errors.New("it ended by itself")
 	}
@@ -148,10 +148,10 @@ func (p *Process) Stop(pid int, patience time.Duration) error {
 			return fmt.Errorf("it stopped with: %w", p.exit)
 		}
 		return nil
-	case <-time.After(patience):
+	case <-time.After(timeout):
 		_ = syscall.Kill(pid, syscall.SIGKILL)
 		p.Kill()
-		return fmt.Errorf("it did not stop within %v", patience)
+		return fmt.Errorf("it did not stop within %v", timeout)
 	}
 }
 

@@ -123,13 +123,13 @@ func (a *accounts) facts(ctx context.Context, n *node) ([]string, error) {
 		}
 		switch got := got.(type) {
 		case *kmsg.DescribeACLsResponse:
-			all, err = told(all, got.Resources, got.ErrorCode)
+			all, err = reported(all, got.Resources, got.ErrorCode)
 		case *kmsg.DescribeDelegationTokenResponse:
-			all, err = told(all, got.TokenDetails, got.ErrorCode)
+			all, err = reported(all, got.TokenDetails, got.ErrorCode)
 		case *kmsg.DescribeClientQuotasResponse:
-			all, err = told(all, got.Entries, got.ErrorCode)
+			all, err = reported(all, got.Entries, got.ErrorCode)
 		case *kmsg.DescribeUserSCRAMCredentialsResponse:
-			all, err = told(all, got.Results, got.ErrorCode)
+			all, err = reported(all, got.Results, got.ErrorCode)
 		}
 		if err != nil {
 			return nil, err
@@ -139,8 +139,8 @@ func (a *accounts) facts(ctx context.Context, n *node) ([]string, error) {
 	return all, nil
 }
 
-// told adds the elements of a list as text. An empty one was lost.
-func told[T any](all []string, list []T, code int16) ([]string, error) {
+// reported adds the elements of a list as text. An empty one was lost.
+func reported[T any](all []string, list []T, code int16) ([]string, error) {
 	if err := kerr.ErrorForCode(code); err != nil || len(list) == 0 {
 		return nil, fmt.Errorf("%d of %T: %w", len(list), list, err)
 	}

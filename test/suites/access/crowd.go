@@ -147,7 +147,7 @@ func (s shower) refused(address string) error {
 	if err == nil { // with TLS 1.3 the client learns of it after its end of the handshake
 		defer func() { _ = c.Close() }()
 		_ = c.SetDeadline(time.Now().Add(attemptMax))
-		_, err = ask(c, kmsg.NewPtrApiVersionsRequest())
+		_, err = request(c, kmsg.NewPtrApiVersionsRequest())
 	}
 	return whether(s.name, err)
 }
@@ -180,16 +180,16 @@ func guess(address string, from net.IP, user, password string) error {
 	_ = c.SetDeadline(time.Now().Add(attemptMax))
 	hello := kmsg.NewPtrSASLHandshakeRequest()
 	hello.Version, hello.Mechanism = 1, "PLAIN"
-	if _, err := ask(c, hello); err != nil {
+	if _, err := request(c, hello); err != nil {
 		return err
 	}
 	login := kmsg.NewPtrSASLAuthenticateRequest()
 	login.Version, login.SASLAuthBytes = 1, []byte("\x00"+user+"\x00"+password)
-	answer, err := ask(c, login)
+	response, err := request(c, login)
 	if err != nil {
 		return err
 	}
-	if code := binary.BigEndian.Uint16(answer); code != saslFailed {
+	if code := binary.BigEndian.Uint16(response); code != saslFailed {
 		return fmt.Errorf("a wrong password is answered with %d", code)
 	}
 	return nil
@@ -197,8 +197,8 @@ func guess(address string, from net.IP, user, password string) error {
 
 const saslFailed = 58
 
-// ask sends a request and returns the answer after its header, which has no tags.
-func ask(c net.Conn, q kmsg.Request) ([]byte, error) {
+// request sends a request and returns the answer after its header, which has no tags.
+func request(c net.Conn, q kmsg.Request) ([]byte, error) {
 	if _, err := c.Write(kmsg.NewRequestFormatter(kmsg.FormatterClientID("stranger")).AppendRequest(nil, q, 1)); err != nil {
 		return nil, err
 	}

@@ -20,7 +20,7 @@ var quotas = []struct {
 }{
 	{produces, "producer_byte_rate", "bytes a second", 400_000},
 	{fetches, "consumer_byte_rate", "bytes a second", 400_000},
-	{asks, "request_percentage", "percent of a processor", 3},
+	{requests, "request_percentage", "percent of a processor", 3},
 	{connects, "connection_creation_rate", "connections a second", 10},
 }
 
@@ -64,7 +64,7 @@ func (s *suite) greedy(ctx context.Context, dir string) error {
 			return err
 		}
 		c.User, c.Lasts = greedyUser, settles+counts
-		if q.kind == asks {
+		if q.kind == requests {
 			c.Lasts = settles + countsTime
 		}
 		got, err := n.takes(ctx, c)
@@ -72,7 +72,7 @@ func (s *suite) greedy(ctx context.Context, dir string) error {
 			return err
 		}
 		what := fmt.Sprintf("a client wants %.0f %s, may have %.0f and gets %.2f", wanted, q.of, q.rate, got)
-		if wanted >= 10*q.rate || q.kind == asks && wanted >= 5*q.rate { // the clients need the processors, too
+		if wanted >= 10*q.rate || q.kind == requests && wanted >= 5*q.rate { // the clients need the processors, too
 			s.outcome(what, checkShare(q.kind, got/q.rate))
 		} else if err := budget.Inconclusive(what, errors.New("it wants too little more")); err != nil {
 			s.outcome(q.key, err)
@@ -87,7 +87,7 @@ func (s *suite) greedy(ctx context.Context, dir string) error {
 func checkShare(kind string, share float64) error {
 	least, most := 1-budget.QuotaError, 1+budget.QuotaError
 	if !budget.Enforced() {
-		if least = 0.25; kind == asks {
+		if least = 0.25; kind == requests {
 			most = 2
 		}
 	}
@@ -133,7 +133,7 @@ func fill(ctx context.Context, n *node) error {
 // takes has greedy clients come, and returns what they got in a second. Of the processor that is what
 // the node has used, but for what it uses anyway.
 func (n *node) takes(ctx context.Context, c crowd) (float64, error) {
-	if c.Kind != asks {
+	if c.Kind != requests {
 		return c.run(ctx)
 	}
 	idle, err := n.busy(time.Second)

@@ -27,16 +27,16 @@ const leavePause = 10 * time.Millisecond
 
 // presence is a user on an open connection, which ask uses.
 type presence struct {
-	where string
-	ask   func(ctx context.Context) error
-	end   func()
+	where   string
+	request func(ctx context.Context) error
+	end     func()
 }
 
 // leaves deletes a user who is connected to every node in every way, and returns how long the last of
 // those connections is served.
 func (a *accounts) leaves(ctx context.Context) (last time.Duration, err error) {
 	c := a.nodes
-	if err := c[0].ask(ctx, "/users/create", map[string]any{"name": leaver, "password": rightPassword, "role": "admin", "zookeeper": true}, nil); err != nil {
+	if err := c[0].request(ctx, "/users/create", map[string]any{"name": leaver, "password": rightPassword, "role": "admin", "zookeeper": true}, nil); err != nil {
 		return 0, err
 	}
 	own, err := c[0].certificate(ctx, leaver)
@@ -67,24 +67,24 @@ func (a *accounts) leaves(ctx context.Context) (last time.Duration, err error) {
 			presence{at("ZooKeeper"), tree.ping, func() { _ = tree.Close() }}, n.overHTTP(at("HTTP"), leaver))
 	}
 	for _, p := range all {
-		if err := p.ask(ctx); err != nil {
+		if err := p.request(ctx); err != nil {
 			return 0, fmt.Errorf("%s: %w", p.where, err)
 		}
 	}
 	began, served := time.Now(), make([]time.Duration, len(all))
 	late, cancel := context.WithTimeout(ctx, budget.Limit(budget.UserDeletion)+4*time.Second)
 	defer cancel()
-	var asking sync.WaitGroup
+	var requesting sync.WaitGroup
 	for i, p := range all {
-		asking.Go(func() {
-			for p.ask(late) == nil && late.Err() == nil {
+		requesting.Go(func() {
+			for p.request(late) == nil && late.Err() == nil {
 				time.Sleep(leavePause)
 			}
 			served[i] = time.Since(began)
 		})
 	}
-	err = c[0].ask(ctx, "/users/delete", map[string]string{"name": leaver}, nil)
-	asking.Wait()
+	err = c[0].request(ctx, "/users/delete", map[string]string{"name": leaver}, nil)
+	requesting.Wait()
 	for i, p := range all {
 		if last = max(last, served[i]); served[i] > budget.Limit(budget.UserDeletion) {
 			err = errors.Join(err, fmt.Errorf("%s: after %v", p.where, served[i]))
@@ -154,11 +154,11 @@ func (n *node) inTree(user string) (*session, error) {
 	if err != nil {
 		return s, err
 	}
-	answer, token, err := access.AnswerDigestMD5(challenge, user, rightPassword)
+	response, token, err := auth.RespondDigestMD5(challenge, user, rightPassword)
 	if err != nil {
 		return s, err
 	}
-	if last, err := login(token); err != nil || !answer.Check(last) {
+	if last, err := login(token); err != nil || !response.Check(last) {
 		return s, errors.Join(errors.New("ZooKeeper does not know the password"), err)
 	}
 	return s, c.SetDeadline(time.Time{})

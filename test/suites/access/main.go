@@ -24,7 +24,7 @@ var parts = []struct {
 	name string
 	run  func(s *suite, ctx context.Context, dir string) error
 }{
-	{"strangers", (*suite).strangers},
+	{"strangers", (*suite).unauthenticated},
 	{"greedy", (*suite).greedy},
 	{"changes", (*suite).changes},
 	{"upgrade", (*suite).upgrade},

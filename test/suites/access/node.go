@@ -32,7 +32,7 @@ const (
 
 // node is one with listeners at which clients log in.
 type node struct {
-	*box.Box
+	*box.Node
 	binary, dir    string
 	scram, certain string // the addresses of SASL_SSL and of SSL, which wants certificates
 	authority      *x509.CertPool
@@ -90,7 +90,7 @@ func (n *node) make(flags, settings []string) (err error) {
 	if err = os.WriteFile(config, []byte(text), 0o600); err != nil {
 		return err
 	}
-	n.Box, err = box.New(box.Config{Binary: n.binary, Data: filepath.Join(n.dir, "data"), Log: n.log(), Flags: append(flags, "--config", config)})
+	n.Node, err = box.New(box.Config{Binary: n.binary, Data: filepath.Join(n.dir, "data"), Log: n.log(), Flags: append(flags, "--config", config)})
 	return err
 }
 
@@ -119,17 +119,17 @@ func (c cluster) kill() {
 
 func (n *node) log() string { return filepath.Join(n.dir, "cairn.log") }
 
-// ask posts to the node's unix socket, as cairn's commands do on its machine.
-func (n *node) ask(ctx context.Context, path string, question, answer any) error {
-	b, err := json.Marshal(question)
+// request posts to the node's unix socket, as cairn's commands do on its machine.
+func (n *node) request(ctx context.Context, path string, request, response any) error {
+	b, err := json.Marshal(request)
 	if err != nil {
 		return err
 	}
 	text, err := n.call(ctx, http.MethodPost, path, b)
-	if err != nil || answer == nil {
+	if err != nil || response == nil {
 		return err
 	}
-	return json.Unmarshal(text, answer)
+	return json.Unmarshal(text, response)
 }
 
 // get reads a page at the same socket.
@@ -160,13 +160,13 @@ func (n *node) call(ctx context.Context, method, path string, body []byte) ([]by
 
 // user makes a user.
 func (n *node) user(ctx context.Context, name, password, role string) error {
-	return n.ask(ctx, "/users/create", map[string]string{"name": name, "password": password, "role": role}, nil)
+	return n.request(ctx, "/users/create", map[string]string{"name": name, "password": password, "role": role}, nil)
 }
 
 // certificate gives a user's, and has the node's authority trusted from then on.
 func (n *node) certificate(ctx context.Context, name string) (c tls.Certificate, err error) {
 	var text struct{ Key, Authority string }
-	if err := n.ask(ctx, "/users/certificate", map[string]string{"name": name}, &text); err != nil {
+	if err := n.request(ctx, "/users/certificate", map[string]string{"name": name}, &text); err != nil {
 		return c, err
 	}
 	n.authority = x509.NewCertPool()

@@ -17,8 +17,8 @@ import (
 
 const rightPassword = "correct-horse-staple"
 
-// strangers come to listeners with TLS: by hundreds, and none may get in.
-func (s *suite) strangers(ctx context.Context, dir string) error {
+// unauthenticated come to listeners with TLS: by hundreds, and none may get in.
+func (s *suite) unauthenticated(ctx context.Context, dir string) error {
 	keys := filepath.Join(dir, "keys")
 	if err := writeKeys(keys); err != nil {
 		return err
@@ -77,7 +77,7 @@ func (n *node) serves(c tls.Certificate) error {
 		return err
 	}
 	defer func() { _ = nc.Close() }()
-	_, err = ask(nc, kmsg.NewPtrApiVersionsRequest())
+	_, err = request(nc, kmsg.NewPtrApiVersionsRequest())
 	return err
 }
 
@@ -95,8 +95,8 @@ func (n *node) unheard() error {
 		}
 		return count
 	}
-	if heard, not := of("refused"), of("unheard"); not < 3*heard {
-		return fmt.Errorf("%.0f were looked at, and %.0f were not", heard, not)
+	if received, not := of("refused"), of("unheard"); not < 3*received {
+		return fmt.Errorf("%.0f were looked at, and %.0f were not", received, not)
 	}
 	return nil
 }

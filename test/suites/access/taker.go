@@ -18,7 +18,7 @@ import (
 const (
 	produces = "produce"
 	fetches  = "fetch"
-	asks     = "requests"
+	requests = "requests"
 	connects = "connections"
 )
 
@@ -35,7 +35,7 @@ const (
 )
 
 // atATime is how much each of them has in hand.
-var atATime = map[string]int{produces: 1, fetches: 1, asks: 8, connects: 1}
+var atATime = map[string]int{produces: 1, fetches: 1, requests: 8, connects: 1}
 
 // addressOf is where a user comes from: quotas for connections go by addresses.
 func addressOf(user string) net.IP {
@@ -61,7 +61,7 @@ func (c crowd) take(ctx context.Context) error {
 			})
 			return bytes, got.Err()
 		},
-		asks: func(ctx context.Context, cl *kgo.Client) (int, error) {
+		requests: func(ctx context.Context, cl *kgo.Client) (int, error) {
 			_, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, cl)
 			return 1, err
 		},
@@ -130,7 +130,7 @@ func (c crowd) connect(ctx context.Context) int {
 	defer func() { _ = nc.Close() }()
 	end, _ := ctx.Deadline()
 	_ = nc.SetDeadline(end)
-	if _, err := ask(nc, kmsg.NewPtrApiVersionsRequest()); err != nil {
+	if _, err := request(nc, kmsg.NewPtrApiVersionsRequest()); err != nil {
 		return 0
 	}
 	return 1

@@ -81,7 +81,7 @@ func (l *ledger) verify(t *testing.T) {
 	client, err := kgo.NewClient(kgo.SeedBrokers(l.address), kgo.ConsumeTopics(ledgerTopic), kgo.DefaultProduceTopic(ledgerTopic))
 	check(t, err)
 	defer client.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), timeout)
 	defer cancel()
 	last, err := client.ProduceSync(ctx, kgo.StringRecord("end")).First()
 	check(t, err)
@@ -113,25 +113,25 @@ type cutter struct {
 var phases = []struct {
 	line string
 	most time.Duration
-}{{saysErasing, 3 * time.Second}, {saysLastPass, 1500 * time.Millisecond}, {saysCommitted, 100 * time.Millisecond}}
+}{{reportsErasing, 3 * time.Second}, {reportsLastPass, 1500 * time.Millisecond}, {reportsCommitted, 100 * time.Millisecond}}
 
 // move runs one move with a power cut in each phase. If fewer cuts are left for it, it picks their
 // phases at random.
 func (c *cutter) move(command string, target *machine.Drive) {
 	seen := map[string]int{} // the lines of earlier moves
-	for _, line := range []string{saysErasing, saysLastPass, saysCommitted, saysDone} {
-		seen[line] = c.said(line)
+	for _, line := range []string{reportsErasing, reportsLastPass, reportsCommitted, reportsDone} {
+		seen[line] = c.reported(line)
 	}
 	c.admin.run("machine", command, target.Name, "--erase", c.admin.disk(target.Name).EraseCode)
 	count := min(len(phases), (*cutsFlag+1)/2, *cutsFlag-c.cuts) // each kind of move gets its half
 	for _, i := range slices.Sorted(slices.Values(c.random.Perm(len(phases))[:count])) {
 		p := phases[i]
-		for deadline := time.Now().Add(patience); c.said(p.line) <= seen[p.line] && c.said(saysDone) <= seen[saysDone]; time.Sleep(5 * time.Millisecond) {
+		for deadline := time.Now().Add(timeout); c.reported(p.line) <= seen[p.line] && c.reported(reportsDone) <= seen[reportsDone]; time.Sleep(5 * time.Millisecond) {
 			if time.Now().After(deadline) {
 				c.t.Fatalf("the machine does not say %q", p.line)
 			}
 		}
-		if c.said(saysDone) > seen[saysDone] { // an earlier cut came after the commit
+		if c.reported(reportsDone) > seen[reportsDone] { // an earlier cut came after the commit
 			break
 		}
 		pause := time.Duration(c.random.Int64N(int64(p.most)))
@@ -140,7 +140,7 @@ func (c *cutter) move(command string, target *machine.Drive) {
 		check(c.t, c.Cut(c.random))
 		c.cuts++
 		c.t.Logf("cut %d: %s, %v after %q, with %d kB unflushed on the target and %d records acknowledged", c.cuts, command, pause.Round(time.Millisecond), p.line, unflushed>>10, c.ledger.count())
-		done := c.said(saysDone) > seen[saysDone]
+		done := c.reported(reportsDone) > seen[reportsDone]
 		clear(seen)
 		if c.on(); done {
 			break

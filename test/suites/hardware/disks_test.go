@@ -17,12 +17,12 @@ import (
 
 // Lines of the machine's log.
 const (
-	saysErasing   = "move: erasing the target"
-	saysLastPass  = "move: copying the last changes"
-	saysCommitted = "move: the copy is verified and committed"
-	saysDone      = "move: done"
-	saysRetired   = "this disk no longer starts a node"
-	saysWaiting   = "the node does not start without its data disk"
+	reportsErasing   = "move: erasing the target"
+	reportsLastPass  = "move: copying the last changes"
+	reportsCommitted = "move: the copy is verified and committed"
+	reportsDone      = "move: done"
+	reportsRetired   = "this disk no longer starts a node"
+	reportsWaiting   = "the node does not start without its data disk"
 )
 
 func init() { ownPreparations["TestDisksFromSettings"] = nextPreparation }
@@ -104,9 +104,9 @@ func TestDisksInstall(t *testing.T) {
 	unchanged(t, ssd.Disk)
 
 	a.run("machine", "install", "ssd", "--erase", target.EraseCode)
-	v.await(saysDone)
+	v.await(reportsDone)
 	v.serves()
-	if v.said(saysRetired) > 0 {
+	if v.reported(reportsRetired) > 0 {
 		t.Error("the firmware booted the stick again, against its new boot order")
 	}
 	v.use("-keep", "after")
@@ -115,7 +115,7 @@ func TestDisksInstall(t *testing.T) {
 	v.off()
 	check(t, os.Remove(filepath.Join(v.dir, "variables")))
 	v.on()
-	v.await(saysRetired)
+	v.await(reportsRetired)
 	v.serves()
 	v.use("-find", "after")
 
@@ -153,7 +153,7 @@ func TestDisksFromSettings(t *testing.T) {
 	// This version finds no first program.
 	broken := bundled(t, withCommandLine(t, built("next.img"), "panic=10 loglevel=6", "panic=1 rdinit=/non"))
 	a.refused("rolled back", "cluster", "update", broken)
-	if attempts := v.said("Kernel panic - not syncing"); attempts < 3 {
+	if attempts := v.reported("Kernel panic - not syncing"); attempts < 3 {
 		t.Errorf("the broken version had %d boot attempts, want 3", attempts)
 	}
 	v.serves()
@@ -185,9 +185,9 @@ func TestDisksDataDisk(t *testing.T) {
 	a := v.admin(settings)
 	a.refused("it can be a data disk", "machine", "install", "store")
 	a.run("machine", "data-disk", "store")
-	v.await(saysDone)
+	v.await(reportsDone)
 	v.serves()
-	if v.said("limit on open files") > 0 {
+	if v.reported("limit on open files") > 0 {
 		t.Error("the image has a low limit on open files")
 	}
 	check(t, v.Unplug(stick))
@@ -196,7 +196,7 @@ func TestDisksDataDisk(t *testing.T) {
 	v.use("-keep", "after")
 
 	v.restart(drives, stick)
-	v.await(saysWaiting)
+	v.await(reportsWaiting)
 	if _, err := a.try("machine", "status"); err == nil {
 		t.Fatal("the node runs without its data disk")
 	}
@@ -211,7 +211,7 @@ func TestDisksDataDisk(t *testing.T) {
 
 	a.run("machine", "reset", "--keep-settings", "--i-know-that-data-are-lost")
 	v.await("factory reset: erasing the data disk")
-	if v.said("was disconnected") > 0 {
+	if v.reported("was disconnected") > 0 {
 		t.Error("an orderly reboot is reported as a disconnected disk")
 	}
 	v.serves()

@@ -25,7 +25,7 @@ func withoutFirmware(cfg machine.Config) machine.Config {
 func TestDriversServeClients(t *testing.T) {
 	t.Parallel()
 	const scsi = "scsi-hd,bus=hba.0"
-	for _, c := range []struct{ name, controller, disk, card, says string }{
+	for _, c := range []struct{ name, controller, disk, card, reports string }{
 		// Linux ignores a SAS disk without a world wide name. This card's driver loads firmware.
 		{"LSI SAS", "mptsas1068,id=hba", scsi + ",wwn=0x5000c50015ea71ac", "i82559er", "e100/d101s_ucode.bin"},
 		{"MegaRAID", "megasas-gen2,id=hba", scsi, "e1000e", ""},
@@ -41,9 +41,9 @@ func TestDriversServeClients(t *testing.T) {
 			v.on()
 			v.serves()
 			v.use("-keep", "kept")
-			v.await(c.says)
+			v.await(c.reports)
 			for _, failure := range []string{"kernel module not loaded", "Direct firmware load"} {
-				if v.said(failure) > 0 {
+				if v.reported(failure) > 0 {
 					t.Errorf("the log says %q", failure)
 				}
 			}
@@ -75,7 +75,7 @@ func TestDriversThatAreMissingAreNamed(t *testing.T) {
 		}
 		return nil
 	})
-	if n := v.said("has no driver"); n != len(want) { // the sound card is of no use to a node
+	if n := v.reported("has no driver"); n != len(want) { // the sound card is of no use to a node
 		t.Errorf("%s names %d devices, want %d", filepath.Join(v.dir, "serial.log"), n, len(want))
 	}
 }

@@ -97,7 +97,7 @@ func steal(s *shop, a *admin, v *vm, id string) {
 	asker := &admin{t, []string{"--http", v.Address, "--secret-file", s.path("cairn.toml")}}
 	asker.awaitOutput("it is locked: .*has deleted its key.*has deleted its key", "machine", "status")
 	wantMatch(t, fmt.Sprint(thief.unlock(v, "key")), "the key was not sent")
-	if v.said("unlocked by") > 0 || box.Ready(v.Address+":9600") {
+	if v.reported("unlocked by") > 0 || box.Ready(v.Address+":9600") {
 		t.Fatal("the evicted machine is unlocked")
 	}
 	s.wantHidden(v.Disk())
@@ -169,7 +169,7 @@ func TestEncryptionOfARunningCluster(t *testing.T) {
 			if len(converted) > 0 {
 				t.Fatal(<-converted)
 			}
-			if v.said("encryption: formatting") == 0 {
+			if v.reported("encryption: formatting") == 0 {
 				return errors.New("it has not")
 			}
 			return nil

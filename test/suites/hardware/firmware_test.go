@@ -113,7 +113,7 @@ func refuses(t *testing.T, enrolled *vm, cfg machine.Config, image string) *vm {
 	// The firmware reports both a loader that it refuses and one that returns an error.
 	v.await("Access Denied")
 	v.Kill()
-	if v.said("Linux version") > 0 {
+	if v.reported("Linux version") > 0 {
 		t.Error("the kernel has started")
 	}
 	return v
@@ -149,7 +149,7 @@ func TestFirmwareSecureBoot(t *testing.T) {
 	if a.run("machine", "licences") != string(licences) {
 		t.Error("the machine and its boot partition have different licences")
 	}
-	if v.await("from another computer"); v.said("Try:") > 0 {
+	if v.await("from another computer"); v.reported("Try:") > 0 {
 		t.Error("a machine without a shell suggests commands")
 	}
 
@@ -161,7 +161,7 @@ func TestFirmwareSecureBoot(t *testing.T) {
 	} {
 		wantText(t, sendUpdate(v, bundled(t, image)), want)
 	}
-	if boots := v.said("Linux version"); boots != 1 {
+	if boots := v.reported("Linux version"); boots != 1 {
 		t.Errorf("the machine has booted %d times although it refused all updates", boots)
 	}
 	wantText(t, sendUpdate(v, bundled(t, image)), `"ok":true`)

@@ -114,7 +114,7 @@ func TestReleaseWithOldPartitions(t *testing.T) {
 	v.await("grew the data partition")
 	v.serves()
 	v.use("-keep", "trial")
-	if v.said("was not shut down")+v.said("passed its trial") > 0 {
+	if v.reported("was not shut down")+v.reported("passed its trial") > 0 {
 		t.Fatal("the boot counts as unclean, or the clients took longer than the trial")
 	}
 	for range 3 { // the boot loader's two other attempts, and the fallback

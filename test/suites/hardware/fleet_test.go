@@ -115,9 +115,9 @@ func (s *remoteSite) nft(commands string) string {
 	return run(s.t, "nft", strings.ReplaceAll(commands, "PORT", strconv.Itoa(s.port)))
 }
 
-func (s *remoteSite) said(text string) (count int) {
+func (s *remoteSite) reported(text string) (count int) {
 	for _, v := range s.machines {
-		count += v.said(text)
+		count += v.reported(text)
 	}
 	return count
 }
@@ -128,7 +128,7 @@ const (
 )
 
 func (s *remoteSite) cutPower() {
-	s.trials += s.said(onTrial)
+	s.trials += s.reported(onTrial)
 	for _, v := range s.machines {
 		check(s.t, v.Cut(nil))
 	}
@@ -140,7 +140,7 @@ func (s *remoteSite) cutPower() {
 // until allows for a boot and a download.
 func (s *remoteSite) until(what string, done func() bool) {
 	s.t.Helper()
-	for deadline := time.Now().Add(4 * patience); !done(); time.Sleep(5 * pollPace) {
+	for deadline := time.Now().Add(4 * timeout); !done(); time.Sleep(5 * pollPace) {
 		if time.Now().After(deadline) {
 			s.t.Fatalf("wait for %s: %s", what, s.output("fleet", "status", "shop"))
 		}
@@ -174,12 +174,12 @@ func TestFleetUpdate(t *testing.T) {
 	wait := s.update(file)
 	s.until("half of the download", func() bool { return share() > 0.5 })
 	s.cutPower()
-	s.until("the installation", func() bool { return s.said(installing) > 0 })
+	s.until("the installation", func() bool { return s.reported(installing) > 0 })
 	s.cutPower()
 	wantText(t, wait(), "kept at 1 of 1")
 	s.awaitStatus(`next +2/2 .* update kept`)
 	t.Logf("the centre has sent %.3f times the update's %d bytes", share(), info.Size())
-	if trials := s.trials + s.said(onTrial); share() > 1.1 || trials != 2 {
+	if trials := s.trials + s.reported(onTrial); share() > 1.1 || trials != 2 {
 		t.Errorf("%d installations; want 2, and at most 1.1 times the bytes", trials)
 	}
 	s.nft("delete table ip sitePORT")
@@ -192,9 +192,9 @@ func TestFleetRollback(t *testing.T) {
 	t.Parallel()
 	file, s := built("next.update"), startRemoteSite(t, 1, 19094)
 	wait := s.update(file)
-	s.until("the trial", func() bool { return s.said(onTrial) > 0 })
+	s.until("the trial", func() bool { return s.reported(onTrial) > 0 })
 	s.nft("add rule ip sitePORT in iifname lan tcp dport PORT drop")
-	s.until("the trial's end", func() bool { return s.said("ed its trial") > 0 })
+	s.until("the trial's end", func() bool { return s.reported("ed its trial") > 0 })
 	s.nft("flush chain ip sitePORT in")
 	wantText(t, wait(), "reverted", "rolled back", "cannot reach the centre")
 	s.cutPower()
@@ -208,7 +208,7 @@ func TestFleetRollback(t *testing.T) {
 	}
 	s.nft("delete table ip sitePORT")
 	s.machines[0].use("-find", "before")
-	if s.trials != 1 || s.said(installing) > 0 {
+	if s.trials != 1 || s.reported(installing) > 0 {
 		t.Error("the failed version was installed again")
 	}
 

@@ -24,7 +24,7 @@ func keepProducing(t *testing.T, all []*vm) (finish func()) {
 	for _, v := range all {
 		seeds = append(seeds, v.Address)
 	}
-	client, err := kgo.NewClient(kgo.SeedBrokers(seeds...), kgo.DefaultProduceTopic(topic), kgo.RecordDeliveryTimeout(patience))
+	client, err := kgo.NewClient(kgo.SeedBrokers(seeds...), kgo.DefaultProduceTopic(topic), kgo.RecordDeliveryTimeout(timeout))
 	check(t, err)
 	t.Cleanup(client.Close)
 	var (

@@ -70,10 +70,10 @@ func TestReleaseWithOldLoader(t *testing.T) {
 	v.use("-find", "before")
 	v.use("-keep", "trial")
 	check(t, v.Cut(nil))
-	if v.said("passed its trial") > 0 {
+	if v.reported("passed its trial") > 0 {
 		t.Fatal("the clients took longer than the trial")
 	}
-	if v.said(journal) > 0 {
+	if v.reported(journal) > 0 {
 		t.Error("a version on trial uses the commit journal")
 	}
 	for attempt := 2; ; attempt++ {
@@ -99,7 +99,7 @@ func TestReleaseWithOldLoader(t *testing.T) {
 		v.use("-find", name)
 	}
 	eventually(t, "use the new format", func() error {
-		if v.use(); v.said(journal) == 0 {
+		if v.use(); v.reported(journal) == 0 {
 			return fmt.Errorf("the node has not logged %q", journal)
 		}
 		return nil
@@ -125,7 +125,7 @@ func TestReleaseWithEncryption(t *testing.T) {
 	v.await(onTrial)
 	s.verify(v)
 	s.write(v)
-	if v.said("passed its trial") > 0 {
+	if v.reported("passed its trial") > 0 {
 		t.Fatal("the clients took longer than the trial")
 	}
 	for range 3 { // the boot loader's two other attempts, and the fallback
@@ -164,7 +164,7 @@ func TestFirstBootAfterPanic(t *testing.T) {
 	v.await("crash: " + message) // from the kernel log, which every console shows
 	wantText(t, v.await("tuned the kernel for a network link"), "rps_cpus")
 	v.off()
-	if v.said("cannot unmount") > 0 {
+	if v.reported("cannot unmount") > 0 {
 		t.Error("the crash file keeps the data partition busy")
 	}
 	log, err := os.ReadFile(extracted(t, image, "::cairn.log"))

@@ -21,8 +21,8 @@ import (
 )
 
 const (
-	// patience is the limit of each wait. It allows for an emulated machine on a busy computer.
-	patience = 6 * time.Minute
+	// timeout is the limit of each wait. It allows for an emulated machine on a busy computer.
+	timeout  = 6 * time.Minute
 	pollPace = 200 * time.Millisecond
 	gigabyte = 1 << 30
 )
@@ -49,7 +49,7 @@ func scratch(t testing.TB) string {
 
 // try runs a program of built, or else of PATH, and returns its output and its error output.
 func try(t testing.TB, name string, args ...string) (string, error) {
-	ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*timeout)
 	defer cancel()
 	if _, err := os.Stat(built(name)); err == nil {
 		name = built(name)
@@ -74,7 +74,7 @@ func run(t testing.TB, name string, args ...string) string {
 // eventually retries f until it succeeds.
 func eventually(t testing.TB, what string, f func() error) {
 	t.Helper()
-	for deadline := time.Now().Add(patience); ; time.Sleep(pollPace) {
+	for deadline := time.Now().Add(timeout); ; time.Sleep(pollPace) {
 		err := f()
 		if err == nil {
 			return
@@ -163,15 +163,15 @@ func (v *vm) on() {
 // await returns the first line of the serial output since on that contains a text.
 func (v *vm) await(text string) string {
 	v.t.Helper()
-	ctx, cancel := context.WithTimeout(v.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(v.t.Context(), timeout)
 	defer cancel()
 	line, err := v.Serial.Await(ctx, text)
 	check(v.t, err)
 	return line
 }
 
-// said counts the lines of the serial output since on that contain a text.
-func (v *vm) said(text string) (count int) {
+// reported counts the lines of the serial output since on that contain a text.
+func (v *vm) reported(text string) (count int) {
 	for _, line := range v.Serial.Lines() {
 		if strings.Contains(line, text) {
 			count++
@@ -195,14 +195,14 @@ func (v *vm) serves() {
 // znode, which "-find", NAME reads. The machine's settings must include open.
 func (v *vm) use(more ...string) {
 	v.t.Helper()
-	run(v.t, "round", append([]string{"-kafka", v.Address + ":9092", "-zookeeper", v.Address + ":2181", "-patience", patience.String()}, more...)...)
+	run(v.t, "round", append([]string{"-kafka", v.Address + ":9092", "-zookeeper", v.Address + ":2181", "-patience", timeout.String()}, more...)...)
 }
 
 // off presses the power button and waits until the machine is off.
 func (v *vm) off() {
 	v.t.Helper()
 	check(v.t, v.Monitor.Do("system_powerdown", nil))
-	ctx, cancel := context.WithTimeout(v.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(v.t.Context(), timeout)
 	defer cancel()
 	check(v.t, v.Ended(ctx))
 }

@@ -59,7 +59,7 @@ func TestSetupByName(t *testing.T) {
 	bySecret := &admin{t, []string{"--http", first.Address, "--secret-file", o.path("cairn-recovery.toml")}}
 	eventually(t, "read the log without a quorum", func() error { _, err := bySecret.try("machine", "log"); return err })
 	o.browse(task{"name": "rescue", "url": console, "peer": machines[1].Address})()
-	if first.said("ready for setup") > 0 {
+	if first.reported("ready for setup") > 0 {
 		t.Error("a claimed machine offers the setup after a power cut")
 	}
 }
@@ -94,7 +94,7 @@ func TestSetupByAddresses(t *testing.T) {
 		"name": "create", "url": "http://" + machines[0].Address, "machines": shown, "byAddress": true, "backup": backup,
 	})
 	eventually(t, "a second machine is claimed", func() error {
-		if machines[1].said("has been claimed")+machines[2].said("has been claimed") == 0 {
+		if machines[1].reported("has been claimed")+machines[2].reported("has been claimed") == 0 {
 			return errors.New("none is")
 		}
 		return nil

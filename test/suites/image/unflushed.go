@@ -44,15 +44,15 @@ func (s *suite) disk(ctx context.Context, dir string) error {
 		if err := m.On(); err != nil {
 			return err
 		}
-		said, err := m.Serial.Await(ctx, "found: ")
+		reported, err := m.Serial.Await(ctx, "found: ")
 		if err == nil {
 			_, err = m.Serial.Await(ctx, "written")
 		}
 		if err != nil {
 			return err
 		}
-		if said != start.finds {
-			return fmt.Errorf("the guest says %q, want %q", said, start.finds)
+		if reported != start.finds {
+			return fmt.Errorf("the guest says %q, want %q", reported, start.finds)
 		}
 		if d.Unflushed() == 0 {
 			return errors.New("the guest writes, and nothing is in the disk's cache")

@@ -101,8 +101,8 @@ func (s *suite) underLoad(ctx context.Context, f fleet) error {
 	if err != nil {
 		return err
 	}
-	if said := fmt.Sprintf("the cluster runs version next on %d node", len(f.machines)); !strings.Contains(string(out), said) {
-		return fmt.Errorf("cairn cluster update says %q, want %q", out, said)
+	if reported := fmt.Sprintf("the cluster runs version next on %d node", len(f.machines)); !strings.Contains(string(out), reported) {
+		return fmt.Errorf("cairn cluster update says %q, want %q", out, reported)
 	}
 	if err := l.rest(ctx); err != nil {
 		return fmt.Errorf("after the update: %w", err)
@@ -182,8 +182,8 @@ func (a *admin) refusals(ctx context.Context, update, dir string) error {
 	}
 	manifest := bytes.Index(good, []byte(`"next"`))
 	for what, c := range map[string]struct {
-		body []byte
-		says string
+		body    []byte
+		reports string
 	}{
 		"cut short":          {good[:1<<20], "truncated"},
 		"with another end":   {changed(len(good) - 1), "corrupt"},
@@ -196,14 +196,14 @@ func (a *admin) refusals(ctx context.Context, update, dir string) error {
 		}
 		r.Header.Set("Content-Type", status.UpdateType)
 		r.SetBasicAuth("admin", a.password)
-		answer, err := a.client.Do(r)
+		response, err := a.client.Do(r)
 		if err != nil {
 			return fmt.Errorf("an update %s: %w", what, err)
 		}
-		said, err := io.ReadAll(answer.Body)
-		_ = answer.Body.Close() // it was only read
-		if err != nil || answer.StatusCode != http.StatusConflict || !strings.Contains(string(said), c.says) {
-			return fmt.Errorf("an update %s: %s %s, %w", what, answer.Status, said, err)
+		reported, err := io.ReadAll(response.Body)
+		_ = response.Body.Close() // it was only read
+		if err != nil || response.StatusCode != http.StatusConflict || !strings.Contains(string(reported), c.reports) {
+			return fmt.Errorf("an update %s: %s %s, %w", what, response.Status, reported, err)
 		}
 	}
 	fmt.Println("ok     updates that are damaged, cut short or signed for something else are refused, and say why")

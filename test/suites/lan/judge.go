@@ -17,8 +17,8 @@ import (
 const (
 	// watched is how long quiet and noise are each looked at.
 	watched = 30 * time.Second
-	// patience is how long a program may take to say what it does.
-	patience = 20 * time.Second
+	// timeout is how long a program may take to say what it does.
+	timeout = 20 * time.Second
 )
 
 // cpuRatioMax limits the CPU usage of discovery, as a multiple of each baseline's in the same period.
@@ -47,9 +47,9 @@ func (l *lan) start(machine string, arguments ...string) (*program, error) {
 	return p, p.Start(p.log, nil, append([]string{"ip", "netns", "exec", machine, self}, arguments...)...)
 }
 
-// says waits until the program has said something, and gives all that it said.
-func (p *program) says(ctx context.Context, what string) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, watched+patience)
+// reports waits until the program has said something, and gives all that it said.
+func (p *program) reports(ctx context.Context, what string) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, watched+timeout)
 	defer cancel()
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()
@@ -83,7 +83,7 @@ func (l *lan) compareCPU(ctx context.Context, baseline string, programs []*progr
 		return err
 	}
 	defer b.Kill()
-	if _, err := b.says(ctx, "started"); err != nil {
+	if _, err := b.reports(ctx, "started"); err != nil {
 		return err
 	}
 	used, err := usage(append([]*program{b}, programs...), f)
@@ -114,10 +114,10 @@ func judge(ctx context.Context, dir string) error {
 		return err
 	}
 	defer alone.Kill()
-	if _, err := beside.says(ctx, "another program uses UDP port 5353"); err != nil {
+	if _, err := beside.reports(ctx, "another program uses UDP port 5353"); err != nil {
 		return err
 	}
-	if _, err := alone.says(ctx, "announcing this node"); err != nil {
+	if _, err := alone.reports(ctx, "announcing this node"); err != nil {
 		return err
 	}
 	if err := l.everybodyIsFound(ctx); err != nil {
@@ -143,7 +143,7 @@ func (l *lan) everybodyIsFound(ctx context.Context) error {
 		}
 		defer b.Kill()
 		for _, node := range []string{"cairn-on-avahi 9601 198.18.0.1\n", "alone 9601 198.18.0.2\n"} {
-			if _, err := b.says(ctx, node); err != nil {
+			if _, err := b.reports(ctx, node); err != nil {
 				return err
 			}
 		}
@@ -159,7 +159,7 @@ func (l *lan) noise(ctx context.Context, nodes []*program) error {
 		return err
 	}
 	defer noise.Kill()
-	if _, err := noise.says(ctx, "begun"); err != nil {
+	if _, err := noise.reports(ctx, "begun"); err != nil {
 		return err
 	}
 	for _, machine := range []string{"avahi", "plain"} {
@@ -170,31 +170,31 @@ func (l *lan) noise(ctx context.Context, nodes []*program) error {
 		defer b.Kill()
 		nodes = append(nodes, b)
 	}
-	var said string
+	var reported string
 	names := []string{"beside Avahi, announcing", "alone, announcing", "beside Avahi, looking for nodes", "alone, looking for nodes"}
 	err = l.compareCPU(ctx, "receive", nodes, names, func() error {
-		said, err = noise.says(ctx, "heard")
+		reported, err = noise.reports(ctx, "heard")
 		return err
 	})
 	if err != nil {
 		return err
 	}
-	var sent, asked, answered, heard, legacy int
-	_, line, _ := strings.Cut(said, "\n")
-	if _, err := fmt.Sscanf(line, "sent %d asked %d answered %d heard %d %d", &sent, &asked, &answered, &heard, &legacy); err != nil {
+	var sent, requested, responded, received, legacy int
+	_, line, _ := strings.Cut(reported, "\n")
+	if _, err := fmt.Sscanf(line, "sent %d asked %d answered %d heard %d %d", &sent, &requested, &responded, &received, &legacy); err != nil {
 		return fmt.Errorf("%q: %w", line, err)
 	}
 	rate := float64(sent) / watched.Seconds()
-	if sent == 0 || asked == 0 {
-		return fmt.Errorf("only %.0f announcements a second, and %d questions", rate, asked)
+	if sent == 0 || requested == 0 {
+		return fmt.Errorf("only %.0f announcements a second, and %d questions", rate, requested)
 	}
 	if rate < 100 {
 		l.missed = append(l.missed, budget.Inconclusive("a noisy LAN", fmt.Errorf("only %.0f announcements a second", rate)))
 	}
 	fmt.Printf("       %.0f announcements a second, every other one in IPv6\n", rate)
-	l.judged("queries from port 5353: 3 a search in each family", float64(heard), "", 12)
+	l.judged("queries from port 5353: 3 a search in each family", float64(received), "", 12)
 	l.judged("queries from other ports: 3 a search in each family", float64(legacy), "", 12)
-	l.judged(fmt.Sprintf("unicast questions to Avahi without an answer, of %d", asked), float64(asked-answered), "", 0)
+	l.judged(fmt.Sprintf("unicast questions to Avahi without an answer, of %d", requested), float64(requested-responded), "", 0)
 	return nil
 }
 

@@ -45,38 +45,38 @@ func noise(ctx context.Context, avahi string) error {
 	if err != nil {
 		return err
 	}
-	var heard [2]atomic.Int32 // from port 5353, and from other ports
+	var received [2]atomic.Int32 // from port 5353, and from other ports
 	var work sync.WaitGroup
 	for _, c := range senders {
 		defer c.Close()
-		work.Go(func() { listen(c, &heard) })
+		work.Go(func() { listen(c, &received) })
 	}
 	to, err := netip.ParseAddr(avahi)
 	if err != nil {
 		return err
 	}
-	questions, err := net.DialUDP("udp4", nil, net.UDPAddrFromAddrPort(netip.AddrPortFrom(to, 5353)))
+	requests, err := net.DialUDP("udp4", nil, net.UDPAddrFromAddrPort(netip.AddrPortFrom(to, 5353)))
 	if err != nil {
 		return err
 	}
-	defer questions.Close()
-	var answered atomic.Int32
+	defer requests.Close()
+	var responded atomic.Int32
 	work.Go(func() {
 		b := make([]byte, 9000)
 		for {
-			if _, err := questions.Read(b); errors.Is(err, net.ErrClosed) {
+			if _, err := requests.Read(b); errors.Is(err, net.ErrClosed) {
 				return
 			} else if err == nil {
-				answered.Add(1)
+				responded.Add(1)
 			}
 		}
 	})
-	question, err := packet("avahi.local.")
+	request, err := packet("avahi.local.")
 	if err != nil {
 		return err
 	}
 	fmt.Println("begun")
-	asked, sent := 0, 0
+	requested, sent := 0, 0
 	ticker := time.NewTicker(noisePause)
 	defer ticker.Stop()
 	for ctx.Err() == nil {
@@ -97,26 +97,26 @@ func noise(ctx context.Context, avahi string) error {
 			return err
 		}
 		if sent%10 == 0 {
-			if _, err := questions.Write(question); err != nil {
+			if _, err := requests.Write(request); err != nil {
 				return err
 			}
-			asked++
+			requested++
 		}
 	}
 	last := time.After(time.Second) // for answers under way
-	for int(answered.Load()) < asked && last != nil {
+	for int(responded.Load()) < requested && last != nil {
 		select {
 		case <-ticker.C:
 		case <-last:
 			last = nil
 		}
 	}
-	fmt.Println("sent", sent, "asked", asked, "answered", answered.Load(), "heard", heard[0].Load(), heard[1].Load())
+	fmt.Println("sent", sent, "asked", requested, "answered", responded.Load(), "heard", received[0].Load(), received[1].Load())
 	return nil
 }
 
 // listen counts the questions that others ask.
-func listen(c *net.UDPConn, heard *[2]atomic.Int32) {
+func listen(c *net.UDPConn, received *[2]atomic.Int32) {
 	b := make([]byte, 9000)
 	for {
 		n, from, err := c.ReadFromUDPAddrPort(b)
@@ -127,18 +127,18 @@ func listen(c *net.UDPConn, heard *[2]atomic.Int32) {
 		switch {
 		case m.Unpack(b[:n]) != nil || m.Response:
 		case from.Port() == 5353:
-			heard[0].Add(1)
+			received[0].Add(1)
 		default:
-			heard[1].Add(1)
+			received[1].Add(1)
 		}
 	}
 }
 
 // packet is an answer with records in the text form of a zone file, or else a question.
-func packet(question string, records ...string) ([]byte, error) {
+func packet(request string, records ...string) ([]byte, error) {
 	m := new(dns.Msg)
-	if question != "" {
-		m.SetQuestion(question, dns.TypeA)
+	if request != "" {
+		m.SetQuestion(request, dns.TypeA)
 	}
 	for _, record := range records {
 		rr, err := dns.NewRR(record)

@@ -36,8 +36,8 @@ func (s *suite) disks(ctx context.Context, dir string) (err error) {
 	if err := l.hurry(ctx); err != nil {
 		return err
 	}
-	asked := l.at("9092")
-	load, err := clients.Start(ctx, asked, l.at("2181"))
+	requested := l.at("9092")
+	load, err := clients.Start(ctx, requested, l.at("2181"))
 	if err != nil {
 		return fmt.Errorf("clients do not start: %w", err)
 	}
@@ -59,7 +59,7 @@ func (s *suite) disks(ctx context.Context, dir string) (err error) {
 	if err != nil {
 		return err
 	}
-	asked[1] = fresh.address() + ":9092" // whom load.Whole asks
+	requested[1] = fresh.address() + ":9092" // whom load.Whole asks
 	if err := l.joined(ctx, load, fresh, "a node is replaced by another machine"); err != nil {
 		return err
 	}
@@ -126,8 +126,8 @@ func (s *site) hurry(ctx context.Context) error {
 	}
 	defer c.Close()
 	value := awayMs
-	answers, err := kadm.NewClient(c).AlterBrokerConfigs(ctx, []kadm.AlterConfig{{Name: "cairn.rebalance.away.ms", Value: &value}})
-	for _, a := range answers {
+	responses, err := kadm.NewClient(c).AlterBrokerConfigs(ctx, []kadm.AlterConfig{{Name: "cairn.rebalance.away.ms", Value: &value}})
+	for _, a := range responses {
 		err = errors.Join(err, a.Err)
 	}
 	return err
@@ -141,7 +141,7 @@ func (s *site) joined(ctx context.Context, load *clients.Clients, m *machine, wh
 	took, err := member(ctx, m)
 	if err != nil {
 		c, _ := m.cluster()
-		return fmt.Errorf("%s: it does not belong again: %w; it says %q", what, err, c.Trouble)
+		return fmt.Errorf("%s: it does not belong again: %w; it says %q", what, err, c.Problem)
 	}
 	if err := budget.CheckTime(what+", and the machine serves", took, budget.Rejoin); err != nil {
 		return err

@@ -105,8 +105,8 @@ func (s *suite) lateLink(ctx context.Context, dir string) (err error) {
 	}
 	pause(ctx, 40*time.Second)
 	c, err := l.machines[0].cluster()
-	if err != nil || !strings.Contains(c.Trouble, "1 more of 3 machines") {
-		return fmt.Errorf("a machine that waits for the third says %q, %w", c.Trouble, err)
+	if err != nil || !strings.Contains(c.Problem, "1 more of 3 machines") {
+		return fmt.Errorf("a machine that waits for the third says %q, %w", c.Problem, err)
 	}
 	if err := l.ip(fmt.Sprintf("link add up%d type veth peer name down%d\nlink set up%d master %s up\nlink set down%d master %s up\n",
 		l.number, l.number, l.number, l.bridge(0), l.number, l.bridge(1))); err != nil {
@@ -142,14 +142,14 @@ func (s *suite) dies(ctx context.Context, dir string) (err error) {
 	dead.off()
 	l.machines = l.machines[:2]
 	pause(ctx, 10*time.Second)
-	said := ""
+	reported := ""
 	if c, err := l.machines[0].cluster(); err == nil {
-		said = c.Trouble
-		if said != "" && !strings.Contains(said, dead.address()) {
-			return fmt.Errorf("a machine that waits for %s says %q", dead.address(), said)
+		reported = c.Problem
+		if reported != "" && !strings.Contains(reported, dead.address()) {
+			return fmt.Errorf("a machine that waits for %s says %q", dead.address(), reported)
 		}
 	}
-	fmt.Printf("ok     the others say: %s\n", said)
+	fmt.Printf("ok     the others say: %s\n", reported)
 	l.machines = append(l.machines, dead)
 	fresh, err := l.add(0, l.founds(3)...)
 	if err == nil {

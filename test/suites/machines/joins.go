@@ -69,7 +69,7 @@ func (s *site) wrongSecret(ctx context.Context, known *machine) (err error) {
 	}
 	defer func() { err = errors.Join(err, s.remove(m)) }()
 	pause(ctx, refusal)
-	if c, err := m.cluster(); err != nil || c.Leader != 0 || !strings.Contains(c.Trouble, "belongs to no cluster") {
+	if c, err := m.cluster(); err != nil || c.Leader != 0 || !strings.Contains(c.Problem, "belongs to no cluster") {
 		return fmt.Errorf("a machine with another secret: %+v, %w", c, err)
 	}
 	fmt.Println("ok     a machine with another secret stays outside")
@@ -106,7 +106,7 @@ func (s *site) copied(ctx context.Context, from *machine) error {
 		return true
 	}); err != nil {
 		c, _ := m.cluster()
-		return fmt.Errorf("it does not belong as a new machine: %w; it says %q", err, c.Trouble)
+		return fmt.Errorf("it does not belong as a new machine: %w; it says %q", err, c.Problem)
 	}
 	log, err := os.ReadFile(from.data + ".log")
 	if err != nil || strings.Contains(string(log), "restarting the node") {
@@ -140,6 +140,6 @@ func (s *site) stolen(ctx context.Context, m *machine) error {
 	if err != nil || m.ready() || c.Leader != 0 {
 		return fmt.Errorf("an evicted machine is back: %+v, %w", c, err)
 	}
-	fmt.Printf("ok     an evicted machine stays outside: %s\n", c.Trouble)
+	fmt.Printf("ok     an evicted machine stays outside: %s\n", c.Problem)
 	return nil
 }

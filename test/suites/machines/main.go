@@ -32,7 +32,7 @@ var parts = []part{
 	{"found", (*suite).found, false},
 	{"moves", (*suite).moves, false},
 	{"hidden", (*suite).hidden, false},
-	{"strangers", (*suite).strangers, false},
+	{"strangers", (*suite).unauthenticated, false},
 	{"late-link", (*suite).lateLink, true},
 	{"power-cut", (*suite).powerCut, true},
 	{"firewall", (*suite).firewall, true},
@@ -48,12 +48,12 @@ func main() {
 	flag.StringVar(&s.dir, "dir", "", "empty directory to work in")
 	flag.BoolVar(&s.long, "long", false, "found clusters again and again")
 	only := flag.String("only", "", "parts to run, with commas between; empty: all")
-	stranger := flag.String("strange", "", "be a stranger who tries to get in at this address")
+	unauthenticated := flag.String("strange", "", "be a stranger who tries to get in at this address")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	var err error
-	if *stranger != "" {
-		err = strange(ctx, *stranger)
+	if *unauthenticated != "" {
+		err = strange(ctx, *unauthenticated)
 	} else {
 		err = s.run(ctx, strings.FieldsFunc(*only, func(r rune) bool { return r == ',' }))
 	}

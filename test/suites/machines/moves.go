@@ -26,7 +26,7 @@ func (s *suite) moves(ctx context.Context, dir string) (err error) {
 	if err := l.begin(ctx, 3); err != nil {
 		return err
 	}
-	if err := told(ctx, l.machines); err != nil {
+	if err := reported(ctx, l.machines); err != nil {
 		return err
 	}
 	for _, which := range []struct {
@@ -39,7 +39,7 @@ func (s *suite) moves(ctx context.Context, dir string) (err error) {
 				return err
 			}
 		}
-		if err := told(ctx, l.machines); err != nil {
+		if err := reported(ctx, l.machines); err != nil {
 			return fmt.Errorf("%s: %w", which.what, err)
 		}
 		if _, err := whole(ctx, l.machines); err != nil {
@@ -57,7 +57,7 @@ func (s *suite) moves(ctx context.Context, dir string) (err error) {
 	if err := swap(l.machines[0], l.machines[1]); err != nil {
 		return err
 	}
-	if err := told(ctx, l.machines); err != nil {
+	if err := reported(ctx, l.machines); err != nil {
 		return fmt.Errorf("two machines have each other's address: %w", err)
 	}
 	if _, err := whole(ctx, l.machines); err != nil {
@@ -75,8 +75,8 @@ func swap(a, b *machine) error {
 		a.ip(fmt.Sprintf("addr add %s/24 dev eth0\n", a.address())), b.ip(fmt.Sprintf("addr add %s/24 dev eth0\n", b.address())))
 }
 
-// told waits until clients of each machine are told where all of them are.
-func told(ctx context.Context, machines []*machine) error {
+// reported waits until clients of each machine are told where all of them are.
+func reported(ctx context.Context, machines []*machine) error {
 	var want []string
 	for _, m := range machines {
 		want = append(want, m.address())

@@ -69,7 +69,7 @@ const firewallRules = `table inet firewall {
 // restartMoved cuts the power of all machines and gives them new addresses. The first ones start at
 // once, and the others when those are ready.
 func (s *site) restartMoved(ctx context.Context, first int, what string) error {
-	if err := told(ctx, s.machines); err != nil {
+	if err := reported(ctx, s.machines); err != nil {
 		return err
 	}
 	for _, m := range s.machines {
@@ -91,7 +91,7 @@ func (s *site) restartMoved(ctx context.Context, first int, what string) error {
 			}
 		}
 	}
-	if err := told(ctx, s.machines); err != nil {
+	if err := reported(ctx, s.machines); err != nil {
 		return fmt.Errorf("%s: %w", what, err)
 	}
 	if _, err := whole(ctx, s.machines); err != nil {

@@ -197,8 +197,8 @@ func whole(ctx context.Context, machines []*machine) (time.Duration, error) {
 			switch {
 			case err != nil:
 				wrong = err.Error()
-			case c.Trouble != "":
-				wrong = c.Trouble
+			case c.Problem != "":
+				wrong = c.Problem
 			case c.Ensemble == "" || len(c.Members) != len(machines) || !m.ready():
 				wrong = fmt.Sprintf("it sees %d of %d members", len(c.Members), len(machines))
 			case id != "" && c.Ensemble != id:

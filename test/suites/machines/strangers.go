@@ -57,13 +57,13 @@ func strange(ctx context.Context, address string) error {
 }
 
 // try says something and waits for the connection's end.
-func try(address string, words []byte, patience time.Duration) {
+func try(address string, words []byte, timeout time.Duration) {
 	c, err := net.DialTimeout("tcp", address, time.Second)
 	if err != nil {
 		return
 	}
 	defer c.Close()
-	_ = c.SetDeadline(time.Now().Add(patience))
+	_ = c.SetDeadline(time.Now().Add(timeout))
 	if _, err := c.Write(words); err == nil {
 		_, _ = io.Copy(io.Discard, c)
 	}
@@ -88,9 +88,9 @@ func firstWords() ([]byte, error) {
 	return b[:n], err
 }
 
-// strangers compares how long clients wait while a machine on the LAN tries to get in, and while
+// unauthenticated compares how long clients wait while a machine on the LAN tries to get in, and while
 // none does.
-func (s *suite) strangers(ctx context.Context, dir string) (err error) {
+func (s *suite) unauthenticated(ctx context.Context, dir string) (err error) {
 	l, err := newSite(s.cairn, dir)
 	if err != nil {
 		return err
@@ -137,15 +137,15 @@ func (s *suite) compare(ctx context.Context, client *kgo.Client, victim, m *mach
 		if err != nil {
 			return err
 		}
-		var stranger process.Process
-		if err := stranger.Start(m.data+".log", nil, "ip", "netns", "exec", m.network, self, "-strange", victim.address()+":9601"); err != nil {
+		var unauthenticated process.Process
+		if err := unauthenticated.Start(m.data+".log", nil, "ip", "netns", "exec", m.network, self, "-strange", victim.address()+":9601"); err != nil {
 			return err
 		}
 		flood, err := waits(ctx, client, floodTime)
-		gone := !stranger.Running()
-		stranger.Kill()
+		gone := !unauthenticated.Running()
+		unauthenticated.Kill()
 		if gone {
-			err = errors.Join(err, fmt.Errorf("the stranger ended: %w", stranger.Exit()))
+			err = errors.Join(err, fmt.Errorf("the stranger ended: %w", unauthenticated.Exit()))
 		}
 		if err != nil {
 			return err

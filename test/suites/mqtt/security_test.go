@@ -98,15 +98,15 @@ func TestPolicyAndACLs(t *testing.T) {
 	hub := c.hub()
 	at, secure := c.addresses[hub.ID%3], harness.Trusting(t, c.CLI("cluster", "ca"))
 	as := func(user string) login { return login{user: user, password: harness.Password, tls: secure} }
-	guest, boiler, panel, admin := connect(t, at, login{}), connect(t, at, as("boiler")), connect(t, at, as("panel")), connect(t, at, as("admin"))
-	harness.Must(t, guest.publish("a"), boiler.publish("plant/boiler/t"))
+	conn, boiler, panel, admin := connect(t, at, login{}), connect(t, at, as("boiler")), connect(t, at, as("panel")), connect(t, at, as("admin"))
+	harness.Must(t, conn.publish("a"), boiler.publish("plant/boiler/t"))
 	awaitOutput(t, hub, "plant/boiler/t", "security", "enable", "--dry-run")
 	hub.CLI("acl", "allow", "*", "write", "--mqtt", "plant/{user}/#")
 	if out := fmt.Sprint(hub.TryCLI("", "security", "enable", "--dry-run")); strings.Contains(out, "plant/boiler/t") || !strings.Contains(out, "not authenticated") {
 		t.Fatalf("only the guest should be listed:\n%s", out)
 	}
 	hub.CLI("security", "enable", "--yes")
-	wantClosed(t, guest)
+	wantClosed(t, conn)
 	wantRefused(t, at, login{user: "boiler", password: harness.Password}, nil)
 	awaitOutput(t, c.Nodes[hub.ID%3], "required login or TLS", "doctor", "--json")
 	if panel.subscribe("#", 0) == nil {

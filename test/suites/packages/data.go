@@ -32,11 +32,11 @@ func (s *suite) moveData(ctx context.Context) error {
 	if _, err := m.near(s.round, "-keep", "before"); err != nil {
 		return err
 	}
-	said, err := m.do("cairn", "data", "move", "/mnt/ssd")
+	reported, err := m.do("cairn", "data", "move", "/mnt/ssd")
 	if err != nil {
 		return err
 	}
-	if err := says(said, "with its data in /mnt/ssd/cairn", "/mnt/ssd is not in /etc/fstab"); err != nil {
+	if err := reports(reported, "with its data in /mnt/ssd/cairn", "/mnt/ssd is not in /etc/fstab"); err != nil {
 		return err
 	}
 	if _, err := m.near(s.round, "-find", "before"); err != nil {

@@ -31,11 +31,11 @@ func (s *suite) install(ctx context.Context) error {
 		return err
 	}
 	defer m.off()
-	said, err := m.apt(now)
+	reported, err := m.apt(now)
 	if err != nil {
 		return err
 	}
-	if err := says(said, "serving kafka on 127.0.0.1:9092 zookeeper on 127.0.0.1:2181", "/etc/cairn/cairn.toml"); err != nil {
+	if err := reports(reported, "serving kafka on 127.0.0.1:9092 zookeeper on 127.0.0.1:2181", "/etc/cairn/cairn.toml"); err != nil {
 		return err
 	}
 	if _, err := m.near(s.round); err != nil { // at once: nothing is waited for
@@ -84,11 +84,11 @@ func (s *suite) busyPort(ctx context.Context) error {
 	if err := m.listens(ctx, 2181); err != nil {
 		return err
 	}
-	said, err := m.apt(now)
+	reported, err := m.apt(now)
 	if err != nil {
 		return err
 	}
-	if err := says(said, "serving kafka on 127.0.0.1:9092", "127.0.0.1:2181 is in use", "zookeeper-listen"); err != nil {
+	if err := reports(reported, "serving kafka on 127.0.0.1:9092", "127.0.0.1:2181 is in use", "zookeeper-listen"); err != nil {
 		return err
 	}
 	if _, err := m.near(s.round, "-zookeeper="); err != nil {
@@ -171,11 +171,11 @@ func (s *suite) downgrade(ctx context.Context) error {
 	if _, err := m.apt(raised); err != nil {
 		return err
 	}
-	said, err := m.apt(now, "--allow-downgrades")
+	reported, err := m.apt(now, "--allow-downgrades")
 	if err == nil {
 		return errors.New("the older version was installed")
 	}
-	if err := says(said, "this version knows formats up to", "The version that is installed stays"); err != nil {
+	if err := reports(reported, "this version knows formats up to", "The version that is installed stays"); err != nil {
 		return err
 	}
 	if err := m.runs(ctx, versionOf(raised), 0); err != nil {
@@ -204,11 +204,11 @@ func (s *suite) remove(ctx context.Context) error {
 	if _, err := m.near(s.round, "-keep", "before"); err != nil {
 		return err
 	}
-	said, err := m.do("apt-get", "remove", "-y", "cairn")
+	reported, err := m.do("apt-get", "remove", "-y", "cairn")
 	if err != nil {
 		return err
 	}
-	if err := says(said, "the data in /var/lib/cairn stay"); err != nil {
+	if err := reports(reported, "the data in /var/lib/cairn stay"); err != nil {
 		return err
 	}
 	if m.property("ActiveState") == "active" {
@@ -220,10 +220,10 @@ func (s *suite) remove(ctx context.Context) error {
 	if _, err := m.near(s.round, "-find", "before"); err != nil {
 		return fmt.Errorf("installed again: %w", err)
 	}
-	if said, err = m.do("apt-get", "purge", "-y", "cairn"); err != nil {
+	if reported, err = m.do("apt-get", "purge", "-y", "cairn"); err != nil {
 		return err
 	}
-	if err := says(said, "removing /var/lib/cairn, "); err != nil {
+	if err := reports(reported, "removing /var/lib/cairn, "); err != nil {
 		return err
 	}
 	left, err := m.do("find", "/etc", "/usr", "/lib/systemd", "/var/lib", "-name", "*cairn*", "-not", "-path", "/var/lib/systemd/*")

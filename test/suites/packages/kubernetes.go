@@ -290,15 +290,15 @@ func (p *pods) ready(ctx context.Context, pod int) error {
 	readiness := c.ReadinessProbe
 	readiness.FailureThreshold = int(serveMax/time.Second) / readiness.PeriodSeconds
 	for _, probe := range []probe{c.StartupProbe, readiness, c.LivenessProbe} {
-		if err := p.ask(ctx, pod, probe); err != nil {
-			said, _ := os.ReadFile(p.log(pod))
-			return fmt.Errorf("%s, %s: %w\n%s", p.name(pod), probe.HTTPGet.Path, err, said)
+		if err := p.request(ctx, pod, probe); err != nil {
+			reported, _ := os.ReadFile(p.log(pod))
+			return fmt.Errorf("%s, %s: %w\n%s", p.name(pod), probe.HTTPGet.Path, err, reported)
 		}
 	}
 	return nil
 }
 
-func (p *pods) ask(ctx context.Context, pod int, probe probe) (err error) {
+func (p *pods) request(ctx context.Context, pod int, probe probe) (err error) {
 	port := 0
 	for _, named := range p.container().Ports {
 		if named.Name == probe.HTTPGet.Port {
@@ -309,13 +309,13 @@ func (p *pods) ask(ctx context.Context, pod int, probe probe) (err error) {
 	ticks := time.NewTicker(time.Duration(probe.PeriodSeconds) * time.Second)
 	defer ticks.Stop()
 	for range probe.FailureThreshold {
-		var answer *http.Response
-		if answer, err = client.Get(fmt.Sprintf("http://%s:%d%s", p.address[pod], port, probe.HTTPGet.Path)); err == nil {
-			answer.Body.Close()
-			if answer.StatusCode/100 == 2 {
+		var response *http.Response
+		if response, err = client.Get(fmt.Sprintf("http://%s:%d%s", p.address[pod], port, probe.HTTPGet.Path)); err == nil {
+			response.Body.Close()
+			if response.StatusCode/100 == 2 {
 				return nil
 			}
-			err = errors.New(answer.Status)
+			err = errors.New(response.Status)
 		}
 		select {
 		case <-p.ended[pod]:

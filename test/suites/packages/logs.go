@@ -85,7 +85,7 @@ systemctl restart cairn`)
 	var advice string
 	err = clients.Until(ctx, func() error {
 		advice, _ = m.do("cairn", "doctor") // it fails while there are problems
-		return says(advice, "CAP_NET_BIND_SERVICE", "SupplementaryGroups=systemd-journal", "SupplementaryGroups=adm", "ProtectHome=read-only")
+		return reports(advice, "CAP_NET_BIND_SERVICE", "SupplementaryGroups=systemd-journal", "SupplementaryGroups=adm", "ProtectHome=read-only")
 	})
 	if err != nil {
 		return err
@@ -102,7 +102,7 @@ systemctl restart cairn`)
 	}
 	return clients.Until(ctx, func() error {
 		out, err := m.do("sh", "-ec", "logger --server 127.0.0.1 --port 514 --udp 'from syslog'; cairn logs logs --since 1h --grep 'from '")
-		if err = errors.Join(err, says(out, "from a file", "from a home", "from the journal", "from syslog")); err != nil {
+		if err = errors.Join(err, reports(out, "from a file", "from a home", "from the journal", "from syslog")); err != nil {
 			return fmt.Errorf("with %s: %w", strings.Join(strings.Fields(dropIn), " "), err)
 		}
 		return nil

@@ -76,8 +76,8 @@ func (m *machine) boot(ctx context.Context, options ...string) error {
 	return clients.Until(ctx, func() error {
 		select {
 		case <-m.ended:
-			said, _ := os.ReadFile(log.Name())
-			return fmt.Errorf("the machine has ended: %s", said)
+			reported, _ := os.ReadFile(log.Name())
+			return fmt.Errorf("the machine has ended: %s", reported)
 		default:
 		}
 		b, err := os.ReadFile(fmt.Sprintf("/proc/%d/task/%[1]d/children", m.cmd.Process.Pid))
@@ -181,7 +181,7 @@ func (m *machine) refuses(ctx context.Context, why string) error {
 	return clients.Until(ctx, func() error {
 		out, err := m.do("journalctl", "--unit=cairn.service", "--lines=5", "--output=cat")
 		if err == nil {
-			err = says(out, "cairn:", why)
+			err = reports(out, "cairn:", why)
 		}
 		return err
 	})

@@ -30,8 +30,8 @@ type suite struct {
 
 // cases in their order. Each makes its own machines.
 var cases = []struct {
-	name, tells string
-	run         func(*suite, context.Context) error
+	name, reports string
+	run           func(*suite, context.Context) error
 }{
 	{"install", "an installed package serves at once, with no configuration; its tools are there", (*suite).install},
 	{"busy", "a port that another program has is said, and served once it is free", (*suite).busyPort},
@@ -76,8 +76,8 @@ func main() {
 	}
 	for _, name := range chosen {
 		if !slices.ContainsFunc(cases, func(c struct {
-			name, tells string
-			run         func(*suite, context.Context) error
+			name, reports string
+			run           func(*suite, context.Context) error
 		}) bool {
 			return c.name == name
 		}) {
@@ -101,7 +101,7 @@ func main() {
 		} else {
 			passed++
 		}
-		fmt.Printf("%s %-10s %s (%.1f s)\n", mark, c.name, c.tells, time.Since(began).Seconds())
+		fmt.Printf("%s %-10s %s (%.1f s)\n", mark, c.name, c.reports, time.Since(began).Seconds())
 		if err != nil {
 			fmt.Println("     " + strings.ReplaceAll(err.Error(), "\n", "\n     "))
 		}
@@ -130,8 +130,8 @@ func versionOf(file string) string {
 	return parts[1]
 }
 
-// says makes sure that a text has all of some words.
-func says(text string, words ...string) error {
+// reports makes sure that a text has all of some words.
+func reports(text string, words ...string) error {
 	var missing []error
 	for _, w := range words {
 		if !strings.Contains(text, w) {

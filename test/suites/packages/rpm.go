@@ -54,11 +54,11 @@ func (s *suite) rpm(ctx context.Context) error {
 	if _, err := m.near(s.round, "-find", "before"); err != nil {
 		return err
 	}
-	said, err := dnf("", "remove", "cairn")
+	reported, err := dnf("", "remove", "cairn")
 	if err != nil {
 		return err
 	}
-	if err := says(said, "the data in /var/lib/cairn stay"); err != nil {
+	if err := reports(reported, "the data in /var/lib/cairn stay"); err != nil {
 		return err
 	}
 	if m.property("ActiveState") == "active" || !m.has("var/lib/cairn/box.toml") {
@@ -71,11 +71,11 @@ func (s *suite) rpm(ctx context.Context) error {
 	if _, err := dnf(s.raised, "install", "cairn"); err != nil {
 		return err
 	}
-	said, err = dnf(s.packages, "downgrade", "cairn")
+	reported, err = dnf(s.packages, "downgrade", "cairn")
 	if err == nil {
 		return errors.New("the older version was installed")
 	}
-	if err := says(said+err.Error(), "this version knows formats up to"); err != nil {
+	if err := reports(reported+err.Error(), "this version knows formats up to"); err != nil {
 		return err
 	}
 	_, err = m.near(s.round)

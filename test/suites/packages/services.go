@@ -38,7 +38,7 @@ func (s *suite) services(ctx context.Context) error {
 	shell := func(script, want string) error {
 		const variables = `cd "$0/var/tmp"; PATH=$PATH:$0/usr/bin FLOATING=` + floating + `; REGISTRY=http://$FLOATING:8081; `
 		out, err := m.near("sh", "-ec", variables+script, m.root)
-		return errors.Join(err, says(out, want))
+		return errors.Join(err, reports(out, want))
 	}
 	ctx, cancel := context.WithTimeout(ctx, serveMax)
 	defer cancel()

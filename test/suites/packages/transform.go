@@ -37,6 +37,6 @@ cairn transform create repeat --from in --to out --jq '"x" * .'`)
 	}
 	return clients.Until(ctx, func() error {
 		out, err := m.do("sh", "-ec", "cairn transform status repeat --json; systemctl show cairn --property OOMPolicy,NRestarts")
-		return errors.Join(err, says(out, `"written":2`, `"errors":1`, "OOMPolicy=continue", "NRestarts=0"))
+		return errors.Join(err, reports(out, `"written":2`, `"errors":1`, "OOMPolicy=continue", "NRestarts=0"))
 	})
 }

@@ -50,7 +50,7 @@ func backdate(data string) error {
 
 // compareUnconfirmed compares whole hours, because each restart adds a small step.
 func compareUnconfirmed(ctx context.Context, n *standalone, want time.Duration) error {
-	out, err := runOn(ctx, n.build, n.home, n.Box, "cluster", "time", "--json")
+	out, err := runOn(ctx, n.build, n.home, n.Node, "cluster", "time", "--json")
 	if err != nil {
 		return err
 	}

@@ -16,7 +16,7 @@ import (
 
 // runOn runs a command in the directory home, through a node's Unix socket. It returns the standard
 // output.
-func runOn(ctx context.Context, binary, home string, node *box.Box, args ...string) (string, error) {
+func runOn(ctx context.Context, binary, home string, node *box.Node, args ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, harness.Timeout)
 	defer cancel()
 	var stderr strings.Builder
@@ -30,7 +30,7 @@ func runOn(ctx context.Context, binary, home string, node *box.Box, args ...stri
 }
 
 // awaitOn repeats a command that changes nothing when it runs twice, until it succeeds.
-func awaitOn(ctx context.Context, binary, home string, node *box.Box, args ...string) (out string, err error) {
+func awaitOn(ctx context.Context, binary, home string, node *box.Node, args ...string) (out string, err error) {
 	err = eventually(ctx, func() (err error) {
 		out, err = runOn(ctx, binary, home, node, args...)
 		return err

@@ -272,8 +272,8 @@ func (d *downgrade) startRefused(ctx context.Context) error {
 			return fmt.Errorf("node %d: the release has not failed beside a live journal: %v", i+1, err) //nolint:errorlint // it may be nil
 		}
 	}
-	if said := d.refusals() - before; said < len(d.nodes) {
-		return fmt.Errorf("%d of %d nodes say %q", said, len(d.nodes), refusal)
+	if reported := d.refusals() - before; reported < len(d.nodes) {
+		return fmt.Errorf("%d of %d nodes say %q", reported, len(d.nodes), refusal)
 	}
 	return nil
 }

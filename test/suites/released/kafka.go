@@ -146,9 +146,9 @@ func writeSettings(ctx context.Context, admin *kadm.Client) error {
 			return admin.AlterTopicConfigs(ctx, set("max.message.bytes", "2000000"), "gzip")
 		},
 	} {
-		answers, err := change()
+		responses, err := change()
 		failures = append(failures, err)
-		for _, a := range answers {
+		for _, a := range responses {
 			failures = append(failures, a.Err)
 		}
 	}

@@ -22,7 +22,7 @@ func (s *suite) checkImportedUsers(ctx context.Context) error {
 		return err
 	}
 	defer n.Kill()
-	address, _, err := addServices(n.Box)
+	address, _, err := addServices(n.Node)
 	if err != nil {
 		return err
 	}

@@ -71,7 +71,7 @@ func compareDays(ctx context.Context, n *standalone, uploads int) error {
 			fmt.Fprint(&want, offset, " ")
 		}
 		from, to := uploadTime(day).Format(time.DateOnly), uploadTime(day).AddDate(0, 0, 1).Format(time.DateOnly)
-		got, err := runOn(ctx, n.build, n.home, n.Box, "consume", periodTopic, "--from", from, "--to", to, "--time-zone", "UTC", "--format", "%o ")
+		got, err := runOn(ctx, n.build, n.home, n.Node, "consume", periodTopic, "--from", from, "--to", to, "--time-zone", "UTC", "--format", "%o ")
 		if err != nil {
 			return err
 		}

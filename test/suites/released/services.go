@@ -83,7 +83,7 @@ func (s *suite) checkServices(ctx context.Context) error {
 }
 
 // addServices gives a node listeners for MQTT and the schema registry, and returns their addresses.
-func addServices(node *box.Box) (mqtt, registry string, err error) {
+func addServices(node *box.Node) (mqtt, registry string, err error) {
 	mqtt, mqttErr := loopback.Address()
 	registry, err = loopback.Address()
 	node.AddFlags("--mqtt-listen", mqtt, "--schema-registry-listen", registry)

@@ -32,7 +32,7 @@ type site interface {
 }
 
 // nodes serve both protocols. Several are joined to a cluster.
-type nodes []*box.Box
+type nodes []*box.Node
 
 func newNodes(dir string, count int) (site, error) {
 	all, err := box.Join("", dir, count)

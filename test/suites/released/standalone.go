@@ -14,7 +14,7 @@ import (
 // standalone is a single node whose build changes. Its methods return the steps of a scenario.
 // Commands use the build that the node has last started, and run in the directory home.
 type standalone struct {
-	*box.Box
+	*box.Node
 	home, build string
 }
 
@@ -24,7 +24,7 @@ func (s *suite) newStandalone(name string) (*standalone, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &standalone{Box: made[0], home: home}, nil
+	return &standalone{Node: made[0], home: home}, nil
 }
 
 // start kills the node if it runs, and starts it with a build.
@@ -32,7 +32,7 @@ func (n *standalone) start(ctx context.Context, build string) step {
 	return func() error {
 		n.Kill()
 		n.build = build
-		return nodes{n.Box}.Start(ctx, build)
+		return nodes{n.Node}.Start(ctx, build)
 	}
 }
 
@@ -45,7 +45,7 @@ func (n *standalone) write(name, text string) step {
 // run runs a command once. Spaces separate its arguments.
 func (n *standalone) run(ctx context.Context, command string) step {
 	return func() error {
-		_, err := runOn(ctx, n.build, n.home, n.Box, strings.Fields(command)...)
+		_, err := runOn(ctx, n.build, n.home, n.Node, strings.Fields(command)...)
 		return err
 	}
 }
@@ -54,7 +54,7 @@ func (n *standalone) run(ctx context.Context, command string) step {
 func (n *standalone) await(ctx context.Context, command, text string) step {
 	return func() error {
 		return eventually(ctx, func() error {
-			out, err := runOn(ctx, n.build, n.home, n.Box, strings.Fields(command)...)
+			out, err := runOn(ctx, n.build, n.home, n.Node, strings.Fields(command)...)
 			if strings.Contains(out, text) {
 				return nil
 			}
@@ -66,7 +66,7 @@ func (n *standalone) await(ctx context.Context, command, text string) step {
 // save runs a command once, and writes its output to a file.
 func (n *standalone) save(ctx context.Context, command, name string) step {
 	return func() error {
-		out, err := runOn(ctx, n.build, n.home, n.Box, strings.Fields(command)...)
+		out, err := runOn(ctx, n.build, n.home, n.Node, strings.Fields(command)...)
 		if err != nil {
 			return err
 		}

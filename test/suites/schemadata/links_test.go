@@ -119,9 +119,9 @@ func testTranslation(t *testing.T, typ string) {
 		"schema.registry.url=https://"+remote.registry, "schema.registry.username=s", "schema.registry.password="+harness.Password, "schema.translate.keys=true")
 	target.decodes("s.orders", "\"k\"\t{\"price\":{\"cents\":5}}\n\t{\"price\":{\"cents\":6}}\n", "--keys")
 	target.decodes("s.counters", counters)
-	local.says("schema 99, which is not in the source's registry", "consume", "dead", "--to-end", "--json")
+	local.reports("schema 99, which is not in the source's registry", "consume", "dead", "--to-end", "--json")
 	for _, finding := range []string{"the topic is audited", "register it under borrowed-value", `register under subject "s.clash-value"`} {
-		local.says(finding, "doctor")
+		local.reports(finding, "doctor")
 	}
 	source.register("borrowed-value", `"long"`, "--type", "avro")
 	target.CLI("schema", "alter", "s.clash-value", "--compatibility", "none")
@@ -135,18 +135,18 @@ func TestMirror(t *testing.T) {
 	centre.register("s.readings-value", record("celsius"))
 	s.register("readings-value", record("celsius"))
 	s.link("up", "uplink", centre, "topics=readings", "site=s")
-	s.says("keep their schema IDs", "doctor")
+	s.reports("keep their schema IDs", "doctor")
 	s.link("schemas", "downlink", centre, "topics=_schemas", "start.from=latest")
-	s.says("this cluster already has schemas", "doctor")
-	s.says("link-mirror-refused", "doctor", "--json")
+	s.reports("this cluster already has schemas", "doctor")
+	s.reports("link-mirror-refused", "doctor", "--json")
 	s.register("writable", record("before"))
 	s.Cluster.Restart()
 	s.register("writable", record("after"))
 	s.deleteRegistry()
 	s.Cluster.Restart()
-	s.says("with ID 2", "schema", "create", "readings-value", s.Cluster.File("known.avsc", record("celsius")))
+	s.reports("with ID 2", "schema", "create", "readings-value", s.Cluster.File("known.avsc", record("celsius")))
 	s.Cluster.Restart()
-	s.says("mirror", "schema", "create", "readings-value", s.Cluster.File("new.avsc", record("kelvin")))
+	s.reports("mirror", "schema", "create", "readings-value", s.Cluster.File("new.avsc", record("kelvin")))
 	s.produce("readings", `{"celsius":21.5}`, "--schema", "readings-value")
 	centre.decodes("s.readings", "{\"celsius\":21.5}\n")
 	if out, _ := s.TryCLI("", "doctor"); strings.Contains(out, "keep their schema IDs") {
@@ -155,7 +155,7 @@ func TestMirror(t *testing.T) {
 
 	s.deleteRegistry()
 	centre.register("later", record("later"))
-	s.says("3 subjects", "schema", "describe")
+	s.reports("3 subjects", "schema", "describe")
 }
 
 // Only the first site may fill the centre's registry, and only until that has a schema of its own.
@@ -165,20 +165,20 @@ func TestUplinksKeepTheCentresIDs(t *testing.T) {
 	noop()
 	first.register("a", record("celsius"))
 	first.link("up", "uplink", centre, "topics=_schemas", "topic.template={topic}")
-	centre.says("celsius", "schema", "get", "--id", "1")
+	centre.reports("celsius", "schema", "get", "--id", "1")
 	noop()
 	first.register("a", record("kelvin"))
-	centre.says("kelvin", "schema", "get", "--id", "2")
+	centre.reports("kelvin", "schema", "get", "--id", "2")
 
 	second.register("readings-value", record("litres"))
 	second.link("up", "uplink", centre, "topics=_schemas,readings", "topic.template={topic}")
-	second.says("link-mirror-refused", "doctor", "--json")
+	second.reports("link-mirror-refused", "doctor", "--json")
 	centre.register("prices", record("euros"))
 	first.register("a", record("rankine"))
-	first.says("link-mirror-refused", "doctor", "--json")
-	second.says("keep their schema IDs", "doctor")
-	centre.says("celsius", "schema", "get", "--id", "1")
-	centre.says("euros", "schema", "get", "--id", "3")
+	first.reports("link-mirror-refused", "doctor", "--json")
+	second.reports("keep their schema IDs", "doctor")
+	centre.reports("celsius", "schema", "get", "--id", "1")
+	centre.reports("euros", "schema", "get", "--id", "3")
 }
 
 func TestSubjectDeletedAtTheCentre(t *testing.T) {
@@ -196,7 +196,7 @@ func TestSubjectDeletedAtTheCentre(t *testing.T) {
 		out, _ := s.TryCLI("", "doctor")
 		return harness.Expect(strings.Contains(out, "has lost schema 1"), "%s", out)
 	})
-	centre.says(line, "consume", "s.readings", "--decode", "--to-end")
+	centre.reports(line, "consume", "s.readings", "--decode", "--to-end")
 	centre.CLI("schema", "alter", "recovered", "--mode", "import")
 	centre.register("recovered", record("celsius"), "--id", "1")
 	centre.decodes("s.readings", line, "--max", "1")

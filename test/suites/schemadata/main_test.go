@@ -72,8 +72,8 @@ func (s *site) decodes(topic, want string, flags ...string) {
 	})
 }
 
-// says waits until the output or the error of a command has the text.
-func (s *site) says(text string, args ...string) {
+// reports waits until the output or the error of a command has the text.
+func (s *site) reports(text string, args ...string) {
 	s.t.Helper()
 	harness.Eventually(s.t, text, func() error {
 		out, err := s.TryCLI("", args...)

@@ -17,9 +17,9 @@ func TestPayloadsWithoutAPrefix(t *testing.T) {
 	s.register("devices", `syntax = "proto3"; message Birth { string name = 3; } message Data { int64 seq = 1; int32 celsius = 2; }`)
 	s.produce("in", "\x08\x07\x10\x15", "--key", "k")
 	s.decodes("in", want, "--schema", "devices", "--schema-message", "Data")
-	s.says(want, "get", "in", "k", "--schema", "devices", "--schema-message", "Data", "--schema-version", "1")
-	s.says("name the message", "consume", "in", "--to-end", "--schema", "devices")
-	s.says("`cairn schema list`", "consume", "in", "--to-end", "--schema", "typo")
+	s.reports(want, "get", "in", "k", "--schema", "devices", "--schema-message", "Data", "--schema-version", "1")
+	s.reports("name the message", "consume", "in", "--to-end", "--schema", "devices")
+	s.reports("`cairn schema list`", "consume", "in", "--to-end", "--schema", "typo")
 	for route, part := range map[string]string{
 		"records?schema=devices&schema_message=Data&jq=.celsius>20":           `\"celsius\":21`,
 		"key?key=k&schema=devices&schema_message=Data":                        `\"celsius\":21`,
@@ -38,7 +38,7 @@ func TestPayloadsWithoutAPrefix(t *testing.T) {
 	create := func(from, step string) []string {
 		return []string{"transform", "create", from, "--from", from, "--to", from + ".json", "--steps", s.Cluster.File("steps.json", "["+step+"]")}
 	}
-	s.says(`the latest version of subject "typo": not found`, create("in", `{"type":"decode","subject":"typo"}`)...)
+	s.reports(`the latest version of subject "typo": not found`, create("in", `{"type":"decode","subject":"typo"}`)...)
 	s.CLI(create("in", `{"type":"decode","subject":"devices","message":"Data"}`)...)
 	s.decodes("in.json", want)
 
@@ -55,5 +55,5 @@ func TestPayloadsWithoutAPrefix(t *testing.T) {
 	})
 	s.CLI("transform", "update", "avro", "--steps", s.Cluster.File("steps.json", `[{"type":"decode","subject":"count","version":1}]`))
 	s.produce("avro", "\x10")
-	s.says("8\n", "consume", "avro.json", "--to-end", "--committed")
+	s.reports("8\n", "consume", "avro.json", "--to-end", "--committed")
 }

@@ -29,11 +29,11 @@ func TestReadersSeeTheNumbersOfAUnion(t *testing.T) {
 	s.produce("t", lines, "--schema", "t-value")
 	s.decodes("t", lines)
 	s.decodes("t", "250\n1.5\n", "--jq", "select(.t < 1000) | .t")
-	s.says("headers,t\n", "consume", "t", "--decode", "--to-end", "--csv")
+	s.reports("headers,t\n", "consume", "t", "--decode", "--to-end", "--csv")
 	s.responds("t/series?decode=true&field=t", `"max":250`)
 	s.responds("t/summary?field=t&jq=.t<1000", `"sum":251.5`)
 	s.responds("t/export?decode=true&format=csv&all_fields=true", "headers,t\n")
-	s.says(`"max":250`, "transform", "test", "--from", "t", "--steps",
+	s.reports(`"max":250`, "transform", "test", "--from", "t", "--steps",
 		s.Cluster.File("steps.json", `[{"type":"decode"}, {"type":"window","size":"1h","fields":["t"]}]`))
 }
 

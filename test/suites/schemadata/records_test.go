@@ -24,7 +24,7 @@ func TestFormats(t *testing.T) {
 		"json":  `{"type":"object","properties":{"celsius":{"type":"number"},"hall":{"type":"string"}}}`,
 	} {
 		s.register(topic+"-value", schema)
-		s.says("line 2: the value does not fit", "produce", topic, "--schema", topic+"-value",
+		s.reports("line 2: the value does not fit", "produce", topic, "--schema", topic+"-value",
 			"--file", s.Cluster.File("bad.jsonl", "{\"celsius\":1,\"hall\":\"\"}\n{\"celsius\":true}\n"))
 		s.CLI("produce", topic, "--schema", topic+"-value", "--file", csv)
 		s.produce(topic, "plain\n\x00\x00\x00\x00\x63x\n")
@@ -55,18 +55,18 @@ func TestSchemaCommands(t *testing.T) {
 	s := start(t, "node")
 	text := s.Cluster.File("text.avsc", `"string"`)
 	s.register("a/b", record("x"))
-	s.says("incompatible with subject a/b", "schema", "check", "a/b", text)
-	s.says("Compatibility is NONE", "schema", "alter", "a/b", "--compatibility", "none")
-	s.says("version 2 of subject a/b, with ID 2", "schema", "create", "a/b", text)
-	s.says(`"string"`, "schema", "get", "--id", "2")
+	s.reports("incompatible with subject a/b", "schema", "check", "a/b", text)
+	s.reports("Compatibility is NONE", "schema", "alter", "a/b", "--compatibility", "none")
+	s.reports("version 2 of subject a/b, with ID 2", "schema", "create", "a/b", text)
+	s.reports(`"string"`, "schema", "get", "--id", "2")
 	s.CLI("schema", "delete", "a/b", "--version", "2")
-	s.says("2 (deleted)", "schema", "describe", "a/b")
-	s.says(`"name":"x"`, "schema", "get", "a/b")
-	s.says("AVRO", "schema", "list")
-	s.says("1 subject.", "schema", "describe")
-	s.says("`cairn schema list`", "schema", "get", "other")
-	s.says("is not valid JSON: line 2", "schema", "create", "c", s.Cluster.File("c.avsc", "{\r\n,}"))
-	s.says("use --type", "schema", "create", "c", s.Cluster.File("c.json", `{"type":"string"}`))
+	s.reports("2 (deleted)", "schema", "describe", "a/b")
+	s.reports(`"name":"x"`, "schema", "get", "a/b")
+	s.reports("AVRO", "schema", "list")
+	s.reports("1 subject.", "schema", "describe")
+	s.reports("`cairn schema list`", "schema", "get", "other")
+	s.reports("is not valid JSON: line 2", "schema", "create", "c", s.Cluster.File("c.avsc", "{\r\n,}"))
+	s.reports("use --type", "schema", "create", "c", s.Cluster.File("c.json", `{"type":"string"}`))
 }
 
 func TestSteps(t *testing.T) {
@@ -75,12 +75,12 @@ func TestSteps(t *testing.T) {
 	create := []string{"transform", "create", "hot", "--from", "in", "--to", "out", "--steps", s.Cluster.File("steps.json", `[
 		{"type":"decode","unknown_schema":"wait"}, {"type":"jq","expr":"select(.celsius > 80) | {degrees: .celsius}"},
 		{"type":"encode","subject":"out-value","version":1}]`)}
-	s.says(`step 3 (encode): version 1 of subject "out-value": not found`, create...)
+	s.reports(`step 3 (encode): version 1 of subject "out-value": not found`, create...)
 	s.register("out-value", `syntax = "proto3"; message Hot { int64 degrees = 1; }`)
 	s.CLI(create...)
 	s.produce("in", "{\"celsius\":5}\n{\"celsius\":90.5}\n{\"celsius\":90}\n", "--schema", "in-value")
 	s.produce("in", "\x00\x00\x00\x00\x03{\"celsius\":99}\n")
-	s.says("waiting for schema 3", "doctor")
+	s.reports("waiting for schema 3", "doctor")
 	s.decodes("out", "{\"degrees\":90}\n")
 	s.register("late", `{"type":"object"}`)
 	s.decodes("out", "{\"degrees\":90}\n{\"degrees\":99}\n")
@@ -93,7 +93,7 @@ func TestSteps(t *testing.T) {
 		return strings.Contains(out, `waiting for version 1 of subject "out-value"`)
 	})
 	s.register("out-value", `syntax = "proto3"; message Hot { int64 degrees = 1; }`)
-	s.says(`{"degrees":95}`, "consume", "out", "--decode", "--to-end", "--committed")
+	s.reports(`{"degrees":95}`, "consume", "out", "--decode", "--to-end", "--committed")
 }
 
 // browse returns a topic's records as the console gets them.
@@ -134,10 +134,10 @@ func TestDecodingNeedsTheRightToReadTheSchema(t *testing.T) {
 	create := func(steps string) []string {
 		return []string{"transform", "create", "t", "--from", "my.in", "--to", "my.out", "--dead-letters", "my.dead", "--steps", s.Cluster.File("steps.json", steps)}
 	}
-	alice.says("Not authorized", create(`[{"type":"encode","subject":"staff-value","version":1}]`)...)
+	alice.reports("Not authorized", create(`[{"type":"encode","subject":"staff-value","version":1}]`)...)
 	alice.CLI(create(`[{"type":"decode"}]`)...)
 	s.decodes("my.out", "{\"celsius\":2}\n")
-	s.says("Not authorized", "consume", "my.dead", "--to-end", "--json")
+	s.reports("Not authorized", "consume", "my.dead", "--to-end", "--json")
 
 	s.CLI("acl", "allow", "alice", "describe", "--topic", "staff")
 	harness.Until(t, "the ACL", func() bool { return strings.Contains(alice.browse("my.in"), "salary") })
@@ -152,7 +152,7 @@ func TestCellsKeepTheirMeaning(t *testing.T) {
 	const want = `{"a":"+4930123","b":"1,10","c":"TRUE","d":"NA","e":"NaN"}` + "\n" + `{"a":"5","b":"about 2","c":"false","d":"12","e":1.5}` + "\n"
 	s.CLI(produce...)
 	s.decodes("t", want)
-	s.says(want, append(produce, "--dry-run")...)
+	s.reports(want, append(produce, "--dry-run")...)
 }
 
 func TestTimeFlagsApplyToFields(t *testing.T) {
@@ -162,17 +162,17 @@ func TestTimeFlagsApplyToFields(t *testing.T) {
 	s.register("u", `{"type":"object","properties":{"at":{"type":"string","format":"date-time"}}}`)
 	split := []string{"produce", "t", "--schema", "t", "--dry-run", "--time-field", "day", "--time-field", "clock",
 		"--time-zone", "Europe/Vienna", "--file", s.Cluster.File("t.csv", "day,clock,v\n01/03/2026,00:01,48.20849123\n14/03/2026,00:02,n/a\n")}
-	s.says(`2026-02-28T23:01:00Z	{"day":"2026-03-01","clock":60000,"v":48.208492}`, split...)
-	s.says("such as 48.20849123 to 48.208492", split...)
-	s.says(`line 3: the value does not fit the schema of t: field "v": the cell is empty`, split...)
-	s.says(`"clock":120000,"v":0}`, append(split, "--schema-defaults")...)
+	s.reports(`2026-02-28T23:01:00Z	{"day":"2026-03-01","clock":60000,"v":48.208492}`, split...)
+	s.reports("such as 48.20849123 to 48.208492", split...)
+	s.reports(`line 3: the value does not fit the schema of t: field "v": the cell is empty`, split...)
+	s.reports(`"clock":120000,"v":0}`, append(split, "--schema-defaults")...)
 
 	// The order of the rows tells the two passes through the repeated hour apart.
 	night := "at\n2026-10-25 01:50\n2026-10-25 02:10\n2026-10-25 02:50\n2026-10-25 02:10\n2026-10-25 03:10\n"
 	local := []string{"produce", "u", "--schema", "u", "--dry-run", "--time-zone", "Europe/Vienna", "--file", s.Cluster.File("u.csv", night)}
-	s.says(`2026-10-25T01:10:00Z	{"at":"2026-10-25T01:10:00Z"}`, append(local, "--time-field", "at")...)
-	s.says(`{"at":"2026-10-24T23:50:00Z"}`, local...)
-	s.says("occurs twice", local...)
+	s.reports(`2026-10-25T01:10:00Z	{"at":"2026-10-25T01:10:00Z"}`, append(local, "--time-field", "at")...)
+	s.reports(`{"at":"2026-10-24T23:50:00Z"}`, local...)
+	s.reports("occurs twice", local...)
 }
 
 func TestLostIDsAreNotAssignedAgain(t *testing.T) {
@@ -185,12 +185,12 @@ func TestLostIDsAreNotAssignedAgain(t *testing.T) {
 	data, err := os.ReadFile(segments[0])
 	harness.Must(t, err, os.WriteFile(segments[0], bytes.Replace(data, []byte("celsius"), []byte("Celsius"), 1), 0o600))
 	s.Cluster.Start()
-	s.says("with ID 3", "schema", "create", "c", s.Cluster.File("c.avsc", record("euros")))
+	s.reports("with ID 3", "schema", "create", "c", s.Cluster.File("c.avsc", record("euros")))
 
 	s.deleteRegistry()
 	s.Cluster.Restart()
-	s.says("has lost the schemas with the IDs 1 to 3", "doctor")
-	s.says("with ID 4", "schema", "create", "d", s.Cluster.File("d.avsc", record("litres")))
+	s.reports("has lost the schemas with the IDs 1 to 3", "doctor")
+	s.reports("with ID 4", "schema", "create", "d", s.Cluster.File("d.avsc", record("litres")))
 	s.produce("_schemas", `{"id":4,"schema":"\"int\""}`, "--key", `{"keytype":"SCHEMA","subject":"d","version":1,"magic":1}`)
-	s.says("has replaced the schema with the ID 4", "doctor")
+	s.reports("has replaced the schema with the ID 4", "doctor")
 }

@@ -61,7 +61,7 @@ func TestTheTopicRecordsSkippedIDs(t *testing.T) {
 	old, s := start(t, "old"), start(t, "new")
 	old.newID("litres")
 	s.CLI("restore", old.backUp("file"))
-	s.says("cairn-highest-id", "consume", "_schemas", "--to-end", "--keys")
+	s.reports("cairn-highest-id", "consume", "_schemas", "--to-end", "--keys")
 	s.CLI("schema", "alter", "lost", "--mode", "import")
 	s.register("lost", record("celsius"), "--id", "2")
 }
@@ -73,7 +73,7 @@ func TestAMirrorOfARestoredRegistry(t *testing.T) {
 	file := old.backUp("file")
 	old.register("kiln-value", record("celsius"))
 	s.link("schemas", "downlink", old, "topics=_schemas")
-	s.says("celsius", "schema", "get", "kiln-value")
+	s.reports("celsius", "schema", "get", "kiln-value")
 	s.produce("kiln", line, "--schema", "kiln-value")
 
 	centre.CLI("restore", file)
@@ -81,12 +81,12 @@ func TestAMirrorOfARestoredRegistry(t *testing.T) {
 	cluster, err := kadm.NewClient(centre.Cluster.Kafka()).BrokerMetadata(harness.Context(t))
 	harness.Must(t, err)
 	s.CLI("connect", "update", "schemas", "bootstrap.servers="+centre.Kafka, "remote.cluster.id="+cluster.Cluster)
-	s.says("link-mirror-refused", "doctor", "--json")
+	s.reports("link-mirror-refused", "doctor", "--json")
 	s.decodes("kiln", line)
 
 	s.deleteRegistry()
 	s.Cluster.Restart()
-	s.says("euros", "schema", "get", "kiln-value")
+	s.reports("euros", "schema", "get", "kiln-value")
 	if got := s.browse("kiln"); !strings.Contains(got, "schema 2: not found") {
 		t.Errorf("after a new copy: %s", got)
 	}
@@ -98,10 +98,10 @@ func restoreWithUplink(t *testing.T) (centre, s *site) {
 	old, centre, s := start(t, "old"), start(t, "centre"), start(t, "site")
 	old.register("unit", record("litres"))
 	old.link("schemas", "uplink", centre, "topics=_schemas", "topic.template={topic}")
-	centre.says("litres", "schema", "get", "unit")
+	centre.reports("litres", "schema", "get", "unit")
 	file := old.backUp("file")
 	old.register("unit", record("celsius"))
-	centre.says("celsius", "schema", "get", "unit")
+	centre.reports("celsius", "schema", "get", "unit")
 	old.Cluster.Stop()
 
 	s.CLI("restore", file)
@@ -112,17 +112,17 @@ func TestAnUplinkOfARestoredRegistry(t *testing.T) {
 	centre, s := restoreWithUplink(t)
 	s.CLI("connect", "resume", "schemas")
 	s.register("prices", record("euros"))
-	s.says("which the restore has lost", "doctor", "--json")
+	s.reports("which the restore has lost", "doctor", "--json")
 	s.CLI("schema", "alter", "unit", "--mode", "import", "--force")
 	s.register("unit", record("celsius"), "--id", "2")
-	centre.says("euros", "schema", "get", "prices")
+	centre.reports("euros", "schema", "get", "prices")
 }
 
 func TestAnUplinkAfterAVersionWasReused(t *testing.T) {
 	centre, s := restoreWithUplink(t)
 	id := strconv.Itoa(s.newID("unit"))
 	s.CLI("connect", "resume", "schemas")
-	s.says("and then import the lost version with its ID and number", "doctor", "--json")
+	s.reports("and then import the lost version with its ID and number", "doctor", "--json")
 	s.CLI("schema", "alter", "unit", "--mode", "import", "--force")
 	s.register("unit", record("unit"), "--id", id, "--version", "3")
 	s.CLI("schema", "delete", "unit", "--version", "2")
@@ -130,8 +130,8 @@ func TestAnUplinkAfterAVersionWasReused(t *testing.T) {
 	s.register("unit", record("celsius"), "--id", "2", "--version", "2")
 	s.CLI("schema", "alter", "unit", "--mode", "readwrite")
 	for _, registry := range []*site{s, centre} {
-		registry.says(`"name":"unit"`, "schema", "get", "--id", id)
-		registry.says("celsius", "schema", "get", "--id", "2")
-		registry.says("celsius", "schema", "get", "unit", "--version", "2")
+		registry.reports(`"name":"unit"`, "schema", "get", "--id", id)
+		registry.reports("celsius", "schema", "get", "--id", "2")
+		registry.reports("celsius", "schema", "get", "unit", "--version", "2")
 	}
 }

@@ -220,7 +220,7 @@ func TestRotateCAOnAnSSLListener(t *testing.T) {
 	settings := fmt.Sprintf("[kafka]\nlisteners = \"PLAINTEXT://127.0.0.1:0,SSL://%s\"\n\"ssl.client.auth\" = \"required\"\n", address)
 	c := startCluster(t, harness.Config{TOML: settings})
 	c.CreateUser("anna")
-	listener := &harness.Node{Box: &box.Box{Kafka: address}}
+	listener := &harness.Node{Node: &box.Node{Kafka: address}}
 	oldCA, oldCertificate := c.CLI("cluster", "ca"), rotateIssue(c, "anna", "old")
 	open := rotateConnections(t, listener, rotateTLS(t, oldCA, oldCertificate))["Kafka"]
 	harness.Must(t, open())
@@ -252,10 +252,10 @@ func TestRotateCAAfterTheft(t *testing.T) {
 	if _, err := c.Nodes[0].TryCLI("", "security", "rotate-ca"); err == nil || !strings.Contains(err.Error(), "cairn cluster evict") {
 		t.Fatalf("a rotation before the eviction: %v", err)
 	}
-	said := c.CLI("cluster", "evict", "3")
-	t.Log(said)
-	if !strings.Contains(said, "join secret") || !strings.Contains(said, "cairn security rotate-ca") || !strings.Contains(said, "1 user") {
-		t.Errorf("evict printed:\n%s", said)
+	reported := c.CLI("cluster", "evict", "3")
+	t.Log(reported)
+	if !strings.Contains(reported, "join secret") || !strings.Contains(reported, "cairn security rotate-ca") || !strings.Contains(reported, "1 user") {
+		t.Errorf("evict printed:\n%s", reported)
 	}
 
 	// A remote admin, whose own certificate and CA file become invalid, still gets the response.
@@ -310,8 +310,8 @@ func TestRotateCAWithOfflineNodes(t *testing.T) {
 	if got := c.CLI("cluster", "ca"); got != both {
 		t.Fatalf("after a power cut, cluster ca prints:\n%s", got)
 	}
-	if said := c.CLI("security", "rotate-ca", "--finish"); !strings.Contains(said, "Node 3 is offline") {
-		t.Errorf("rotate-ca printed:\n%s", said)
+	if reported := c.CLI("security", "rotate-ca", "--finish"); !strings.Contains(reported, "Node 3 is offline") {
+		t.Errorf("rotate-ca printed:\n%s", reported)
 	}
 	newCA, late := c.CLI("cluster", "ca"), c.Nodes[2]
 	harness.Must(t, late.Spawn())

@@ -248,10 +248,10 @@ func (s *linkSite) badFindings(n *harness.Node) ([]finding, error) {
 
 // awaitLinkFinding waits until a node reports that the faulty node, or any node, has lost its roles.
 // It returns the finding's subject.
-func (s *linkSite) awaitLinkFinding(asked *harness.Node, anyNode bool, faulty *harness.Node) (subject string) {
+func (s *linkSite) awaitLinkFinding(requested *harness.Node, anyNode bool, faulty *harness.Node) (subject string) {
 	s.t.Helper()
 	harness.Eventually(s.t, "the finding", func() error {
-		found, err := s.badFindings(asked)
+		found, err := s.badFindings(requested)
 		for _, f := range found {
 			own := fmt.Sprint("node/", faulty.ID)
 			withdrawn := f.Code == "link-faulty" && strings.Contains(f.Text, "has given up its roles")

@@ -94,11 +94,11 @@ func (w *writer) write() (refused string, err error) {
 	q.Topics = []kmsg.ProduceRequestTopic{{Topic: w.topic, Partitions: []kmsg.ProduceRequestTopicPartition{{
 		Records: records.BatchOf(records.Value(records.ID{Number: w.next}, recordBytes)),
 	}}}}
-	answer, err := w.conn.Ask(q, startPatience)
+	response, err := w.conn.Request(q, startTimeout)
 	if err != nil {
 		return "", fmt.Errorf("produce: %w", err)
 	}
-	p := answer.(*kmsg.ProduceResponse).Topics[0].Partitions[0]
+	p := response.(*kmsg.ProduceResponse).Topics[0].Partitions[0]
 	if p.ErrorCode == 0 {
 		w.acked = append(w.acked, w.next)
 		return "", nil
@@ -214,13 +214,13 @@ func count(is bool) float64 {
 
 // lost reads the topic from its beginning, and counts what was acknowledged and is not there in its
 // place.
-func (w *writer) lost(ctx context.Context, node *box.Box) (lost int, err error) {
+func (w *writer) lost(ctx context.Context, node *box.Node) (lost int, err error) {
 	client, err := kgo.NewClient(kgo.SeedBrokers(node.Kafka), kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{w.topic: {0: kgo.NewOffset().AtStart()}}))
 	if err != nil {
 		return 0, err
 	}
 	defer client.Close()
-	ctx, cancel := context.WithTimeout(ctx, startPatience)
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	left := w.acked
 	for len(left) > 0 {

@@ -78,7 +78,7 @@ func (s *suite) idle(ctx context.Context, dir string) ([]figure, error) {
 
 // useOnce produces some records and reads them in a group.
 func useOnce(ctx context.Context, address string) error {
-	ctx, cancel := context.WithTimeout(ctx, startPatience)
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	client, err := kgo.NewClient(kgo.SeedBrokers(address), kgo.ConsumeTopics("readings"), kgo.ConsumerGroup("readers"),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))

@@ -118,7 +118,7 @@ func consume(ctx context.Context, address string) (c consumption) {
 }
 
 // watchMemory notes each second how much memory the node has that no file can replace.
-func watchMemory(ctx context.Context, node *box.Box) (anon []float64) {
+func watchMemory(ctx context.Context, node *box.Node) (anon []float64) {
 	for pause(ctx, time.Second) == nil {
 		if m, err := measure.ResidentMemory(node.PID()); err == nil {
 			anon = append(anon, float64(m.Anon))

@@ -12,18 +12,18 @@ import (
 	"cairn/test/nodes/box"
 )
 
-// startPatience is how long a node may take to serve, also under strace.
-const startPatience = 60 * time.Second
+// startTimeout is how long a node may take to serve, also under strace.
+const startTimeout = 60 * time.Second
 
 // start starts a node with its data below dir and waits until it serves. The caller kills it.
-func (s *suite) start(ctx context.Context, dir string, prefix, flags []string) (*box.Box, error) {
+func (s *suite) start(ctx context.Context, dir string, prefix, flags []string) (*box.Node, error) {
 	node, err := box.New(box.Config{
 		Binary: s.cairn, Data: filepath.Join(dir, "data"), Log: filepath.Join(s.dir, filepath.Base(dir)+".log"), Prefix: prefix, Flags: flags,
 	})
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, startPatience)
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	if err := node.Start(ctx); err != nil {
 		node.Kill()
@@ -33,13 +33,13 @@ func (s *suite) start(ctx context.Context, dir string, prefix, flags []string) (
 }
 
 // topic makes a topic and waits until it is led.
-func topic(ctx context.Context, node *box.Box, name string, partitions int32, replicas int16, settings map[string]string) error {
+func topic(ctx context.Context, node *box.Node, name string, partitions int32, replicas int16, settings map[string]string) error {
 	return admin(ctx, node, func(ctx context.Context, client *kadm.Client) error {
-		asked := map[string]*string{}
+		requested := map[string]*string{}
 		for name, value := range settings {
-			asked[name] = &value
+			requested[name] = &value
 		}
-		if _, err := client.CreateTopic(ctx, partitions, replicas, asked, name); err != nil {
+		if _, err := client.CreateTopic(ctx, partitions, replicas, requested, name); err != nil {
 			return fmt.Errorf("create topic %s: %w", name, err)
 		}
 		for {
@@ -55,13 +55,13 @@ func topic(ctx context.Context, node *box.Box, name string, partitions int32, re
 }
 
 // admin asks a node.
-func admin(ctx context.Context, node *box.Box, do func(context.Context, *kadm.Client) error) error {
+func admin(ctx context.Context, node *box.Node, do func(context.Context, *kadm.Client) error) error {
 	client, err := kgo.NewClient(kgo.SeedBrokers(node.Kafka))
 	if err != nil {
 		return err
 	}
 	defer client.Close()
-	ctx, cancel := context.WithTimeout(ctx, startPatience)
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	return do(ctx, kadm.NewClient(client))
 }

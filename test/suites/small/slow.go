@@ -124,7 +124,7 @@ func (s *suite) slowNodes(ctx context.Context, dir string) ([]figure, error) {
 			return nil, err
 		}
 	}
-	starting, cancel := context.WithTimeout(ctx, startPatience)
+	starting, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	for _, n := range nodes {
 		if err := n.Ready(starting); err != nil {
@@ -157,7 +157,7 @@ func (s *suite) slowNodes(ctx context.Context, dir string) ([]figure, error) {
 	}
 	named := 0
 	for _, n := range nodes {
-		if says(n, "slow disk") {
+		if reports(n, "slow disk") {
 			named++
 		}
 	}
@@ -169,7 +169,7 @@ func (s *suite) slowNodes(ctx context.Context, dir string) ([]figure, error) {
 }
 
 // term is the ensemble's, which each election raises.
-func term(n *box.Box) (uint64, error) {
+func term(n *box.Node) (uint64, error) {
 	body, err := n.Get("/cluster")
 	if err != nil {
 		return 0, err
@@ -179,8 +179,8 @@ func term(n *box.Box) (uint64, error) {
 	return c.Term, err
 }
 
-// says tells whether a node's doctor has found something with these words.
-func says(n *box.Box, words string) bool {
+// reports tells whether a node's doctor has found something with these words.
+func reports(n *box.Node, words string) bool {
 	body, err := n.Get("/doctor")
 	if err != nil {
 		return false
@@ -198,7 +198,7 @@ func says(n *box.Box, words string) bool {
 }
 
 // leaderOf is where the leader of a topic's partition 0 takes clients.
-func leaderOf(ctx context.Context, n *box.Box, topic string) (address string, err error) {
+func leaderOf(ctx context.Context, n *box.Node, topic string) (address string, err error) {
 	err = admin(ctx, n, func(ctx context.Context, client *kadm.Client) error {
 		all, err := client.Metadata(ctx, topic)
 		if err != nil {

@@ -121,15 +121,15 @@ func TestSchemasAreDecodedWithTheCallersRights(t *testing.T) {
 	c.Secure()
 	c.CreateUser("alice")
 	alice := c.Nodes[0].As("alice")
-	says := func(text string) {
+	reports := func(text string) {
 		harness.Eventually(t, text, func() error {
 			out, err := alice.TryCLI("", summarize...)
 			return harness.Expect(strings.Contains(out+harness.Stderr(err), text), "%s %v", out, err)
 		})
 	}
-	says("not authorized")
+	reports("not authorized")
 	c.CLI("acl", "allow", "alice", "read", "--topic", "plant")
-	says("skipped 3 records: the value cannot be decoded")
+	reports("skipped 3 records: the value cannot be decoded")
 	c.CLI("acl", "allow", "alice", "describe", "--topic", "private")
-	says("temp,2,")
+	reports("temp,2,")
 }

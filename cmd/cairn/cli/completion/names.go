@@ -17,7 +17,7 @@ import (
 
 // Each lister uses the command's own protocol, so that it reaches the same cluster as the command.
 
-var area = cli.APIArea{Feature: "completion", Timeout: timeout, ResponseBytesMax: cli.AnswerBytesMax}
+var area = cli.APIArea{Feature: "completion", Timeout: timeout, ResponseBytesMax: cli.ResponseBytesMax}
 
 func topics(c *cobra.Command) ([]string, error) {
 	if cli.OwnAddressFlag(c) == "http" {
@@ -44,7 +44,7 @@ func users(c *cobra.Command) (names []string, _ error) {
 		})
 	}
 	var all []node.UserShown
-	err := cli.ConsoleCall(c, http.MethodPost, "/users", struct{}{}, &all)
+	err := cli.HTTPCall(c, http.MethodPost, "/users", struct{}{}, &all)
 	for _, u := range all {
 		names = append(names, u.Name)
 	}

@@ -101,7 +101,7 @@ func Node(cfg *configs.Config, log *slog.Logger) (node.Config, error) {
 		return node.Config{}, err
 	}
 	nc := node.Config{
-		Version: cli.Version, Data: data, HTTP: cfg.HTTPListen, HTTPHosts: cfg.HTTPHosts, HTTPData: cfg.HTTPData, HTTPLogin: cfg.AsksLogin("http-listen"), PublicMetrics: cfg.PublicMetrics, HeedSettings: cfg.HeedSettings,
+		Version: cli.Version, Data: data, HTTP: cfg.HTTPListen, HTTPHosts: cfg.HTTPHosts, HTTPData: cfg.HTTPData, HTTPLogin: cfg.RequiresLogin("http-listen"), PublicMetrics: cfg.PublicMetrics, EnforceSettings: cfg.EnforceSettings,
 		SchemaRegistry: cfg.SchemaRegistryListen,
 		Limits:         bounds, CPUs: facts.CPUs, ClockTrusted: cfg.Clock == "trusted", SlowRequests: slow, ConnectorFile: cfg.ConnectorFile(),
 	}
@@ -111,7 +111,7 @@ func Node(cfg *configs.Config, log *slog.Logger) (node.Config, error) {
 	if nc.Connectors, err = cfg.ConnectorSettings(); err != nil {
 		return nc, err
 	}
-	nc.MQTT = node.MQTT{Listen: cfg.MQTTListen, Login: cfg.MQTTAsksLogin(), Origins: cfg.MQTTOrigins, Certificate: cfg.MQTTCertificate, Key: cfg.MQTTKey}
+	nc.MQTT = node.MQTT{Listen: cfg.MQTTListen, Login: cfg.MQTTRequiresLogin(), Origins: cfg.MQTTOrigins, Certificate: cfg.MQTTCertificate, Key: cfg.MQTTKey}
 	if nc.MQTT.KeepAliveMax, err = cfg.MQTTKeepAlive(); err != nil {
 		return nc, err
 	}
@@ -124,7 +124,7 @@ func Node(cfg *configs.Config, log *slog.Logger) (node.Config, error) {
 	}
 	if cfg.HasRole(configs.RoleZooKeeper) && cfg.ZooKeeperListen != "" {
 		nc.ZooKeeper = &node.ZooKeeper{
-			Listen: cfg.ZooKeeperListen, Login: cfg.AsksLogin("zookeeper-listen"), LinearizableReads: cfg.LinearizableReads,
+			Listen: cfg.ZooKeeperListen, Login: cfg.RequiresLogin("zookeeper-listen"), LinearizableReads: cfg.LinearizableReads,
 		}
 	}
 	if cfg.Witness {
@@ -150,9 +150,9 @@ func witness(cfg *configs.Config) (*node.Witness, error) {
 }
 
 // Kafka returns the broker's configuration.
-func Kafka(cfg *configs.Config) (*broker.Asked, error) {
+func Kafka(cfg *configs.Config) (*broker.OperatorSettings, error) {
 	s, err := cfg.KafkaStartup()
-	return &broker.Asked{
+	return &broker.OperatorSettings{
 		Listen: s.Listen, ListenChosen: s.ListenChosen, Secure: s.Secure, AdvertisedHost: s.AdvertisedHost, AdvertisedPort: s.AdvertisedPort, Settings: s.Settings,
 	}, err
 }

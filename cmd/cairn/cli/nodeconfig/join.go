@@ -31,7 +31,7 @@ func ListsMembers(cfg *configs.Config, data string) bool {
 // Join configures the node as a member of the static cluster whose nodes are listed in
 // --join. If the node's number must be derived from its address, Join waits for the network.
 func Join(ctx context.Context, nc *node.Config, cfg *configs.Config, site *discovery.Network, log *slog.Logger) error {
-	p := joinMatcher{addresses: cfg.Join, listen: cfg.LinkListen, given: cfg.Box, lookup: site.Lookup, own: discovery.OwnAddresses, pod: pod.Name()}
+	p := joinMatcher{addresses: cfg.Join, listen: cfg.LinkListen, given: cfg.NodeID, lookup: site.Lookup, own: discovery.OwnAddresses, pod: pod.Name()}
 	if p.given == 0 {
 		id, err := datadir.Read(vfs.OS(), nc.Data)
 		if err != nil {
@@ -42,7 +42,7 @@ func Join(ctx context.Context, nc *node.Config, cfg *configs.Config, site *disco
 	number := p.given
 	if number == 0 {
 		err := site.Await(ctx, "join", func(look context.Context) (missing string, err error) {
-			number, missing, err = p.place(look)
+			number, missing, err = p.position(look)
 			return missing, err
 		})
 		if err != nil {
@@ -115,31 +115,31 @@ func (p *joinMatcher) isPod(host string) bool {
 	return p.pod != "" && strings.EqualFold(label, p.pod)
 }
 
-// place returns the node's number, which is its position in the --join list. If the number cannot
+// position returns the node's number, which is its position in the --join list. If the number cannot
 // be determined yet, the result named missing describes what the node is waiting for.
 //
 // A node that has run before keeps the number stored in its data directory, even if its address has
 // changed or host names do not resolve yet. place fails if such a node's address now matches
 // another node's entry.
-func (p *joinMatcher) place(ctx context.Context) (number int, missing string, err error) {
+func (p *joinMatcher) position(ctx context.Context) (number int, missing string, err error) {
 	if p.stored > len(p.addresses) {
 		return 0, "", fmt.Errorf("the data directory belongs to node %d, but join lists only %s: list all nodes, in the same order on every node",
 			p.stored, cli.Count(len(p.addresses), "node"))
 	}
-	places, unknown, err := p.candidates(ctx)
+	positions, unknown, err := p.candidates(ctx)
 	switch {
 	case err != nil:
 		return 0, "", err
-	case p.stored != 0 && (len(places) == 0 || slices.Contains(places, p.stored)):
+	case p.stored != 0 && (len(positions) == 0 || slices.Contains(positions, p.stored)):
 		return p.stored, "", nil
 	case p.stored != 0:
 		return 0, "", fmt.Errorf("the data directory belongs to node %d, but this machine's address is entry %d of join: give each node its own data directory, and list the addresses in the same order on all nodes",
-			p.stored, places[0])
-	case len(places) == 1:
-		return places[0], "", nil
-	case len(places) > 1:
+			p.stored, positions[0])
+	case len(positions) == 1:
+		return positions[0], "", nil
+	case len(positions) > 1:
 		return 0, "", fmt.Errorf("%d addresses in join match this machine and the link-listen port %s: select one with --node, from 1 to %d",
-			len(places), portOf(p.listen), len(p.addresses))
+			len(positions), portOf(p.listen), len(p.addresses))
 	case len(unknown) > 0:
 		return 0, "DNS to resolve " + strings.Join(unknown, ", ") + ", to determine this node's number; you can also set it with --node", nil
 	}
@@ -150,20 +150,20 @@ func (p *joinMatcher) place(ctx context.Context) (number int, missing string, er
 // candidates returns the positions of the --join entries that have this machine's address and the
 // port of --link-listen. It also returns the entries with that port whose host names do not
 // resolve.
-func (p *joinMatcher) candidates(ctx context.Context) (places []int, unknown []string, err error) {
+func (p *joinMatcher) candidates(ctx context.Context) (positions []int, unknown []string, err error) {
 	listenPort := portOf(p.listen)
 	if listenPort == "" {
 		return nil, nil, errors.New("link-listen has no port: want host:port")
 	}
 	for i, address := range p.addresses {
 		if host, port, err := net.SplitHostPort(address); err == nil && port == listenPort && p.isPod(host) {
-			places = append(places, i+1)
+			positions = append(positions, i+1)
 		}
 	}
-	if len(places) == 1 {
-		return places, nil, nil // DNS may be outdated, and may even give this pod's address for another pod
+	if len(positions) == 1 {
+		return positions, nil, nil // DNS may be outdated, and may even give this pod's address for another pod
 	}
-	places = nil
+	positions = nil
 	own := p.own()
 	found := make([]bool, len(p.addresses))
 	missing := make([]bool, len(p.addresses))
@@ -187,13 +187,13 @@ func (p *joinMatcher) candidates(ctx context.Context) (places []int, unknown []s
 	looking.Wait()
 	for i, address := range p.addresses {
 		if found[i] {
-			places = append(places, i+1)
+			positions = append(positions, i+1)
 		}
 		if missing[i] {
 			unknown = append(unknown, address)
 		}
 	}
-	return places, unknown, nil
+	return positions, unknown, nil
 }
 
 func portOf(address string) string {

@@ -52,7 +52,7 @@ func TestANodeFindsItsOwnPlace(t *testing.T) {
 				a, err := netip.ParseAddr(host)
 				return []netip.Addr{a}, errors.Join(err)
 			}}
-		got, missing, err := p.place(t.Context())
+		got, missing, err := p.position(t.Context())
 		if got != test.want || (missing != "") != (test.missing != "") || !strings.Contains(missing, test.missing) ||
 			(err != nil) != (test.err != "") || err != nil && !strings.Contains(err.Error(), test.err) {
 			t.Errorf("%s: %d, missing %q, %v", test.name, got, missing, err)

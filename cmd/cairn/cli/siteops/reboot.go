@@ -23,7 +23,7 @@ func GuardReboot(c *cobra.Command, run func(*cobra.Command, []string) error) fun
 		var s status.Status
 		if !*haveKey {
 			// A machine that cannot report its status may need the reboot most.
-			_ = cli.ConsoleCallWithin(10*time.Second, c, http.MethodGet, status.Machine, nil, &s)
+			_ = cli.HTTPCallWithin(10*time.Second, c, http.MethodGet, status.Machine, nil, &s)
 		}
 		if s.NeedsRecoveryKey {
 			return errWouldLock

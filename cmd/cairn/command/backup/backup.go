@@ -80,7 +80,7 @@ func addBackupFlags(c *cobra.Command) {
 // commandRequest calls one of ZooKeeper's AdminServer commands. The caller closes the response
 // body.
 func commandRequest(c *cobra.Command, method, command string, query url.Values, body io.Reader) (*http.Response, error) {
-	at, err := cli.ConsoleOf(c)
+	at, err := cli.HTTPClientOf(c)
 	if err != nil {
 		return nil, err
 	}
@@ -203,5 +203,5 @@ func backupToZooKeeper(c *cobra.Command, dir string) error {
 			return fmt.Errorf("backup: %s already contains ZooKeeper data (%s): choose another directory", at, f.Name)
 		}
 	}
-	return backup(c, zkadmin.FormatZooKeeper, func(zxid int64) string { return filepath.Join(at, carry.SnapshotName(zxid)) })
+	return backup(c, zkadmin.FormatZooKeeper, func(zxid int64) string { return filepath.Join(at, dump.SnapshotName(zxid)) })
 }

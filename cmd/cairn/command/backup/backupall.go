@@ -92,29 +92,29 @@ func passphraseOf(c *cobra.Command, prompts ...string) (string, error) {
 		}
 		return passphrase, nil
 	}
-	answers, err := terminal.Ask(c.InOrStdin().(*os.File), c.ErrOrStderr(), prompts...)
+	replies, err := terminal.Prompt(c.InOrStdin().(*os.File), c.ErrOrStderr(), prompts...)
 	if err != nil {
 		return "", err
 	}
-	if answers[0] != answers[len(answers)-1] {
+	if replies[0] != replies[len(replies)-1] {
 		return "", errors.New("the passphrases differ")
 	}
-	return strings.TrimSpace(answers[0]), nil
+	return strings.TrimSpace(replies[0]), nil
 }
 
-// adminConsoleOf returns a client for a route that always requires an admin. Unless the flags name a
+// adminHTTPClientOf returns a client for a route that always requires an admin. Unless the flags name a
 // node or a user, it uses the Unix socket, even if the node's ports require no login.
-func adminConsoleOf(c *cobra.Command) (*cli.ConsoleClient, error) {
+func adminHTTPClientOf(c *cobra.Command) (*cli.HTTPClient, error) {
 	user, _ := c.Flags().GetString("user")
 	if own, _ := c.Flags().GetString("cert"); user != "" || own != "" {
-		return cli.ConsoleOf(c)
+		return cli.HTTPClientOf(c)
 	}
-	return cli.LocalConsoleOf(c)
+	return cli.LocalHTTPClientOf(c)
 }
 
 // postStream sends a POST request without a time limit. It returns the body of a successful response,
 // which the caller must close.
-func postStream(ctx context.Context, at *cli.ConsoleClient, path, kind string, body io.Reader) (io.ReadCloser, error) {
+func postStream(ctx context.Context, at *cli.HTTPClient, path, kind string, body io.Reader) (io.ReadCloser, error) {
 	header := http.Header{"Content-Type": {kind}}
 	if body != nil {
 		header.Set("Expect", "100-continue") // reject an unauthorized request before the upload
@@ -151,7 +151,7 @@ func backupAll(c *cobra.Command, to string) error {
 	if err != nil {
 		return err
 	}
-	at, err := adminConsoleOf(c)
+	at, err := adminHTTPClientOf(c)
 	if err != nil {
 		return err
 	}
@@ -177,7 +177,7 @@ type backupOutput interface {
 	Save(io.Reader, backupfile.Encryption, backupfile.Progress) (broker.BackupSummary, int64, error)
 }
 
-func downloadBackup(ctx context.Context, c *cobra.Command, at *cli.ConsoleClient, to string, file backupOutput, encryption backupfile.Encryption) error {
+func downloadBackup(ctx context.Context, c *cobra.Command, at *cli.HTTPClient, to string, file backupOutput, encryption backupfile.Encryption) error {
 	body, err := postStream(ctx, at, "/backup", "application/json", nil)
 	var summary broker.BackupSummary
 	var size int64

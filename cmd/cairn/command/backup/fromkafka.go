@@ -60,7 +60,7 @@ func importKafka(c *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
-	to, err := adminConsoleOf(c)
+	to, err := adminHTTPClientOf(c)
 	if err != nil {
 		return err
 	}
@@ -91,7 +91,7 @@ func importKafka(c *cobra.Command, args []string) error {
 }
 
 // postImport streams the output of write to a node, and returns the node's notes.
-func postImport(c *cobra.Command, to *cli.ConsoleClient, route string, write func(context.Context, io.Writer) error) (_ []string, err error) {
+func postImport(c *cobra.Command, to *cli.HTTPClient, route string, write func(context.Context, io.Writer) error) (_ []string, err error) {
 	ctx, cancel := context.WithCancel(c.Context())
 	r, w := io.Pipe()
 	written := make(chan error, 1)

@@ -117,7 +117,7 @@ type restorer struct {
 	file, path         string // the name in messages, and where the backup is
 	from, logs         string
 	data, memory       string
-	report             carry.Report
+	report             dump.Report
 	zxid               int64
 	replacesWhatIsLive bool
 }
@@ -149,7 +149,7 @@ func (r *restorer) read(bytesMax int64) (b *znode.Backup, err error) {
 		if err != nil {
 			return nil, err
 		}
-		b, r.report, err = carry.FromZooKeeper(vfs.OS(), dir, logs, bytesMax)
+		b, r.report, err = dump.FromZooKeeper(vfs.OS(), dir, logs, bytesMax)
 		return b, err
 	}
 	f, in, err := r.open()
@@ -157,7 +157,7 @@ func (r *restorer) read(bytesMax int64) (b *znode.Backup, err error) {
 		return nil, err
 	}
 	defer f.Close()
-	b, r.report, err = carry.Read(in, bytesMax)
+	b, r.report, err = dump.Read(in, bytesMax)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", r.file, err)
 	}
@@ -178,7 +178,7 @@ func (r *restorer) open() (vfs.File, io.Reader, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	in, err := carry.Reader(f)
+	in, err := dump.Reader(f)
 	if err != nil {
 		return nil, nil, errors.Join(err, f.Close())
 	}
@@ -238,7 +238,7 @@ func (r *restorer) sendTree() error {
 	read := r.report
 	out, in := io.Pipe()
 	// This goroutine exits when the HTTP request closes the other end of the pipe.
-	go func() { in.CloseWithError(carry.Write(in, b)) }()
+	go func() { in.CloseWithError(dump.Write(in, b)) }()
 	err = r.send(out)
 	_ = out.Close() // discard whatever was not sent
 	read.Nodes = r.report.Nodes
@@ -262,7 +262,7 @@ func (r *restorer) send(body io.Reader) error {
 		return fmt.Errorf("read the response: %w", err)
 	}
 	r.zxid, r.replacesWhatIsLive = reply.LastZxid, true
-	r.report = carry.Report{Nodes: reply.Nodes, Ephemerals: reply.Ephemerals, Reserved: reply.Reserved}
+	r.report = dump.Report{Nodes: reply.Nodes, Ephemerals: reply.Ephemerals, Reserved: reply.Reserved}
 	return nil
 }
 

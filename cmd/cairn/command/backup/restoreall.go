@@ -112,18 +112,18 @@ func restoreAll(c *cobra.Command, name string, in *backupfile.Input) error {
 
 // destinationOf returns the node to restore into, or nil with --check. It may prompt for a password,
 // so call it before the long verification.
-func destinationOf(c *cobra.Command) (*cli.ConsoleClient, error) {
+func destinationOf(c *cobra.Command) (*cli.HTTPClient, error) {
 	if onlyCheck, _ := c.Flags().GetBool("check"); onlyCheck {
 		return nil, nil
 	}
-	return adminConsoleOf(c)
+	return adminHTTPClientOf(c)
 }
 
 // content passes a decrypted full backup to use. It can be called repeatedly.
 type content func(progress backupfile.Progress, use func(io.Reader) error) error
 
 // verifyAndRestore validates a whole backup, and then sends it to the node, if there is one.
-func verifyAndRestore(c *cobra.Command, to *cli.ConsoleClient, name string, fields map[string]any, read content) error {
+func verifyAndRestore(c *cobra.Command, to *cli.HTTPClient, name string, fields map[string]any, read content) error {
 	var summary broker.BackupSummary
 	meter := cli.NewProgressMeter(c, "Verifying")
 	err := read(meter.Update, func(r io.Reader) (err error) {
@@ -158,7 +158,7 @@ func topicOf(c *cobra.Command) (topic, as string) {
 }
 
 // uploadBackup sends a decrypted backup to a node, and returns the node's notes about the restore.
-func uploadBackup(c *cobra.Command, at *cli.ConsoleClient, content io.Reader, s broker.BackupSummary) ([]string, error) {
+func uploadBackup(c *cobra.Command, at *cli.HTTPClient, content io.Reader, s broker.BackupSummary) ([]string, error) {
 	keepExpired, _ := c.Flags().GetBool("keep-expired")
 	query := url.Values{
 		"bytes": {strconv.FormatInt(s.Bytes, 10)}, "batch_bytes_max": {strconv.FormatInt(s.BatchBytesMax, 10)}, "keep_expired": {strconv.FormatBool(keepExpired)},
@@ -193,7 +193,7 @@ func uploadBackup(c *cobra.Command, at *cli.ConsoleClient, content io.Reader, s 
 
 // cancelRestore ends an unfinished full restore.
 func cancelRestore(c *cobra.Command) error {
-	at, err := adminConsoleOf(c)
+	at, err := adminHTTPClientOf(c)
 	if err != nil {
 		return err
 	}

@@ -45,13 +45,13 @@ func StatusCommand() *cobra.Command {
 // clusterGet fetches the state of the ensemble from a node.
 func clusterGet(c *cobra.Command) (ensemble.Cluster, error) {
 	var got ensemble.Cluster
-	err := cli.ConsoleCall(c, http.MethodGet, "/cluster", nil, &got)
+	err := cli.HTTPCall(c, http.MethodGet, "/cluster", nil, &got)
 	return got, err
 }
 
 // clusterPost sends a change request to a node. The result may be nil.
 func clusterPost(c *cobra.Command, path string, body, result any) error {
-	return cli.ConsoleCall(c, http.MethodPost, "/cluster"+path, body, result)
+	return cli.HTTPCall(c, http.MethodPost, "/cluster"+path, body, result)
 }
 
 // reconfigure changes the members of the ensemble. The last argument confirms the change.
@@ -95,7 +95,7 @@ func clusterMembers() *cobra.Command {
 
 func printMembers(out cli.Printer, got ensemble.Cluster) error {
 	if len(got.Members) == 0 {
-		return nil // the cluster is not bootstrapped yet, and got.Trouble says why
+		return nil // the cluster is not bootstrapped yet, and got.Problem says why
 	}
 	var rows [][]any
 	for _, m := range got.Members {
@@ -184,14 +184,14 @@ func clusterTransfer() *cobra.Command {
 			if err != nil {
 				return cli.Usage("%q is not a node number", args[0])
 			}
-			asked := uint64(math.MaxUint64) // the term of the last request; a leader that fails drops it
+			requestedTerm := uint64(math.MaxUint64) // the term of the last request; a leader that fails drops it
 			for deadline := time.Now().Add(5 * time.Second); ; {
 				got, err := clusterGet(c)
-				if asked == math.MaxUint64 || (err == nil && got.Term != asked && got.Leader != 0 && got.Leader != server) {
+				if requestedTerm == math.MaxUint64 || (err == nil && got.Term != requestedTerm && got.Leader != 0 && got.Leader != server) {
 					if err := clusterPost(c, "/transfer", map[string]uint64{"server": server}, nil); err != nil {
 						return err
 					}
-					asked = got.Term
+					requestedTerm = got.Term
 				}
 				if err == nil && got.Leader == server {
 					return cli.NewPrinter(c).Result(fmt.Sprintf("server %d leads", server), map[string]any{"leader": server})
@@ -257,7 +257,7 @@ func printRecovery(out cli.Printer, got ensemble.Recovery, next string) error {
 	if out.JSON {
 		return out.Object(got)
 	}
-	out.Line(fmt.Sprintf("server %d is now the only voter, with %s at zxid 0x%x.", got.Box, cli.Count(got.Nodes, "znode"), got.Zxid))
+	out.Line(fmt.Sprintf("server %d is now the only voter, with %s at zxid 0x%x.", got.NodeID, cli.Count(got.Nodes, "znode"), got.Zxid))
 	if got.Entries > 0 {
 		out.Line(fmt.Sprintf("Kept %s from its raft log that may never have been acknowledged.", cli.Count(got.Entries, "proposal")))
 	}
@@ -304,12 +304,12 @@ func authorityOf(c *cobra.Command, secret, at string) ([]byte, error) {
 	if _, given := cli.AddressGiven(c, "http"); at != "" && !given {
 		return nil, joining.ErrNodeWithoutSecret
 	}
-	console, err := cli.ConsoleOf(c)
+	node, err := cli.HTTPClientOf(c)
 	if err != nil {
 		return nil, err
 	}
-	if host, _, err := net.SplitHostPort(console.At); err == nil && !cli.IsLoopback(host) && console.Client == cli.Web {
-		return nil, cli.Usage("use --secret-file, or run this command on a node's machine: an attacker could replace the certificate in transit from %s", console.At)
+	if host, _, err := net.SplitHostPort(node.At); err == nil && !cli.IsLoopback(host) && node.Client == cli.Web {
+		return nil, cli.Usage("use --secret-file, or run this command on a node's machine: an attacker could replace the certificate in transit from %s", node.At)
 	}
-	return console.Call(c.Context(), http.MethodGet, "/ca.pem", nil)
+	return node.Call(c.Context(), http.MethodGet, "/ca.pem", nil)
 }

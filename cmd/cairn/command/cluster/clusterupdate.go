@@ -25,7 +25,7 @@ var updatePause = 3 * time.Second // tests shorten it
 var errNoDriver = errors.New("the cluster cannot drive an update itself")
 
 func updateArea(timeout time.Duration) cli.APIArea {
-	return cli.APIArea{Feature: "rolling upgrades", Timeout: timeout, ResponseBytesMax: cli.AnswerBytesMax, Explain: func(code, _ string) error {
+	return cli.APIArea{Feature: "rolling upgrades", Timeout: timeout, ResponseBytesMax: cli.ResponseBytesMax, Explain: func(code, _ string) error {
 		if code == "" || code == "unknown_route" || code == "no_space" {
 			return errNoDriver
 		}
@@ -64,7 +64,7 @@ func clusterUpdate() *cobra.Command {
 }
 
 func runUpdate(c *cobra.Command, names []string) error {
-	at, err := cli.ConsoleOf(c)
+	at, err := cli.HTTPClientOf(c)
 	if err != nil {
 		return err
 	}
@@ -72,7 +72,7 @@ func runUpdate(c *cobra.Command, names []string) error {
 	if err != nil {
 		return err
 	}
-	u := updater{out: cli.NewPrinter(c), version: files[0].Version, files: map[string]string{}, asked: at, consoles: map[int32]*cli.ConsoleClient{}, given: map[int32]bool{}}
+	u := updater{out: cli.NewPrinter(c), version: files[0].Version, files: map[string]string{}, contact: at, consoles: map[int32]*cli.HTTPClient{}, given: map[int32]bool{}}
 	for i, f := range files {
 		u.files[f.Board] = names[i]
 	}
@@ -86,7 +86,7 @@ func runUpdate(c *cobra.Command, names []string) error {
 }
 
 func (u *updater) state(ctx context.Context) (s api.ClusterUpdate, _ error) {
-	err := updateArea(time.Minute).Call(ctx, u.asked, http.MethodGet, updatePath, nil, &s)
+	err := updateArea(time.Minute).Call(ctx, u.contact, http.MethodGet, updatePath, nil, &s)
 	return s, err
 }
 
@@ -100,13 +100,13 @@ func (u *updater) handOver(ctx context.Context, files []api.UpdateFile) error {
 		if err != nil {
 			return err
 		}
-		err = updateArea(0).Call(ctx, u.asked, http.MethodPost, updatePath+"/files", content, nil)
+		err = updateArea(0).Call(ctx, u.contact, http.MethodPost, updatePath+"/files", content, nil)
 		_ = content.Close() // read-only
 		if err != nil {
 			return err
 		}
 	}
-	return updateArea(time.Minute).Call(ctx, u.asked, http.MethodPut, updatePath, api.ClusterUpdateRequest{Files: files}, nil)
+	return updateArea(time.Minute).Call(ctx, u.contact, http.MethodPut, updatePath, api.ClusterUpdateRequest{Files: files}, nil)
 }
 
 // follow prints the progress. It takes over if the update turns out to be a release without the driver.
@@ -115,21 +115,21 @@ func (u *updater) follow(ctx context.Context) error {
 		s, err := u.state(ctx)
 		switch {
 		case errors.Is(err, errNoDriver) && u.lacksDriver(ctx), s.Unavailable != "" && s.State != api.UpdateRolledBack:
-			_ = updateArea(time.Minute).Call(ctx, u.asked, http.MethodDelete, updatePath, nil, nil) // the node may be too old
+			_ = updateArea(time.Minute).Call(ctx, u.contact, http.MethodDelete, updatePath, nil, nil) // the node may be too old
 			return errNoDriver
 		case err != nil && time.Since(responded) > rollout.BackMax:
 			return err
 		case err != nil, s.Version != u.version && time.Since(responded) < rollout.BackMax: // a starting node may not know the upgrade yet
-			u.say("the node is not responding; it may be restarting")
+			u.report("the node is not responding; it may be restarting")
 			continue
 		case s.State == api.UpdateDone && s.Version == u.version:
-			u.say(s.Text)
+			u.report(s.Text)
 			return nil
 		case s.State != api.UpdateRunning:
 			return errors.New(s.Text)
 		}
 		responded = time.Now()
-		u.say(s.Text)
+		u.report(s.Text)
 	}
 	return context.Cause(ctx)
 }
@@ -143,9 +143,9 @@ func (u *updater) lacksDriver(ctx context.Context) bool {
 	return errors.Is(err, errNoDriver)
 }
 
-func (u *updater) say(text string) {
-	if text != u.said && text != "" {
-		u.said = text
+func (u *updater) report(text string) {
+	if text != u.reported && text != "" {
+		u.reported = text
 		u.out.Line(text)
 	}
 }

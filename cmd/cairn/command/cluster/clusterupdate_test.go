@@ -44,7 +44,7 @@ func newFlashed(t *testing.T, boards ...string) *flashed {
 func (f *flashed) serve(i int, w http.ResponseWriter, r *http.Request) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	var answer any
+	var response any
 	switch r.URL.Path {
 	case "/cluster":
 		c := ensemble.Cluster{Server: uint64(i + 1), Leader: 1, Serving: true}
@@ -58,19 +58,19 @@ func (f *flashed) serve(i int, w http.ResponseWriter, r *http.Request) {
 			}
 			c.Members = append(c.Members, m)
 		}
-		answer = c
+		response = c
 	case "/cluster/nodes":
 		var all []node.Condition
 		for n, at := range f.at {
 			all = append(all, node.Condition{Server: uint64(n + 1), HTTP: at})
 		}
-		answer = all
+		response = all
 	case status.Machine:
 		if f.machines[i].Board == "" {
 			http.NotFound(w, r)
 			return
 		}
-		answer = f.machines[i]
+		response = f.machines[i]
 	case status.Update:
 		body, _ := io.ReadAll(r.Body)
 		m, err := bundle.Describe(bytes.NewReader(body))
@@ -84,12 +84,12 @@ func (f *flashed) serve(i int, w http.ResponseWriter, r *http.Request) {
 		} else {
 			f.machines[i].Version = m.Version
 		}
-		answer = map[string]bool{"ok": true}
+		response = map[string]bool{"ok": true}
 	default:
 		http.NotFound(w, r)
 		return
 	}
-	_ = json.NewEncoder(w).Encode(answer) // the client says what it misses
+	_ = json.NewEncoder(w).Encode(response) // the client says what it misses
 }
 
 func updateFile(t *testing.T, board string) string {
@@ -113,13 +113,13 @@ func TestClusterUpdate(t *testing.T) {
 	updatePause = 0
 	pc, pi := updateFile(t, "amd64"), updateFile(t, "pi")
 	for _, c := range []struct {
-		what   string
-		boards []string
-		files  []string
-		bad    int
-		took   string // in this order
-		says   string
-		code   int
+		what    string
+		boards  []string
+		files   []string
+		bad     int
+		took    string // in this order
+		reports string
+		code    int
 	}{
 		{"all take it, the leader last", []string{"amd64", "pi", "amd64"}, []string{pc, pi}, -1, "[2,3,1]", "runs version v2 on 3 nodes", cli.ExitOK},
 		{"it stops at the first that goes back", []string{"amd64", "amd64", "amd64"}, []string{pc}, 1, "[2]", "no network", cli.ExitFailed},
@@ -133,7 +133,7 @@ func TestClusterUpdate(t *testing.T) {
 		var out bytes.Buffer
 		code := run(append([]string{"cluster", "update", "--http", f.at[0]}, c.files...), strings.NewReader(""), &out, &out)
 		took, _ := json.Marshal(f.took)
-		if code != c.code || string(took) != c.took || !strings.Contains(out.String(), c.says) {
+		if code != c.code || string(took) != c.took || !strings.Contains(out.String(), c.reports) {
 			t.Errorf("%s: exit code %d, taken by %s\n%s", c.what, code, took, &out)
 		}
 	}

@@ -29,23 +29,23 @@ var errNoLeader = errors.New("the cluster currently has no leader")
 // updater is the state of one run of `cairn cluster update`. Package rollout decides which node is
 // updated next.
 type updater struct {
-	out     cli.Printer
-	said    string
-	version string
-	files   map[string]string // update file by board type
+	out      cli.Printer
+	reported string
+	version  string
+	files    map[string]string // update file by board type
 
-	asked    *cli.ConsoleClient           // client for the node that the user specified with --http
-	consoles map[int32]*cli.ConsoleClient // clients for all nodes found so far, by node number
+	contact  *cli.HTTPClient           // client for the node that the user specified with --http
+	consoles map[int32]*cli.HTTPClient // clients for all nodes found so far, by node number
 	boards   map[int32]string
 	given    map[int32]bool // nodes to which this run has sent the update
 }
 
 func (u *updater) run(ctx context.Context) error {
 	r := rollout.Rollout{Version: u.version}
-	var told time.Time
+	var reportedAt time.Time
 	led := time.Now() // when the cluster last had a leader
 	for {
-		r.Since = time.Since(told)
+		r.Since = time.Since(reportedAt)
 		got, conditions, err := u.cluster(ctx)
 		if err == nil {
 			led = time.Now()
@@ -69,18 +69,18 @@ func (u *updater) run(ctx context.Context) error {
 		}
 		switch step.Action {
 		case rollout.Done:
-			u.say(fmt.Sprintf("the cluster runs version %s on %s", u.version, cli.Count(len(nodes), "node")))
+			u.report(fmt.Sprintf("the cluster runs version %s on %s", u.version, cli.Count(len(nodes), "node")))
 			return nil
 		case rollout.Stop:
 			return errors.New(step.Why)
 		case rollout.Update:
-			u.say(fmt.Sprintf("updating node %d to version %s", step.Node, u.version))
+			u.report(fmt.Sprintf("updating node %d to version %s", step.Node, u.version))
 			if err := u.give(ctx, step.Node); err != nil {
 				return fmt.Errorf("update node %d: %w", step.Node, err)
 			}
-			r.Updating, r.Node, told = true, step.Node, time.Now()
+			r.Updating, r.Node, reportedAt = true, step.Node, time.Now()
 		case rollout.Wait:
-			u.say(step.Why)
+			u.report(step.Why)
 		}
 		if !backoff.Sleep(ctx, updatePause) {
 			return context.Cause(ctx)
@@ -108,7 +108,7 @@ func (u *updater) look(ctx context.Context, got ensemble.Cluster, conditions []n
 		if i := slices.IndexFunc(conditions, func(c node.Condition) bool { return c.Server == m.Server }); i >= 0 {
 			n.Needed = conditions[i].Needed
 			if m.Server != got.Server && conditions[i].HTTP != "" {
-				u.consoles[n.Number] = u.asked.Elsewhere(cli.ReachedAt(conditions[i].HTTP, m.Peer))
+				u.consoles[n.Number] = u.contact.Elsewhere(cli.ReachedAt(conditions[i].HTTP, m.Peer))
 			}
 		}
 		at := u.consoles[n.Number]
@@ -139,7 +139,7 @@ func (u *updater) look(ctx context.Context, got ensemble.Cluster, conditions []n
 // cluster fetches the cluster's membership and each node's status summary. It first tries the node
 // that the user specified, and then the other known nodes until one responds.
 func (u *updater) cluster(ctx context.Context) (got ensemble.Cluster, conditions []node.Condition, err error) {
-	for _, at := range append([]*cli.ConsoleClient{u.asked}, slices.Collect(maps.Values(u.consoles))...) {
+	for _, at := range append([]*cli.HTTPClient{u.contact}, slices.Collect(maps.Values(u.consoles))...) {
 		if err = at.Show(ctx, "/cluster", &got); err == nil && got.Leader == 0 {
 			err = errNoLeader
 		}

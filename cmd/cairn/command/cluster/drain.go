@@ -53,17 +53,17 @@ func clusterDrain() *cobra.Command {
 // drainTarget returns a client for the node to drain. If CAIRN_DATA selects the node, only the socket
 // in that directory is used: the default port and the service's socket may belong to another node,
 // which the drain would remove.
-func drainTarget(c *cobra.Command) (*cli.ConsoleClient, error) {
+func drainTarget(c *cobra.Command) (*cli.HTTPClient, error) {
 	if data := cli.SelectedData(c.Context()); data != "" && !cli.RequiresTCP(c, "http") {
 		n := cli.LocalSocket(unixsocket.Paths(data)[0])
 		return n.Console(), cli.CheckTarget(c, "http", n)
 	}
-	return cli.ConsoleOf(c)
+	return cli.HTTPClientOf(c)
 }
 
 // drainUntilRefused is like drain, but retries after temporary failures. Kubernetes stops a pod as soon
 // as its preStop hook exits, and never repeats the hook.
-func drainUntilRefused(c *cobra.Command, at *cli.ConsoleClient) error {
+func drainUntilRefused(c *cobra.Command, at *cli.HTTPClient) error {
 	reported := ""
 	for {
 		err := drain(c, at)
@@ -92,7 +92,7 @@ func isPermanentDrainError(err error) bool {
 }
 
 // drain repeats the drain request until the node has left its cluster.
-func drain(c *cobra.Command, at *cli.ConsoleClient) error {
+func drain(c *cobra.Command, at *cli.HTTPClient) error {
 	reported := ""
 	for {
 		var status api.NodeDrain

@@ -13,7 +13,7 @@ import (
 func TestEvictNamesWhatTheDiskHolds(t *testing.T) {
 	for _, test := range []struct {
 		name, response string
-		says, omits    []string
+		reports, omits []string
 	}{
 		{
 			"no credentials", `{"ok":true,"secrets":{}}`,
@@ -37,7 +37,7 @@ func TestEvictNamesWhatTheDiskHolds(t *testing.T) {
 		if err := printEviction(cli.Printer{W: &out}, 3, describeEvictedDisk(api.ClusterEncryption{}, 3, true), result); err != nil {
 			t.Fatal(err)
 		}
-		for _, text := range test.says {
+		for _, text := range test.reports {
 			if !strings.Contains(out.String(), text) {
 				t.Errorf("%s: %q is missing from:\n%s", test.name, text, &out)
 			}

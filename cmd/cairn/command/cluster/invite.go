@@ -154,7 +154,7 @@ func JoinCommand() *cobra.Command {
 				return errors.New("this node already belongs to a cluster")
 			}
 		}
-		text, err := askSecret(c, *file)
+		text, err := readSecret(c, *file)
 		if err == nil && address == "" {
 			address, err = joining.FindCluster(c.Context(), text, "cairn join 192.168.1.10")
 		}
@@ -179,9 +179,9 @@ func JoinCommand() *cobra.Command {
 	return c
 }
 
-// askSecret reads the join secret from a file or standard input, and validates it before any node
+// readSecret reads the join secret from a file or standard input, and validates it before any node
 // is contacted.
-func askSecret(c *cobra.Command, file string) (string, error) {
+func readSecret(c *cobra.Command, file string) (string, error) {
 	if file != "" {
 		s, err := joining.SecretIn(file)
 		if err != nil {

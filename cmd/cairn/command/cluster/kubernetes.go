@@ -91,12 +91,12 @@ func kubernetesSetup() *cobra.Command {
 		if *secretFile == "" || *at == "" {
 			return cli.Usage("--secret-file and --node are required")
 		}
-		if err := access.CheckName(args[0]); err != nil {
+		if err := auth.CheckName(args[0]); err != nil {
 			return cli.Usage("%w", err)
 		}
 		s := clusterSetup{admin: cli.Login{User: args[0]}, policy: node.SecurityEnabling{Force: true, NoACLs: *noACLs}}
 		var err error
-		if s.admin.Password, err = cli.AskPassword(c, *passwordFile); err != nil {
+		if s.admin.Password, err = cli.PromptPassword(c, *passwordFile); err != nil {
 			return err
 		}
 		if s.secret, s.node, err = joining.BySecret(c.Context(), *secretFile, *at); err != nil {
@@ -123,7 +123,7 @@ func (s *clusterSetup) run(c *cobra.Command) error {
 	for {
 		err := s.attempt(c.Context())
 		refused, ok := errors.AsType[*cli.StatusError](err)
-		secured := err != nil && strings.Contains(err.Error(), access.ErrSecured.Error())
+		secured := err != nil && strings.Contains(err.Error(), auth.ErrSecured.Error())
 		switch {
 		case err == nil, secured && s.created: // the response to an earlier attempt may have been lost
 			return cli.NewPrinter(c).Result("User "+s.admin.User+" is an admin, and the security policy is enabled.", map[string]any{"changed": true})
@@ -150,7 +150,7 @@ func (s *clusterSetup) attempt(ctx context.Context) error {
 	if errors.Is(err, errors.ErrUnsupported) {
 		return fmt.Errorf("the node at %s must be upgraded first, because its release cannot tell whether the cluster has been set up", s.node)
 	}
-	if err != nil && !strings.Contains(err.Error(), access.ErrExists.Error()) { // only the error's text crosses the network
+	if err != nil && !strings.Contains(err.Error(), auth.ErrExists.Error()) { // only the error's text crosses the network
 		return err
 	}
 	s.created = s.created || err == nil
@@ -161,7 +161,7 @@ func (s *clusterSetup) attempt(ctx context.Context) error {
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM([]byte(authority)) // without a certificate, the handshake fails
 	transport := &http.Transport{DialContext: cli.Site.DialContext, DisableKeepAlives: true, TLSClientConfig: &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}}
-	console := cli.ConsoleClient{Client: &http.Client{Transport: transport}, Base: "https://" + s.http, At: s.http, Login: s.admin}
-	_, err = console.Call(ctx, http.MethodPost, "/security/enable", s.policy)
+	node := cli.HTTPClient{Client: &http.Client{Transport: transport}, Base: "https://" + s.http, At: s.http, Login: s.admin}
+	_, err = node.Call(ctx, http.MethodPost, "/security/enable", s.policy)
 	return err
 }

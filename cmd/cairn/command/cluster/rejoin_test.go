@@ -13,10 +13,10 @@ import (
 // discarded theirs.
 func TestKeptDataSaysWhatTheOthersNeed(t *testing.T) {
 	var out bytes.Buffer
-	if err := printRecovery(cli.Printer{W: &out}, ensemble.Recovery{Box: 1, ServersAway: []uint64{3, 2}}, keptNext); err != nil {
+	if err := printRecovery(cli.Printer{W: &out}, ensemble.Recovery{NodeID: 1, ServersAway: []uint64{3, 2}}, keptNext); err != nil {
 		t.Fatal(err)
 	}
-	if said := out.String(); !strings.Contains(said, "nodes (2, 3)") || !strings.Contains(said, "rejoin --discard") {
-		t.Error(said)
+	if reported := out.String(); !strings.Contains(reported, "nodes (2, 3)") || !strings.Contains(reported, "rejoin --discard") {
+		t.Error(reported)
 	}
 }

@@ -33,16 +33,16 @@ func clusterStatus() *cobra.Command {
 			// Ask for details only if there is a leader; otherwise these requests would time out.
 			if got.Leader != 0 {
 				var moves controller.RebalanceStatus
-				if err := cli.ConsoleCallWithin(3*time.Second, c, http.MethodGet, "/rebalance", nil, &moves); err == nil {
+				if err := cli.HTTPCallWithin(3*time.Second, c, http.MethodGet, "/rebalance", nil, &moves); err == nil {
 					state.Rebalance = &moves
 				}
-				_ = cli.ConsoleCallWithin(5*time.Second, c, http.MethodGet, "/cluster/nodes", nil, &state.Nodes) // older versions lack this endpoint
+				_ = cli.HTTPCallWithin(5*time.Second, c, http.MethodGet, "/cluster/nodes", nil, &state.Nodes) // older versions lack this endpoint
 			}
 			if err := printCluster(cli.NewPrinter(c), state); err != nil {
 				return err
 			}
-			if got.Trouble != "" {
-				return errors.New(got.Trouble)
+			if got.Problem != "" {
+				return errors.New(got.Problem)
 			}
 			return nil
 		}),
@@ -149,7 +149,7 @@ func summarize(c ensemble.Cluster) string {
 		}
 	}
 	switch {
-	case c.Trouble != "" || c.Leader == 0:
+	case c.Problem != "" || c.Leader == 0:
 		return "The cluster is not working, as seen from this node. `cairn doctor` says what to do."
 	case total == 1:
 		return "The cluster's only node is running."

@@ -10,7 +10,7 @@ import (
 )
 
 func clusterAcknowledgeTrims() *cobra.Command {
-	area := cli.APIArea{Feature: "reports of early deletions", Timeout: time.Minute, ResponseBytesMax: cli.AnswerBytesMax}
+	area := cli.APIArea{Feature: "reports of early deletions", Timeout: time.Minute, ResponseBytesMax: cli.ResponseBytesMax}
 	return &cobra.Command{
 		Use: "acknowledge-trims", Hidden: true, Short: "Clear the findings about records that nodes have deleted early",
 		Args: cobra.NoArgs, Example: "  cairn cluster acknowledge-trims",

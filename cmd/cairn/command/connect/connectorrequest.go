@@ -16,7 +16,7 @@ import (
 // connectorCallTime exceeds the node's own timeout for a connector's test.
 const connectorCallTime = 2 * time.Minute
 
-var connectorArea = cli.APIArea{Feature: "connectors", Timeout: connectorCallTime, ResponseBytesMax: cli.AnswerBytesMax, Explain: connectorError}
+var connectorArea = cli.APIArea{Feature: "connectors", Timeout: connectorCallTime, ResponseBytesMax: cli.ResponseBytesMax, Explain: connectorError}
 
 var connectors = cli.Collection[api.Connector]{
 	Area: connectorArea, Noun: "connector", Example: "cairn connect %s cloud", Fetch: (*client.Client).Connectors, HasSettings: true,

@@ -65,7 +65,7 @@ func contextSet() *cobra.Command {
 		}
 		password := ""
 		if *save {
-			if password, err = askPasswordToSave(c); err != nil {
+			if password, err = promptPasswordToSave(c); err != nil {
 				return err
 			}
 		}
@@ -130,7 +130,7 @@ func contextValue(flag, value string) (string, error) {
 	return filepath.Abs(value)
 }
 
-func askPasswordToSave(c *cobra.Command) (string, error) {
+func promptPasswordToSave(c *cobra.Command) (string, error) {
 	password, err := cli.ReadPassword(c, "Password: ")
 	if err == nil && password == "" {
 		return "", cli.Usage("--save-password: the password is empty")

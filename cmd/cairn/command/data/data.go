@@ -126,7 +126,7 @@ func (s *installation) move(dir string) error {
 	} else {
 		s.out.Line(fmt.Sprintf("cairn is starting with its data in %s but is not ready yet: see systemctl status cairn. Once it is ready, delete the contents of %s.", to, from))
 	}
-	if p := host.This.Place(to); !relocate.MountedAtStart(p.MountPoint) {
+	if p := host.This.Location(to); !relocate.MountedAtStart(p.MountPoint) {
 		s.out.Line(fmt.Sprintf("%s is not in /etc/fstab. Add it, or cairn will wait for this mount after a reboot.", p.MountPoint))
 	}
 	return nil

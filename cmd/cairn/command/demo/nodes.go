@@ -86,7 +86,7 @@ func (c cluster) start(ctx context.Context) error {
 		}
 	}
 	for _, n := range c {
-		at := cli.ConsoleClient{Client: cli.Web, Base: "http://" + n.addresses[httpPort]}
+		at := cli.HTTPClient{Client: cli.Web, Base: "http://" + n.addresses[httpPort]}
 		for at.Show(ctx, "/readyz", nil) != nil {
 			if i := slices.IndexFunc(c, func(n *node) bool { return !n.runs() }); i >= 0 {
 				log, _ := os.ReadFile(c[i].dir + ".log") // it only explains

@@ -13,7 +13,7 @@ import (
 // siteStatus is a site's health, and how it compares with its orders.
 type siteStatus struct {
 	api.FleetSite
-	// Config and ConfigReason are the results of stages.Orders.Standing.
+	// Config and ConfigReason are the results of stages.Orders.State.
 	Config       string `json:"config,omitempty"`
 	ConfigReason string `json:"config_reason,omitempty"`
 	// File is the name of the last site file that was pushed.
@@ -47,7 +47,7 @@ func compare(c *cobra.Command, at centre, dir fleetdir.Dir, sites []api.FleetSit
 			unshared++
 		}
 		status, orders := siteStatus{FleetSite: s}, stages.Orders{Sent: local.Merge(shared[s.Name]).Sent, Held: found.held[s.Name], Report: s.Report}
-		status.Config, status.ConfigReason = orders.Standing()
+		status.Config, status.ConfigReason = orders.State()
 		if last := orders.Last(order.Apply); last != nil && last.Label != cancellation {
 			status.File = last.Label
 		}

@@ -48,7 +48,7 @@ func linkCommand() *cobra.Command {
 				return err
 			}
 		}
-		at, err := cli.ConsoleOf(c)
+		at, err := cli.HTTPClientOf(c)
 		if err != nil {
 			return err
 		}
@@ -87,7 +87,7 @@ func readSettings(c *cobra.Command, file string) (settings api.FleetEnrolment, _
 }
 
 // awaitAttempt returns the link once a node has tried to report, or after the timeout.
-func awaitAttempt(ctx context.Context, at *cli.ConsoleClient) (api.FleetLink, error) {
+func awaitAttempt(ctx context.Context, at *cli.HTTPClient) (api.FleetLink, error) {
 	for deadline := time.Now().Add(firstReportTimeout); ; time.Sleep(kafkaops.RetryPause) {
 		var link api.FleetLink
 		err := linkArea.Call(ctx, at, http.MethodGet, linkPath, nil, &link)

@@ -32,7 +32,7 @@ func diagnoseCommand() *cobra.Command {
 	q := newQuery(c, order.Diagnose)
 	return asOwner(c, func(ctx context.Context, o *owner, args []string) error {
 		name, saved := cmp.Or(*to, args[0]+".tar.gz"), false
-		return q.ask(ctx, o, args[0], &order.Body{}, func(r *order.Reply) (last bool, _ error) {
+		return q.send(ctx, o, args[0], &order.Body{}, func(r *order.Reply) (last bool, _ error) {
 			file := name
 			if saved {
 				file = fmt.Sprintf("%s.node%d.tar.gz", strings.TrimSuffix(name, ".tar.gz"), r.Node)
@@ -59,7 +59,7 @@ func diffCommand() *cobra.Command {
 		f, body, err := source.bodyFor(ctx, o, args[0], args[1])
 		changes := 0
 		if err == nil {
-			err = q.ask(ctx, o, args[1], body, func(r *order.Reply) (last bool, _ error) {
+			err = q.send(ctx, o, args[1], body, func(r *order.Reply) (last bool, _ error) {
 				if r.Plan == nil {
 					return true, errors.New("the reply has no plan")
 				}
@@ -84,7 +84,7 @@ func acknowledgeCommand() *cobra.Command {
 	}
 	q := newQuery(c, order.Acknowledge)
 	return asOwner(c, func(ctx context.Context, o *owner, args []string) error {
-		return q.ask(ctx, o, args[0], &order.Body{Findings: args[1:]}, func(r *order.Reply) (last bool, _ error) {
+		return q.send(ctx, o, args[0], &order.Body{Findings: args[1:]}, func(r *order.Reply) (last bool, _ error) {
 			if len(args) > 1 {
 				cli.Note(c, "site %s has acknowledged %s", args[0], cli.Count(len(r.Findings), "finding"))
 			}
@@ -103,8 +103,8 @@ func newQuery(c *cobra.Command, kind string) query {
 	return query{kind, c.Flags().Duration("timeout", 0, "how long to wait for the reply (default: two of the site's intervals and 6m)")}
 }
 
-// ask sends the order, and passes on each node's reply until one is the last.
-func (q query) ask(ctx context.Context, o *owner, site string, body *order.Body, use func(*order.Reply) (last bool, _ error)) error {
+// send sends the order, and passes on each node's reply until one is the last.
+func (q query) send(ctx context.Context, o *owner, site string, body *order.Body, use func(*order.Reply) (last bool, _ error)) error {
 	targets, err := o.targets(ctx, &selection{}, []string{site})
 	if err != nil {
 		return err

@@ -69,7 +69,7 @@ func addYes(c *cobra.Command) { c.Flags().Bool("yes", false, "do not ask after a
 
 // confirm asks a person whether to continue after a warning. A script continues.
 func confirm(c *cobra.Command) error {
-	if cli.Asks(c) && !cli.Confirm(c, "Continue?") {
+	if cli.IsInteractive(c) && !cli.Confirm(c, "Continue?") {
 		return cli.ErrDeclined
 	}
 	return nil

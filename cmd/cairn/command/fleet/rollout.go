@@ -43,17 +43,17 @@ type rollout struct {
 	beforeSend, afterKept func(*target) error
 
 	*owner
-	targets []*target
-	sites   []*participant
-	said    string
+	targets  []*target
+	sites    []*participant
+	reported string
 }
 
 // participant is a site in a rollout.
 type participant struct {
 	*target
-	tracker stages.Tracker
-	body    *order.Body
-	said    string
+	tracker  stages.Tracker
+	body     *order.Body
+	reported string
 }
 
 func (r *rollout) addFlags(c *cobra.Command) {
@@ -162,11 +162,11 @@ func (r *rollout) follow(ctx context.Context) error {
 		case action == stages.Stop:
 			return errors.Join(r.stopped(r.sites[indexes[0]], progress), r.recordProblems(ctx))
 		case soaking:
-			r.say(fmt.Sprintf("Watching %s for %v before the next stage.", cli.Count(count(progress, stages.Kept), "site"), r.soak))
+			r.report(fmt.Sprintf("Watching %s for %v before the next stage.", cli.Count(count(progress, stages.Kept), "site"), r.soak))
 		case action != stages.Wait:
 			err = r.sendTo(ctx, indexes)
 		case progress[indexes[0]] == stages.Offline:
-			r.say("All sites are offline. Waiting for one that can try the order first.")
+			r.report("All sites are offline. Waiting for one that can try the order first.")
 		}
 		if !soaking {
 			wellSince = time.Now()
@@ -188,7 +188,7 @@ func (r *rollout) awaitReports(ctx context.Context) error {
 			return nil
 		}
 		if ctx.Err() == nil {
-			r.say(fmt.Sprintf("Retrying, because the reports cannot be read: %v", err))
+			r.report(fmt.Sprintf("Retrying, because the reports cannot be read: %v", err))
 		}
 	}
 	return fmt.Errorf("the rollout was interrupted, and the same command continues it: %w", context.Cause(ctx))
@@ -199,10 +199,10 @@ func (r *rollout) observe() (all []stages.Progress, err error) {
 	for _, p := range r.sites {
 		progress, text := p.tracker.Observe(&p.health)
 		all = append(all, progress)
-		if text == p.said || (p.state() == order.Trial && withoutDigits(text) == withoutDigits(p.said)) {
+		if text == p.reported || (p.state() == order.Trial && withoutDigits(text) == withoutDigits(p.reported)) {
 			continue
 		}
-		p.said = text
+		p.reported = text
 		fields := map[string]any{"site": p.Name, "serial": p.tracker.Sent.Serial, "state": p.state(), "text": text}
 		err = errors.Join(err, cli.NewPrinter(r.c).Result(p.Name+": "+text, fields))
 		if r.afterKept != nil && p.state() == order.Kept {
@@ -235,9 +235,9 @@ func (r *rollout) sendTo(ctx context.Context, indexes []int) (err error) {
 	return nil
 }
 
-func (r *rollout) say(text string) {
-	if text != r.said {
-		r.said = text
+func (r *rollout) report(text string) {
+	if text != r.reported {
+		r.reported = text
 		cli.NewPrinter(r.c).Line(text)
 	}
 }
@@ -278,7 +278,7 @@ func (r *rollout) stopped(p *participant, progress []stages.Progress) error {
 	if pending := count(progress, stages.Working, stages.Deferred); pending > 0 {
 		advice += fmt.Sprintf(". It is still pending at %s, unless you run `cairn fleet cancel`", cli.Count(pending, "site"))
 	}
-	return fmt.Errorf("the rollout has stopped at site %s: %s\n%s", p.Name, forOwner(p.Name, p.said), advice)
+	return fmt.Errorf("the rollout has stopped at site %s: %s\n%s", p.Name, forOwner(p.Name, p.reported), advice)
 }
 
 // recordProblems keeps a stopped rollout's new problems out of the next order's baseline.

@@ -15,7 +15,7 @@ import (
 	"cairn/engine/control/doctor"
 )
 
-var findingsArea = cli.APIArea{Feature: "this acknowledgement", Timeout: time.Minute, ResponseBytesMax: cli.AnswerBytesMax}
+var findingsArea = cli.APIArea{Feature: "this acknowledgement", Timeout: time.Minute, ResponseBytesMax: cli.ResponseBytesMax}
 
 // AcknowledgeCommand returns `cairn acknowledge`.
 func AcknowledgeCommand() *cobra.Command {

@@ -44,7 +44,7 @@ func DoctorCommand() *cobra.Command {
 	cli.AddHTTP(c)
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		var findings []doctor.Finding
-		switch at, err := cli.ConsoleOf(c); {
+		switch at, err := cli.HTTPClientOf(c); {
 		case errors.Is(err, cli.ErrOtherCluster): // also if the node is down, which monitoring expects as a finding
 			findings = []doctor.Finding{{Grade: doctor.Bad, Code: codeHTTPUnknown, Subject: "cluster", Text: err.Error()}}
 		case err != nil:
@@ -93,7 +93,7 @@ func withCommand(f doctor.Finding) string {
 }
 
 // examine fetches the results of a node's health checks from its /doctor endpoint.
-func examine(ctx context.Context, at *cli.ConsoleClient) []doctor.Finding {
+func examine(ctx context.Context, at *cli.HTTPClient) []doctor.Finding {
 	ctx, cancel := context.WithTimeout(ctx, 2*cli.DialTime)
 	defer cancel()
 	var got doctor.Report
@@ -112,7 +112,7 @@ func examine(ctx context.Context, at *cli.ConsoleClient) []doctor.Finding {
 
 // examineOlder diagnoses a node whose version has no /doctor endpoint, as can happen during a
 // rolling upgrade.
-func examineOlder(ctx context.Context, at *cli.ConsoleClient) []doctor.Finding {
+func examineOlder(ctx context.Context, at *cli.HTTPClient) []doctor.Finding {
 	var ready struct {
 		OK    bool   `json:"ok"`
 		Error string `json:"error"`
@@ -123,7 +123,7 @@ func examineOlder(ctx context.Context, at *cli.ConsoleClient) []doctor.Finding {
 	}
 	var c ensemble.Cluster
 	if !ready.OK {
-		c.Trouble = ready.Error
+		c.Problem = ready.Error
 	} else if err := at.Get(ctx, "/cluster", &c); err != nil {
 		c = ensemble.Cluster{Leader: 1} // a standalone node of that version has no /cluster
 	}

@@ -55,7 +55,7 @@ func scrubCall(c *cobra.Command, method, path string, body any) (nodes []doctor.
 	var got struct {
 		Nodes []doctor.ScrubStatus `json:"nodes"`
 	}
-	err = cli.ConsoleCall(c, method, path, body, &got)
+	err = cli.HTTPCall(c, method, path, body, &got)
 	if no := (*cli.StatusError)(nil); errors.As(err, &no) && no.Status == http.StatusNotFound {
 		err = errors.New("the node runs an older version of cairn that does not support scrubbing: upgrade it")
 	}

@@ -23,7 +23,7 @@ func SupportBundleCommand() *cobra.Command {
 	to := c.Flags().String("to", "cairn-support.tar.gz", "file to write, or - for standard output")
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		var archive bytes.Buffer
-		area := cli.APIArea{Feature: "support bundles", Timeout: 5 * time.Minute, ResponseBytesMax: cli.AnswerBytesMax}
+		area := cli.APIArea{Feature: "support bundles", Timeout: 5 * time.Minute, ResponseBytesMax: cli.ResponseBytesMax}
 		if err := area.Send(c, http.MethodGet, "/support-bundle", nil, &archive); err != nil {
 			return err
 		}

@@ -103,7 +103,7 @@ func machineLicences() *cobra.Command {
 
 // printPage fetches path from the node and prints the response body.
 func printPage(c *cobra.Command, path string) error {
-	at, err := cli.ConsoleOf(c)
+	at, err := cli.HTTPClientOf(c)
 	if err != nil {
 		return err
 	}
@@ -129,7 +129,7 @@ func machineSettings() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			at, err := cli.ConsoleOf(c)
+			at, err := cli.HTTPClientOf(c)
 			if err != nil {
 				return err
 			}
@@ -164,7 +164,7 @@ func machineSetTime() *cobra.Command {
 					return cli.Usage("invalid time %q: want a date, a time and a zone, such as 2027-03-01T14:30:00Z", args[0])
 				}
 			}
-			err := cli.ConsoleCall(c, http.MethodPost, status.Time, request, nil)
+			err := cli.HTTPCall(c, http.MethodPost, status.Time, request, nil)
 			if err == nil {
 				cli.NewPrinter(c).Line("the machine's clock is set to " + request.Time.UTC().Format(time.RFC3339))
 			}
@@ -202,7 +202,7 @@ func machineReset() *cobra.Command {
 		if !*sure {
 			return cli.Usage("this command erases all of the machine's data and settings. To proceed, add --i-know-that-data-are-lost")
 		}
-		err := cli.ConsoleCall(c, http.MethodPost, status.Reset, status.Erasing{KeepSettings: *keep, Force: *force}, nil)
+		err := cli.HTTPCall(c, http.MethodPost, status.Reset, status.Erasing{KeepSettings: *keep, Force: *force}, nil)
 		if err == nil {
 			cli.NewPrinter(c).Line("the machine is restarting and will erase its data")
 		}

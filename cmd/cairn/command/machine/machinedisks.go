@@ -84,7 +84,7 @@ func machineMove(purpose string, c *cobra.Command) *cobra.Command {
 		"the copy, and stops for the last changes as soon as the cluster can keep working without it."
 	erase := c.Flags().String("erase", "", "confirm that DISK may be erased, with its erase code from cairn machine disks; required unless DISK is blank")
 	c.RunE = func(c *cobra.Command, args []string) error {
-		err := cli.ConsoleCall(c, http.MethodPost, status.Move, status.MoveRequest{Purpose: purpose, Disk: args[0], Erase: *erase}, nil)
+		err := cli.HTTPCall(c, http.MethodPost, status.Move, status.MoveRequest{Purpose: purpose, Disk: args[0], Erase: *erase}, nil)
 		if err != nil {
 			return err
 		}

@@ -63,10 +63,10 @@ type probeReport struct {
 }
 
 func measureDisk(ctx context.Context, dir string) (probeReport, error) {
-	place := host.This.Place(dir)
-	p := probeReport{Dir: dir, FileSystem: place.FileSystem}
+	location := host.This.Location(dir)
+	p := probeReport{Dir: dir, FileSystem: location.FileSystem}
 	var disks []host.Disk
-	for _, name := range place.Disks {
+	for _, name := range location.Disks {
 		if d, ok := host.This.Disk(name); ok {
 			disks = append(disks, d)
 			p.on = append(p.on, fmt.Sprintf("%s (%s)", d.Name, d.Kind))
@@ -74,7 +74,7 @@ func measureDisk(ctx context.Context, dir string) (probeReport, error) {
 	}
 	p.Disk = probe.Name(disks)
 	var err error
-	if p.Result, err = probe.Disk(ctx, place, dir); err != nil {
+	if p.Result, err = probe.Disk(ctx, location, dir); err != nil {
 		return p, err
 	}
 	if p.Disk == "" || !holdsNode(dir) {

@@ -93,8 +93,8 @@ func tunePlan() *cobra.Command {
 		out.Line(f.String())
 		if out.JSON {
 			if err := out.Object(struct {
-				Machine host.Machine `json:"machine"`
-				Data    host.Place   `json:"data"`
+				Machine host.Machine  `json:"machine"`
+				Data    host.Location `json:"data"`
 			}{f.Machine, f.Data}); err != nil {
 				return err
 			}

@@ -49,7 +49,7 @@ func machineUnlock() *cobra.Command {
 			return cli.Usage("--fingerprint needs at least %d digits", fingerprintDigitsMin)
 		}
 		refusals := useLockedTLS(c, func(shown *x509.Certificate) error { return checkIdentity(shown, key, digits) })
-		if err := cli.ConsoleCall(c, http.MethodPost, status.Unlock, status.UnlockRequest{RecoveryKey: string(key)}, nil); err != nil {
+		if err := cli.HTTPCall(c, http.MethodPost, status.Unlock, status.UnlockRequest{RecoveryKey: string(key)}, nil); err != nil {
 			if len(refusals) > 0 {
 				return <-refusals
 			}
@@ -117,7 +117,7 @@ func explainLocked(c *cobra.Command, err error) error {
 	}
 	useLockedTLS(c, func(*x509.Certificate) error { return nil }) // the request has no secret
 	var lock status.LockStatus
-	if cli.ConsoleCallWithin(15*time.Second, c, http.MethodGet, status.Lock, nil, &lock) == nil {
+	if cli.HTTPCallWithin(15*time.Second, c, http.MethodGet, status.Lock, nil, &lock) == nil {
 		reasons := plaintext.EscapeText(strings.Join(lock.Reasons, "; "))
 		return fmt.Errorf("the machine says that it is locked: %s. `cairn machine unlock` opens it", reasons)
 	}

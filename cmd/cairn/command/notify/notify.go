@@ -16,7 +16,7 @@ import (
 )
 
 var area = cli.APIArea{
-	Feature: "notifications", Timeout: time.Minute, ResponseBytesMax: cli.AnswerBytesMax, UsageCodes: []string{"invalid_config"},
+	Feature: "notifications", Timeout: time.Minute, ResponseBytesMax: cli.ResponseBytesMax, UsageCodes: []string{"invalid_config"},
 	Advice: map[string]string{"notification_target_exists": "--replace replaces them", "notification_target_not_found": "`cairn notify list` lists the targets"},
 }
 

@@ -35,7 +35,7 @@ func addSchemasFrom(c *cobra.Command) {
 type recordDecoder struct {
 	c       *cobra.Command
 	schemas cli.Schemas
-	node    *cli.ConsoleClient
+	node    *cli.HTTPClient
 	assumed cli.AssumedSchema
 	// decoder fails if the registry is unavailable. The command then waits or ends, so that a group
 	// does not commit records that could have been decoded.
@@ -51,7 +51,7 @@ type recordDecoder struct {
 	keyIsJSON bool
 }
 
-func newRecordDecoder(c *cobra.Command, schemas cli.Schemas, node *cli.ConsoleClient, bareNumbers bool) (*recordDecoder, error) {
+func newRecordDecoder(c *cobra.Command, schemas cli.Schemas, node *cli.HTTPClient, bareNumbers bool) (*recordDecoder, error) {
 	assumed, err := cli.AssumedSchemaOf(c)
 	d := &recordDecoder{c: c, schemas: schemas, node: node, assumed: assumed, bareNumbers: bareNumbers}
 	d.connect(c.Context(), node)
@@ -59,7 +59,7 @@ func newRecordDecoder(c *cobra.Command, schemas cli.Schemas, node *cli.ConsoleCl
 }
 
 // connect makes the decoder get its schemas from a node.
-func (d *recordDecoder) connect(ctx context.Context, node *cli.ConsoleClient) {
+func (d *recordDecoder) connect(ctx context.Context, node *cli.HTTPClient) {
 	d.decoder = d.schemas.NewDecoder(ctx, node, d.assumed, d.bareNumbers)
 }
 

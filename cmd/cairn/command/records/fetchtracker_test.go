@@ -14,7 +14,7 @@ func TestReach(t *testing.T) {
 	var r fetchTracker
 	ctx := context.Background()
 	leader := func(_ string, partition int32) int32 { return partition % 2 }
-	heard := func(node int32, key int16, err error) {
+	received := func(node int32, key int16, err error) {
 		r.OnBrokerRead(kgo.BrokerMetadata{NodeID: node}, key, 0, 0, 0, err)
 	}
 	all := func(later time.Duration) bool {
@@ -26,16 +26,16 @@ func TestReach(t *testing.T) {
 		do   func()
 		all  bool
 	}{
-		{"before the group has assigned anything", func() { heard(0, fetchKey, nil) }, false},
+		{"before the group has assigned anything", func() { received(0, fetchKey, nil) }, false},
 		{"with no partition, because others have them all", func() { r.assign(ctx, nil, nil) }, true},
 		{"with partitions of two nodes", func() { r.assign(ctx, nil, map[string][]int32{"t": {0, 1}}) }, false},
-		{"one node answers something else", func() { heard(0, 3, nil) }, false},
-		{"one node answers", func() { heard(0, fetchKey, nil) }, false},
-		{"both answer", func() { heard(1, fetchKey, nil) }, true},
-		{"a connection breaks", func() { heard(1, fetchKey, errors.New("reset")) }, false},
-		{"it is back", func() { heard(1, fetchKey, nil) }, true},
+		{"one node answers something else", func() { received(0, 3, nil) }, false},
+		{"one node answers", func() { received(0, fetchKey, nil) }, false},
+		{"both answer", func() { received(1, fetchKey, nil) }, true},
+		{"a connection breaks", func() { received(1, fetchKey, errors.New("reset")) }, false},
+		{"it is back", func() { received(1, fetchKey, nil) }, true},
 		{"the group is assigned anew", func() { r.revoke(ctx, nil, map[string][]int32{"t": {1}}) }, false},
-		{"with one partition less", func() { r.assign(ctx, nil, nil); heard(0, fetchKey, nil) }, true},
+		{"with one partition less", func() { r.assign(ctx, nil, nil); received(0, fetchKey, nil) }, true},
 	} {
 		step.do()
 		if got := all(0); got != step.all {

@@ -60,7 +60,7 @@ func GetCommand(schemas cli.Schemas) *cobra.Command {
 		if g.printer, err = newRecordPrinter(cli.NewPrinter(c), *format, false); err != nil {
 			return err
 		}
-		if g.node, err = cli.ConsoleOf(c); err != nil {
+		if g.node, err = cli.HTTPClientOf(c); err != nil {
 			return err
 		}
 		if decodes(c) {
@@ -80,7 +80,7 @@ func GetCommand(schemas cli.Schemas) *cobra.Command {
 
 // keyGetter prints the records of a key.
 type keyGetter struct {
-	node    *cli.ConsoleClient
+	node    *cli.HTTPClient
 	topic   string
 	query   url.Values
 	printer *recordPrinter

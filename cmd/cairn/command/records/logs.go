@@ -84,7 +84,7 @@ func LogsCommand() *cobra.Command {
 		if err := r.parseSelection(c); err != nil {
 			return err
 		}
-		if r.node, err = cli.ConsoleOf(c); err != nil {
+		if r.node, err = cli.HTTPClientOf(c); err != nil {
 			return err
 		}
 		r.defaultLines = !f.Changed("lines")
@@ -104,7 +104,7 @@ func LogsCommand() *cobra.Command {
 type logReader struct {
 	zone    *time.Location // nil for the local one
 	command *cobra.Command
-	node    *cli.ConsoleClient
+	node    *cli.HTTPClient
 	topic   string
 	path    string
 	query   url.Values
@@ -227,7 +227,7 @@ func (r *logReader) follow(ctx context.Context, cursor string) error {
 		if !backoff.Sleep(ctx, time.Second) {
 			return ctx.Err()
 		}
-		if node, err := cli.ConsoleOf(r.command); err == nil && cli.RequiresTCP(r.command, "http") {
+		if node, err := cli.HTTPClientOf(r.command); err == nil && cli.RequiresTCP(r.command, "http") {
 			r.node = node
 		}
 	}

@@ -22,7 +22,7 @@ const lookupInterval = time.Second
 type Codec struct{}
 
 // NewDecoder implements cli.Schemas.
-func (Codec) NewDecoder(ctx context.Context, node *cli.ConsoleClient, assumed cli.AssumedSchema, bareNumbers bool) cli.SchemaDecoder {
+func (Codec) NewDecoder(ctx context.Context, node *cli.HTTPClient, assumed cli.AssumedSchema, bareNumbers bool) cli.SchemaDecoder {
 	var assumption *schemafmt.Assumption
 	var failure error
 	var retried time.Time
@@ -56,7 +56,7 @@ func (Codec) NewDecoder(ctx context.Context, node *cli.ConsoleClient, assumed cl
 	}
 }
 
-func assume(ctx context.Context, node *cli.ConsoleClient, assumed cli.AssumedSchema) (*schemafmt.Assumption, error) {
+func assume(ctx context.Context, node *cli.HTTPClient, assumed cli.AssumedSchema) (*schemafmt.Assumption, error) {
 	version := "latest"
 	if assumed.Version != 0 {
 		version = fmt.Sprint(assumed.Version)
@@ -71,7 +71,7 @@ func assume(ctx context.Context, node *cli.ConsoleClient, assumed cli.AssumedSch
 }
 
 // NewEncoder implements cli.Schemas.
-func (Codec) NewEncoder(ctx context.Context, node *cli.ConsoleClient, subject, version, message string) (cli.SchemaEncoder, error) {
+func (Codec) NewEncoder(ctx context.Context, node *cli.HTTPClient, subject, version, message string) (cli.SchemaEncoder, error) {
 	var s api.Schema
 	if err := schemaArea.Call(ctx, node, http.MethodGet, versionPath(subject, version), nil, &s); err != nil {
 		return nil, err

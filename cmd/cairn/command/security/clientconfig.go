@@ -35,7 +35,7 @@ func ClientConfigCommand() *cobra.Command {
 		if !slices.Contains(clients, *client) {
 			return cli.Usage("--for %q: want one of %s", *client, strings.Join(clients, ", "))
 		}
-		at, err := cli.LocalConsoleOf(c)
+		at, err := cli.LocalHTTPClientOf(c)
 		if err != nil {
 			return err
 		}
@@ -74,7 +74,7 @@ type parameterError interface {
 
 // clientUserNote looks up a user, and returns the note about that user. It returns "" if the caller may
 // not list the users.
-func clientUserNote(ctx context.Context, at *cli.ConsoleClient, user string, note func(exists bool, mechanisms []string) string) string {
+func clientUserNote(ctx context.Context, at *cli.HTTPClient, user string, note func(exists bool, mechanisms []string) string) string {
 	if note(false, nil) == "" {
 		return "" // the settings need no user
 	}

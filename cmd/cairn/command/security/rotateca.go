@@ -16,7 +16,7 @@ import (
 	"cairn/platform/terminal"
 )
 
-const replaceQuestion = "No TLS client can connect until it trusts the new CA, and all client certificates become invalid.\n" +
+const replacePrompt = "No TLS client can connect until it trusts the new CA, and all client certificates become invalid.\n" +
 	"To keep clients working, use --overlap instead. Replace the CA now?"
 
 func securityRotateCA() *cobra.Command {
@@ -56,7 +56,7 @@ func securityRotateCA() *cobra.Command {
 		if err := checkCAFile(*saveTo); err != nil {
 			return err
 		}
-		if step == "replace" && !*yes && terminal.Is(c.InOrStdin()) && !cli.Confirm(c, replaceQuestion) {
+		if step == "replace" && !*yes && terminal.Is(c.InOrStdin()) && !cli.Confirm(c, replacePrompt) {
 			return errors.New("the CA was not replaced")
 		}
 		return rotateCA(c, node.RotationRequest{Step: step, Force: *force}, *saveTo)

@@ -83,7 +83,7 @@ func securityDisable() *cobra.Command {
 
 // securityCall sends a request to a route under /security. A nil body sends no body.
 func securityCall(c *cobra.Command, method, path string, body, into any) error {
-	err := cli.ConsoleCall(c, method, "/security"+path, body, into)
+	err := cli.HTTPCall(c, method, "/security"+path, body, into)
 	if failed := (*cli.StatusError)(nil); errors.As(err, &failed) && failed.Status == http.StatusNotFound {
 		return errors.New("the node runs an older release, which has no `cairn security` commands: upgrade all nodes first")
 	}

@@ -56,10 +56,10 @@ func userWithPassword(verb, short string) *cobra.Command {
 		role = c.Flags().String("role", "", "role of the new user: admin (full access) or viewer (read access to metrics and cluster status)")
 	}
 	c.RunE = func(c *cobra.Command, args []string) error {
-		if err := access.CheckName(args[0]); err != nil {
+		if err := auth.CheckName(args[0]); err != nil {
 			return cli.Usage("%w", err)
 		}
-		if _, err := access.ParseRole(*role); err != nil {
+		if _, err := auth.ParseRole(*role); err != nil {
 			return cli.Usage("--role: %w", err)
 		}
 		if err := cli.Exclusive(c, []string{"if-not-exists", "save-ca"}); err != nil {
@@ -68,7 +68,7 @@ func userWithPassword(verb, short string) *cobra.Command {
 		if _, given := cli.AddressGiven(c, "http"); *at != "" && *secret == "" && !given {
 			return joining.ErrNodeWithoutSecret
 		}
-		password, err := cli.AskPassword(c, *file)
+		password, err := cli.PromptPassword(c, *file)
 		if err != nil {
 			return err
 		}
@@ -84,7 +84,7 @@ func userWithPassword(verb, short string) *cobra.Command {
 		} else if err = userCall(c, verb, q); err == nil && verb == "passwd" && q.ZooKeeper {
 			err = confirmZooKeeper(c, q.Name)
 		}
-		if *ifNotExists && err != nil && strings.HasSuffix(err.Error(), access.ErrExists.Error()) { // these routes have no error codes
+		if *ifNotExists && err != nil && strings.HasSuffix(err.Error(), auth.ErrExists.Error()) { // these routes have no error codes
 			return cli.AlreadyExists(c, "user", "user", q.Name)
 		}
 		if err != nil {
@@ -102,14 +102,14 @@ func userWithPassword(verb, short string) *cobra.Command {
 // --zookeeper in a password change.
 func confirmZooKeeper(c *cobra.Command, name string) error {
 	var list []node.UserShown
-	if err := cli.ConsoleCall(c, http.MethodPost, "/users", struct{}{}, &list); err != nil {
+	if err := cli.HTTPCall(c, http.MethodPost, "/users", struct{}{}, &list); err != nil {
 		// An admin who has changed their own password can no longer log in with the old one.
 		if refused := (*cli.StatusError)(nil); errors.As(err, &refused) && refused.Status == http.StatusUnauthorized {
 			return nil
 		}
 		return fmt.Errorf("user %s has the new password, but the result of --zookeeper could not be checked: %w", name, err)
 	}
-	if !slices.ContainsFunc(list, func(u node.UserShown) bool { return u.Name == name && slices.Contains(u.Mechanisms, access.DigestMD5) }) {
+	if !slices.ContainsFunc(list, func(u node.UserShown) bool { return u.Name == name && slices.Contains(u.Mechanisms, auth.DigestMD5) }) {
 		return fmt.Errorf("user %s has the new password, but the node runs a version that ignores --zookeeper here: upgrade the node and repeat the command", name)
 	}
 	return nil
@@ -139,7 +139,7 @@ func userBySecret(c *cobra.Command, verb, file, at, saved string, q node.UserCha
 }
 
 func userCall(c *cobra.Command, verb string, q node.UserChange) error {
-	err := cli.ConsoleCall(c, http.MethodPost, "/users/"+verb, q, nil)
+	err := cli.HTTPCall(c, http.MethodPost, "/users/"+verb, q, nil)
 	if err != nil {
 		return fmt.Errorf("user %s: %w", q.Name, err)
 	}
@@ -153,7 +153,7 @@ func userRole() *cobra.Command {
 			"role can do only what the ACLs allow. Omit ROLE to remove the user's role.",
 		Example: "  cairn user role anna admin\n  cairn user role anna",
 		RunE: func(c *cobra.Command, args []string) error {
-			role, err := access.ParseRole(strings.Join(args[1:], ""))
+			role, err := auth.ParseRole(strings.Join(args[1:], ""))
 			if err != nil {
 				return cli.Usage("%w", err)
 			}
@@ -171,7 +171,7 @@ func keyFile(user string) string { return strings.ReplaceAll(user, "/", "_") + "
 // issueCertificate writes a user's new key and certificate in PEM format.
 func issueCertificate(c *cobra.Command, q node.UserChange, to io.Writer) error {
 	var got node.Certificate
-	err := cli.ConsoleCall(c, http.MethodPost, "/users/certificate", q, &got)
+	err := cli.HTTPCall(c, http.MethodPost, "/users/certificate", q, &got)
 	if err == nil {
 		_, err = io.WriteString(to, got.Key)
 	}
@@ -214,12 +214,12 @@ func userList() *cobra.Command {
 		Example: "  cairn user list",
 		RunE: func(c *cobra.Command, _ []string) error {
 			var list []node.UserShown
-			if err := cli.ConsoleCall(c, http.MethodPost, "/users", struct{}{}, &list); err != nil {
+			if err := cli.HTTPCall(c, http.MethodPost, "/users", struct{}{}, &list); err != nil {
 				return err
 			}
 			var rows [][]any
 			for _, u := range list {
-				mechanisms := strings.Join(append(u.Mechanisms, access.Plain), ",")
+				mechanisms := strings.Join(append(u.Mechanisms, auth.Plain), ",")
 				if u.MQTTOnly {
 					mechanisms = "MQTT-ONLY"
 				}

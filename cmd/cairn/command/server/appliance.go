@@ -38,14 +38,14 @@ func RunAsInit(run func(ctx context.Context, args []string, in io.Reader, out, e
 		WithoutMembership: configs.WithoutMembership,
 		WithNetwork:       configs.WithNetwork,
 		AfterReset:        configs.AfterReset,
-		HashPassword:      access.HashPassword,
+		HashPassword:      auth.HashPassword,
 		WithAdminHash:     configs.WithAdminHash,
 		OnTrial:           func(kept <-chan struct{}) { machineUpdateKept = kept },
 		Run: func(ctx context.Context, pages []appliance.Page, args []string, out, errs io.Writer) int {
 			for _, p := range pages {
-				s := console.Section{Path: p.Path, Title: p.Title, Handler: p.Handler, StreamBytesMax: p.BytesMax, Here: "only an admin can change the machine: create one with `cairn user create NAME --role admin`"}
+				s := httpserver.Section{Path: p.Path, Title: p.Title, Handler: p.Handler, StreamBytesMax: p.BytesMax, Here: "only an admin can change the machine: create one with `cairn user create NAME --role admin`"}
 				if p.Viewers {
-					s.For, s.Here = console.Viewers, ""
+					s.For, s.Here = httpserver.Viewers, ""
 				}
 				if h, ok := p.Handler.(status.MachineHandler); ok {
 					machinePeers = h.Operations.Peers

@@ -38,7 +38,7 @@ func printBanner(out io.Writer, cfg *configs.Config, n *node.Node) {
 	}
 	onImage := len(machineSections) > 0 // such a machine has no shell and no browser
 	if a := at["http"]; a != nil && onImage {
-		b.WriteString(remoteConsole(a, own))
+		b.WriteString(remoteHTTPClient(a, own))
 	} else if a != nil {
 		fmt.Fprintf(&b, "  %-10s http://%s/ui/\n", "Console", localAddress(a))
 		if remote := reachableAddress(a, own); remote != localAddress(a) {
@@ -46,7 +46,7 @@ func printBanner(out io.Writer, cfg *configs.Config, n *node.Node) {
 		}
 	}
 	var try []string
-	if a := at["kafka"]; a != nil || (cfg.AsksLogin("kafka-listen") && !cfg.Witness) || (n.Secured() && at[node.KafkaLogin] != nil) {
+	if a := at["kafka"]; a != nil || (cfg.RequiresLogin("kafka-listen") && !cfg.Witness) || (n.Secured() && at[node.KafkaLogin] != nil) {
 		flag := ""
 		if a != nil {
 			flag = clientFlag("bootstrap", a, "9092")
@@ -72,10 +72,10 @@ func printExposure(b *strings.Builder, cfg *configs.Config, n *node.Node) {
 		switch {
 		case !ok || t.IP.IsLoopback() || strings.HasPrefix(key, node.KafkaLogin):
 		case strings.HasPrefix(key, "mqtt"):
-			if !cfg.MQTTAsksLogin() && !n.Secured() {
+			if !cfg.MQTTRequiresLogin() && !n.Secured() {
 				fmt.Fprintf(b, "Note: MQTT on port %d is open to the network without a login.\n", t.Port)
 			}
-		case cfg.AsksLogin(key+"-listen") || n.Secured():
+		case cfg.RequiresLogin(key+"-listen") || n.Secured():
 		case key == "schema-registry":
 			b.WriteString("Note: the schema registry admits the same clients as the Kafka listeners.\n")
 		case key == "http":
@@ -89,7 +89,7 @@ func printExposure(b *strings.Builder, cfg *configs.Config, n *node.Node) {
 	}
 	if !exposed && !cfg.Lan {
 		b.WriteString("Only this machine can connect. To serve others, start with --lan, or set lan = true in cairn.toml.\n")
-	} else if (cfg.AsksLogin("kafka-listen") || n.Secured()) && !onImage {
+	} else if (cfg.RequiresLogin("kafka-listen") || n.Secured()) && !onImage {
 		b.WriteString("Clients on other machines must log in. Create a user with: cairn user create NAME\n")
 	}
 }
@@ -109,9 +109,9 @@ func reachableAddress(listener net.Addr, own []netip.Addr) string {
 	return localAddress(listener)
 }
 
-// remoteConsole returns the banner's line that tells users of other machines where the web console
+// remoteHTTPClient returns the banner's line that tells users of other machines where the web console
 // is, or "" if they cannot reach it.
-func remoteConsole(listener net.Addr, own []netip.Addr) string {
+func remoteHTTPClient(listener net.Addr, own []netip.Addr) string {
 	a, ok := listener.(*net.TCPAddr)
 	if !ok || a.IP.IsLoopback() {
 		return ""

@@ -40,7 +40,7 @@ func (l *process) bootstrap(ctx context.Context, nodeConfig node.Config) error {
 		Runtime: mailbox.NewThreads(wall), Clock: wall, FS: l.files, Observer: observe.New(l.log), Random: rand.Reader,
 		Listen: func(network, address string) (net.Listener, error) { return l.site.Listen(ctx, network, address) },
 		Dial:   l.site.DialContext, Socket: l.socket.share, Sections: machineSections,
-	}, node.Forming{
+	}, node.BootstrapConfig{
 		Secret: *nodeConfig.Secret, Expect: expected(l.cfg), Own: l.ownAddress, Listen: l.cfg.LinkListen, Advertise: l.cfg.LinkAdvertise,
 		Waits: func(name string, waits func() string) {
 			if _, text, err := net.SplitHostPort(l.cfg.LinkListen); err == nil && !nodeconfig.OnLoopback(l.cfg.LinkListen) {

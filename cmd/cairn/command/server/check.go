@@ -26,10 +26,10 @@ func printCheck(out cli.Printer, cfg *configs.Config) error {
 	if err != nil {
 		return err
 	}
-	for _, u := range cfg.Unkept {
+	for _, u := range cfg.Ignored {
 		out.Line(u.Name + " has no effect: " + u.Why)
 	}
-	for _, u := range checked.Unkept {
+	for _, u := range checked.Ignored {
 		out.Line(strings.TrimSuffix(u.Name+" has no effect: "+u.Why, ": "))
 	}
 	for _, w := range checked.Warnings {
@@ -54,14 +54,14 @@ func validate(cfg *configs.Config, nc node.Config) (node.Checked, error) {
 	}
 	if listed {
 		var err error
-		if nc.Ensemble, err = formation.Joined(cfg.Join, cmp.Or(cfg.Box, 1), ""); err != nil {
+		if nc.Ensemble, err = formation.Joined(cfg.Join, cmp.Or(cfg.NodeID, 1), ""); err != nil {
 			return node.Checked{}, fmt.Errorf("join: %w", err)
 		}
 		// Without --node, the node's position in the list is determined at startup, once the
 		// network is up.
-		nc.Ensemble.Box, nc.Ensemble.Listen = uint64(cfg.Box), ""
-		if cfg.Box != 0 {
-			nc.Ensemble.Listen = cfg.Join[cfg.Box-1]
+		nc.Ensemble.NodeID, nc.Ensemble.Listen = uint64(cfg.NodeID), ""
+		if cfg.NodeID != 0 {
+			nc.Ensemble.Listen = cfg.Join[cfg.NodeID-1]
 		}
 	}
 	checked, err := node.Check(nc, vfs.OS())

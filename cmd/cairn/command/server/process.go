@@ -46,7 +46,7 @@ type process struct {
 
 // machineSections are the additional HTTP endpoints of a machine that runs the cairn image; see
 // appliance.go.
-var machineSections []console.Section
+var machineSections []httpserver.Section
 
 // machinePeers returns the addresses of other nodes that an admin has given to such a machine.
 var machinePeers = func() []string { return nil }
@@ -67,7 +67,7 @@ var (
 
 // shouldRestart reports whether the process restarts the node after it stopped with err.
 func shouldRestart(err error) bool {
-	return errors.Is(err, node.ErrRejoin) || errors.Is(err, node.ErrPlaced) || errors.Is(err, errPortFree)
+	return errors.Is(err, node.ErrRejoin) || errors.Is(err, node.ErrMembershipChanged) || errors.Is(err, errPortFree)
 }
 
 // runNode runs a node from start to stop. It returns nil after a stop signal. It also returns nil
@@ -124,7 +124,7 @@ func (l *process) runNode(ctx context.Context, nodeConfig node.Config) error {
 		}
 		l.keeper.Built()
 		heap.Settle()
-		tasks.Go(func() { n.EndTurn(background) })
+		tasks.Go(func() { n.ReleaseRestartLock(background) })
 	})
 	l.log.Info("stopping", "reason", cmp.Or(err, context.Cause(ctx)))
 	// Report STOPPING=1 only if the process is about to exit. The service manager would kill a
@@ -168,7 +168,7 @@ func (l *process) serve(ctx context.Context, n *node.Node, busy []busyPort, read
 	defer ticker.Stop()
 	looked := time.Now()
 	soon := n.Ready()
-	var turn chan error
+	var restartLock chan error
 	l.announce(n, false)
 	for {
 		select {
@@ -179,11 +179,11 @@ func (l *process) serve(ctx context.Context, n *node.Node, busy []busyPort, read
 			ready()
 			l.announce(n, true)
 		case <-l.restarts:
-			if turn == nil {
-				turn = make(chan error, 1)
-				go func() { turn <- n.AwaitTurn(ctx, l.waitsForTurn) }()
+			if restartLock == nil {
+				restartLock = make(chan error, 1)
+				go func() { restartLock <- n.AcquireRestartLock(ctx, l.waitsForRestartLock) }()
 			}
-		case err := <-turn:
+		case err := <-restartLock:
 			if err == nil {
 				return errUpgrade
 			}
@@ -213,7 +213,7 @@ func (l *process) announce(n *node.Node, ready bool) {
 	l.announcement.Set(l.site, l.log, name, services)
 }
 
-func (l *process) waitsForTurn(why string) {
+func (l *process) waitsForRestartLock(why string) {
 	l.log.Info("restart postponed", "reason", why)
 	_ = service.Notify("STATUS=serving; restart postponed: " + why) // informational only
 }
@@ -229,8 +229,8 @@ func (l *process) skipBusyPorts(c *node.Config) (busy []busyPort) {
 			return false
 		}
 		l.log.Warn("skipping a client listener because its port is in use", "setting", flag, "address", address)
-		c.Unkept = append(slices.Clip(c.Unkept), settings.Unkept{
-			Name: flag, Why: "another program is using " + address + "; stop that program, or set another address", Grave: true,
+		c.Ignored = append(slices.Clip(c.Ignored), settings.IgnoredSetting{
+			Name: flag, Why: "another program is using " + address + "; stop that program, or set another address", Fatal: true,
 		})
 		busy = append(busy, busyPort{flag, address})
 		return true

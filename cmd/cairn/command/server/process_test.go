@@ -105,10 +105,10 @@ func TestRequiredDataIsThere(t *testing.T) {
 // chosen the address.
 func TestLoginOnMachinesWithASecret(t *testing.T) {
 	for _, c := range []struct {
-		lan, secret, kafka, http string
-		asksKafka, asksHTTP      bool
+		lan, secret, kafka, http    string
+		requestsKafka, requestsHTTP bool
 	}{
-		{lan: "true", secret: "/secret", asksKafka: true, asksHTTP: true}, {lan: "true", secret: "/secret", kafka: ":9092", http: ":9600"},
+		{lan: "true", secret: "/secret", requestsKafka: true, requestsHTTP: true}, {lan: "true", secret: "/secret", kafka: ":9092", http: ":9600"},
 		{lan: "true"}, {lan: "false", secret: "/secret"},
 	} {
 		cfg := configs.Defaults()
@@ -123,7 +123,7 @@ func TestLoginOnMachinesWithASecret(t *testing.T) {
 			t.Fatal(err)
 		}
 		got, err := nodeconfig.Node(&cfg, slog.New(slog.DiscardHandler))
-		if err != nil || got.Kafka.Secure != c.asksKafka || got.ZooKeeper.Login != (c.lan == "true" && c.secret != "") || got.HTTPLogin != c.asksHTTP {
+		if err != nil || got.Kafka.Secure != c.requestsKafka || got.ZooKeeper.Login != (c.lan == "true" && c.secret != "") || got.HTTPLogin != c.requestsHTTP {
 			t.Errorf("%+v: Kafka %v, HTTP %v, %v", c, got.Kafka.Secure, got.HTTPLogin, err)
 		}
 	}

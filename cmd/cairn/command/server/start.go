@@ -126,9 +126,9 @@ func start(ctx context.Context, cfg *configs.Config, out, logs io.Writer) error 
 			return err
 		}
 	}
-	for _, u := range cfg.Unkept {
+	for _, u := range cfg.Ignored {
 		log.Warn("setting without effect", "setting", u.Name, "reason", u.Why)
-		nodeConfig.Unkept = append(nodeConfig.Unkept, settings.Unkept{Name: u.Name, Why: u.Why})
+		nodeConfig.Ignored = append(nodeConfig.Ignored, settings.IgnoredSetting{Name: u.Name, Why: u.Why})
 	}
 	ctx = service.StopContext(ctx)
 	site := &discovery.Network{Floating: nodeConfig.FloatingIP, OwnsHostName: len(machineSections) > 0, Waiting: func(what string) { logWaiting(log, what) }}
@@ -146,7 +146,7 @@ func start(ctx context.Context, cfg *configs.Config, out, logs io.Writer) error 
 	if listed && cfg.LinkAdvertise != "" {
 		const why = "this node is a member of a cluster that lists its addresses in join"
 		log.Warn("setting without effect", "setting", "link-advertise", "reason", why)
-		nodeConfig.Unkept = append(nodeConfig.Unkept, settings.Unkept{Name: "link-advertise", Why: why})
+		nodeConfig.Ignored = append(nodeConfig.Ignored, settings.IgnoredSetting{Name: "link-advertise", Why: why})
 	} else {
 		nodeConfig.LinkAdvertise = cfg.LinkAdvertise
 	}

@@ -12,7 +12,7 @@ import (
 	"cairn/configs"
 )
 
-// A box greets, serves, and ends cleanly when it is asked to; a second one on its data is refused.
+// A node greets, serves, and ends cleanly when it is asked to; a second one on its data is refused.
 func TestStart(t *testing.T) {
 	t.Parallel()
 	cfg := configs.Defaults()

@@ -23,7 +23,7 @@ import (
 var area = cli.APIArea{Feature: "site files", Timeout: 31 * time.Minute, ResponseBytesMax: 64 << 20}
 
 func connect(c *cobra.Command) (sitefile.Call, error) {
-	at, err := cli.ConsoleOf(c)
+	at, err := cli.HTTPClientOf(c)
 	return func(ctx context.Context, method, path string, body, result any) error {
 		return area.Call(ctx, at, method, path, body, result)
 	}, err

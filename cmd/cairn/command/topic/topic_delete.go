@@ -65,11 +65,11 @@ func topicTrim() *cobra.Command {
 	yes := c.Flags().Bool("yes", false, "do not ask for confirmation; the command asks only on a terminal, and only without --before")
 	c.RunE = kafkaops.Run(func(c *cobra.Command, client *kgo.Client, args []string) error {
 		lost, counted := loss.OfTrim(c.Context(), client, kafkaops.TopicPartition{Topic: args[0], Partition: *partition}, *before)
-		asks := !c.Flags().Changed("before") && !*yes && terminal.Is(c.InOrStdin())
-		if cli.WarnOfLoss(c, withReaders(c, client, lost)...) && asks && !cli.Confirm(c, "Delete all records of this partition?") {
+		prompts := !c.Flags().Changed("before") && !*yes && terminal.Is(c.InOrStdin())
+		if cli.WarnOfLoss(c, withReaders(c, client, lost)...) && prompts && !cli.Confirm(c, "Delete all records of this partition?") {
 			return errors.New("no records were deleted; use --before to delete only the older records")
 		}
-		if asks {
+		if prompts {
 			*before = counted
 		}
 		var err error

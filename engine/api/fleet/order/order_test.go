@@ -48,9 +48,9 @@ func TestOnlyTheGenuineOrderOpens(t *testing.T) {
 		checkGenuine(t, r, flipped)
 		checkGenuine(t, r, sealed[:i])
 	}
-	_, stranger, _, _ := sample(t)
+	_, unauthenticated, _, _ := sample(t)
 	for want, other := range map[error]*Receiver{
-		ErrKey: stranger, ErrOtherSite: {Site: "b", ClusterID: "c", Keys: r.Keys}, ErrOtherCluster: {Site: "a", ClusterID: "d", Keys: r.Keys},
+		ErrKey: unauthenticated, ErrOtherSite: {Site: "b", ClusterID: "c", Keys: r.Keys}, ErrOtherCluster: {Site: "a", ClusterID: "d", Keys: r.Keys},
 	} {
 		if _, err := other.Verify(Apply, sealed); err != want {
 			t.Errorf("got %v, want %v", err, want)
@@ -59,7 +59,7 @@ func TestOnlyTheGenuineOrderOpens(t *testing.T) {
 	if _, err := r.Verify(Update, sealed); err != ErrAltered {
 		t.Errorf("as another kind: %v", err)
 	}
-	if _, err := stranger.Open(sealed); err == nil {
+	if _, err := unauthenticated.Open(sealed); err == nil {
 		t.Error("another site can read the order")
 	}
 }

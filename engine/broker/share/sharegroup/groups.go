@@ -79,8 +79,8 @@ func (s *Groups) Len() int { return len(s.groups) }
 // Bytes estimates the groups' memory use.
 func (s *Groups) Bytes() int64 { return s.bytes }
 
-// Step handles a request. The answer may be sent once all records so far are committed.
-func (s *Groups) Step(env Env, q Request) *Answer {
+// Step handles a request. The response may be sent once all records so far are committed.
+func (s *Groups) Step(env Env, q Request) *Response {
 	s.env = env
 	if id := q.GroupID(); id == "" || len(id) > nameBytesMax {
 		return Refuse(kerr.InvalidGroupID, "")
@@ -179,7 +179,7 @@ func (s *Groups) write(key, value []byte) {
 
 // admit returns a refusal if a group, or a new group if g is nil, may not grow by n bytes. As with
 // consumer groups, the reserve is largest for groups that have made progress.
-func (s *Groups) admit(g *shareGroup, n int64) *Answer {
+func (s *Groups) admit(g *shareGroup, n int64) *Response {
 	spare := s.env.Spare
 	switch {
 	case g == nil && len(s.groups) >= s.limits.GroupsMax:

@@ -96,7 +96,7 @@ func TestLoads(t *testing.T) {
 	}{
 		{owner: 1, epoch: 3, background: true, fenced: true},
 		{owner: 1, epoch: 3, created: true},
-		{owner: 1, epoch: 3, created: true}, // the first answer was lost
+		{owner: 1, epoch: 3, created: true}, // the first response was lost
 		{owner: 2, epoch: 2, background: true, fenced: true},
 		{owner: 2, epoch: 3, background: true},
 		{owner: 2, epoch: 3},

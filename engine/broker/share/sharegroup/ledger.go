@@ -46,7 +46,7 @@ func (l loss) expired(now group.Time, older Older) bool {
 // AcknowledgeLosses clears the losses of a group, which may have members.
 type AcknowledgeLosses struct{ group.Target }
 
-func (*AcknowledgeLosses) run(s *Groups, g *shareGroup) *Answer {
+func (*AcknowledgeLosses) run(s *Groups, g *shareGroup) *Response {
 	if g == nil {
 		return notFound()
 	}
@@ -55,7 +55,7 @@ func (*AcknowledgeLosses) run(s *Groups, g *shareGroup) *Answer {
 		clear(l.losses[:])
 		s.putLedger(g, p, l)
 	}
-	return &Answer{}
+	return &Response{}
 }
 
 // ledgerOf returns a copy of a share-partition's ledger, which may be empty.

@@ -28,7 +28,7 @@ func newSite(t *testing.T, partitions int32, timeout time.Duration) *site {
 	return &site{T: t, s: s, env: env}
 }
 
-func (c *site) step(q Request) *Answer {
+func (c *site) step(q Request) *Response {
 	a := c.s.Step(c.env, q)
 	for _, r := range c.s.TakeRecords() {
 		c.log = slices.DeleteFunc(c.log, func(old group.Record) bool { return string(old.Key) == string(r.Key) })
@@ -76,13 +76,13 @@ func (c *site) write(partition int32, owner uint64, start int64, losses share.Lo
 }
 
 // review reports the given number of waiting records in each partition.
-func (c *site) review(waiting ...int64) (t Trouble) {
+func (c *site) review(waiting ...int64) (t Problem) {
 	q := &Review{Target: group.To("g"), Older: func(at int64, age time.Duration) bool { return c.env.Now.Wall-at >= age.Milliseconds() }}
 	for i, n := range waiting {
 		q.Backlogs = append(q.Backlogs, Backlog{c.step(&ReadOffsets{q.Target}).Offsets[i], n})
 	}
-	if a := c.step(q); len(a.Troubles) > 0 {
-		return a.Troubles[0]
+	if a := c.step(q); len(a.Problems) > 0 {
+		return a.Problems[0]
 	}
 	return t
 }

@@ -43,7 +43,7 @@ func (m *member) size() int64 {
 
 func (m *member) rack() string { return *cmp.Or(m.Rack, new(string)) }
 
-func (q *Heartbeat) run(s *Groups, g *shareGroup) *Answer {
+func (q *Heartbeat) run(s *Groups, g *shareGroup) *Response {
 	var old *member
 	if g != nil {
 		old = g.members[q.ID]
@@ -60,7 +60,7 @@ func (q *Heartbeat) run(s *Groups, g *shareGroup) *Answer {
 		return Refuse(kerr.UnknownMemberID, "")
 	case q.Epoch == leaveEpoch:
 		s.remove(g, old)
-		return &Answer{Epoch: leaveEpoch}
+		return &Response{Epoch: leaveEpoch}
 	case old == nil && g != nil && len(g.members) >= own.MembersMax:
 		return Refuse(kerr.GroupMaxSizeReached, fmt.Sprintf("The share group has reached group.share.max.size, which is %d.", own.MembersMax))
 	case q.Epoch != 0 && (q.Epoch > g.epoch || old.Epoch != 0 && q.Epoch != old.Epoch && q.Epoch != old.previous):
@@ -90,7 +90,7 @@ func (q *Heartbeat) run(s *Groups, g *shareGroup) *Answer {
 		s.write(memberKey(g.id, m.ID), m.marshal())
 	}
 	s.keepAlive(m, own.Session)
-	a := &Answer{Epoch: g.epoch, Interval: own.Heartbeat}
+	a := &Response{Epoch: g.epoch, Interval: own.Heartbeat}
 	if m.Epoch = g.epoch; q.Epoch != g.epoch {
 		m.previous = q.Epoch
 	}
@@ -113,11 +113,11 @@ func (q *Heartbeat) updated(old *member) *member {
 	return m
 }
 
-func (*Describe) run(s *Groups, g *shareGroup) *Answer {
+func (*Describe) run(s *Groups, g *shareGroup) *Response {
 	if g == nil {
 		return notFound()
 	}
-	a := &Answer{State: g.state(), Epoch: g.epoch}
+	a := &Response{State: g.state(), Epoch: g.epoch}
 	for _, id := range slices.Sorted(maps.Keys(g.members)) {
 		a.Members = append(a.Members, s.assign(g, g.members[id]))
 	}

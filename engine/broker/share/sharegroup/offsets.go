@@ -25,12 +25,12 @@ func (e *stored) size() int64 {
 	return storedBytes + int64(len(e.state))
 }
 
-func (q *Store) run(s *Groups, g *shareGroup) *Answer {
+func (q *Store) run(s *Groups, g *shareGroup) *Response {
 	if g == nil {
 		return notFound()
 	}
 	if q.Owner == 0 {
-		return &Answer{}
+		return &Response{}
 	}
 	if _, err := q.State.Start(); err != nil {
 		return Refuse(kerr.InvalidRequest, "")
@@ -51,10 +51,10 @@ func (q *Store) run(s *Groups, g *shareGroup) *Answer {
 		// Progress is never refused for lack of memory. The leaders limit the records in flight.
 		s.put(g, q.Partition, &stored{q.State, q.Owner, q.Sequence, q.LeaderEpoch, old.version})
 	}
-	return &Answer{Counted: true, Lost: lost != share.Losses{}}
+	return &Response{Counted: true, Lost: lost != share.Losses{}}
 }
 
-func (q *Store) load(s *Groups, g *shareGroup, old *stored) *Answer {
+func (q *Store) load(s *Groups, g *shareGroup, old *stored) *Response {
 	e := &stored{state: q.State, owner: q.Owner, leaderEpoch: q.LeaderEpoch, version: s.env.Topics.Version()}
 	if q.Number >= s.env.Topics.Partitions(q.Topic) {
 		return Refuse(kerr.UnknownTopicOrPartition, "")
@@ -76,13 +76,13 @@ func (q *Store) load(s *Groups, g *shareGroup, old *stored) *Answer {
 	if old == nil || old.owner != q.Owner { // a repeated load must not reset the sequence
 		s.put(g, q.Partition, e)
 	}
-	return &Answer{
+	return &Response{
 		Offsets: []Offset{{q.Partition, e.state, e.leaderEpoch}}, Created: g.states[q.Partition].sequence == 0, Counted: true, Lost: lost,
 	}
 }
 
-func (*ReadOffsets) run(s *Groups, g *shareGroup) *Answer {
-	a := &Answer{}
+func (*ReadOffsets) run(s *Groups, g *shareGroup) *Response {
+	a := &Response{}
 	if g == nil {
 		return a
 	}
@@ -102,7 +102,7 @@ func (*ReadOffsets) run(s *Groups, g *shareGroup) *Answer {
 	return a
 }
 
-func (q *AlterOffsets) run(s *Groups, g *shareGroup) *Answer {
+func (q *AlterOffsets) run(s *Groups, g *shareGroup) *Response {
 	if g != nil && len(g.members) > 0 {
 		return Refuse(kerr.NonEmptyGroup, "")
 	}
@@ -119,7 +119,7 @@ func (q *AlterOffsets) run(s *Groups, g *shareGroup) *Answer {
 		return refusal
 	}
 	if len(q.Offsets) == 0 {
-		return &Answer{}
+		return &Response{}
 	}
 	g = s.ensure(q.Group)
 	s.advance(g, true)
@@ -134,10 +134,10 @@ func (q *AlterOffsets) run(s *Groups, g *shareGroup) *Answer {
 		s.put(g, o.Partition, e)
 	}
 	s.storeTopics(g)
-	return &Answer{}
+	return &Response{}
 }
 
-func (q *DeleteOffsets) run(s *Groups, g *shareGroup) *Answer {
+func (q *DeleteOffsets) run(s *Groups, g *shareGroup) *Response {
 	switch {
 	case g == nil:
 		return notFound()
@@ -154,7 +154,7 @@ func (q *DeleteOffsets) run(s *Groups, g *shareGroup) *Answer {
 		s.setTopic(g, s.env.Topics.Name(id), nil)
 	}
 	s.storeTopics(g)
-	return &Answer{Offsets: append(gone, s.dropStates(g, func(p group.Partition) bool { return q.Topics[p.Topic] })...)}
+	return &Response{Offsets: append(gone, s.dropStates(g, func(p group.Partition) bool { return q.Topics[p.Topic] })...)}
 }
 
 func (s *Groups) dropStates(g *shareGroup, chosen func(group.Partition) bool) (gone []Offset) {

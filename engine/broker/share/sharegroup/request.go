@@ -14,7 +14,7 @@ import (
 type Request interface {
 	group.Request
 	// run handles the request. g is nil if the group does not exist.
-	run(s *Groups, g *shareGroup) *Answer
+	run(s *Groups, g *shareGroup) *Response
 }
 
 // Heartbeat is ShareGroupHeartbeat. The epoch is 0 to join and -1 to leave. Rack and Topics are nil
@@ -39,7 +39,7 @@ type AlterOffsets struct {
 	Offsets []Offset
 }
 
-// DeleteOffsets removes topics from an empty group. The answer lists the removed partitions.
+// DeleteOffsets removes topics from an empty group. The response lists the removed partitions.
 type DeleteOffsets struct {
 	group.Target
 	Topics map[[16]byte]bool
@@ -54,7 +54,7 @@ type Store struct {
 	// request only asks whether the group exists.
 	Owner uint64 `json:"Owner"`
 	// Sequence numbers the owner's writes from 1, so that a delayed write cannot undo a later one.
-	// With 0, the request is a load: the answer has the stored state, or the request's if there was
+	// With 0, the request is a load: the response has the stored state, or the request's if there was
 	// none.
 	Sequence uint64 `json:"Sequence"`
 	// Background is set for a load that no member has caused. It fails with FENCED_STATE_EPOCH if
@@ -97,8 +97,8 @@ type Assignment struct {
 	Partitions []int32  `json:"Partitions"`
 }
 
-// Answer is the response to any Request. Its states and its members' topics must not be modified.
-type Answer struct {
+// Response is the response to any Request. Its states and its members' topics must not be modified.
+type Response struct {
 	group.Outcome
 	Message string `json:"Message"`
 	// Full is set if the request was refused for lack of memory.
@@ -109,9 +109,9 @@ type Answer struct {
 	// set if some of them were new.
 	Counted bool `json:"Counted"`
 	Lost    bool `json:"Lost"`
-	// Watching is set if a Review has found waiting records, which can become a Trouble.
+	// Watching is set if a Review has found waiting records, which can become a Problem.
 	Watching bool      `json:"Watching"`
-	Troubles []Trouble `json:"Troubles"`
+	Problems []Problem `json:"Troubles"`
 
 	State    string        `json:"State"`
 	Epoch    int32         `json:"Epoch"`
@@ -124,9 +124,9 @@ type Answer struct {
 	Recreated [][16]byte `json:"-"`
 }
 
-// Refuse returns an answer with an error. The message may be empty.
-func Refuse(err *kerr.Error, message string) *Answer {
-	return &Answer{Outcome: group.Outcome{Err: err}, Message: cmp.Or(message, err.Description)}
+// Refuse returns a response with an error. The message may be empty.
+func Refuse(err *kerr.Error, message string) *Response {
+	return &Response{Outcome: group.Outcome{Err: err}, Message: cmp.Or(message, err.Description)}
 }
 
-func notFound() *Answer { return Refuse(kerr.GroupIDNotFound, "The share group does not exist.") }
+func notFound() *Response { return Refuse(kerr.GroupIDNotFound, "The share group does not exist.") }

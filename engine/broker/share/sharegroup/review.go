@@ -23,14 +23,14 @@ type Review struct {
 }
 
 // Backlog is the number of records that wait in a partition at a state, according to its leader.
-// The state is nil for a topic in Answer.Recreated.
+// The state is nil for a topic in Response.Recreated.
 type Backlog struct {
 	Offset
 	Waiting int64
 }
 
-// Trouble describes a group's work on one topic.
-type Trouble struct {
+// Problem describes a group's work on one topic.
+type Problem struct {
 	Topic  string       `json:"Topic"`
 	Losses share.Losses `json:"Losses"`
 	// Stalled is the number of records in the partitions without progress for Timeout.
@@ -47,17 +47,17 @@ type watch struct {
 	since      time.Duration // of the first such Backlog
 }
 
-func (q *Review) run(s *Groups, g *shareGroup) *Answer {
+func (q *Review) run(s *Groups, g *shareGroup) *Response {
 	if g == nil {
 		return notFound()
 	}
 	for _, b := range q.Backlogs {
 		s.observe(g, b)
 	}
-	a, timeout := &Answer{}, s.env.Settings(g.id).ProgressTimeout
+	a, timeout := &Response{}, s.env.Settings(g.id).ProgressTimeout
 	progress := &teamProgress{s: s, g: g}
 	for some := range group.ByTopic(sortedPartitions(g.states)) {
-		t := Trouble{Topic: s.env.Topics.Name(some[0].Topic), Timeout: timeout}
+		t := Problem{Topic: s.env.Topics.Name(some[0].Topic), Timeout: timeout}
 		for _, p := range some {
 			t.Losses = t.Losses.Plus(s.currentLosses(g, p, q.Older))
 			if w := g.watches[p]; w.waiting > 0 && timeout > 0 {
@@ -69,7 +69,7 @@ func (q *Review) run(s *Groups, g *shareGroup) *Answer {
 		}
 		if t.Topic != "" && (t.Stalled > 0 || t.Losses != share.Losses{}) {
 			t.Workers = g.subscribers(t.Topic)
-			a.Troubles = append(a.Troubles, t)
+			a.Problems = append(a.Problems, t)
 		}
 	}
 	for _, id := range s.recreated(g) {

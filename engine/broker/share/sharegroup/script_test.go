@@ -116,7 +116,7 @@ func requestOf(c scripttest.Command) Request {
 	return nil
 }
 
-func (s *script) print(c scripttest.Command, a *Answer) {
+func (s *script) print(c scripttest.Command, a *Response) {
 	if a.Err != nil {
 		fmt.Fprintln(s.out, a.Err.Message)
 		return

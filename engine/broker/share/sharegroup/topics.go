@@ -115,23 +115,23 @@ func (s *Groups) recreated(g *shareGroup) (ids [][16]byte) {
 	return ids
 }
 
-// reviewRecreated adds the stall of one of those topics to an answer.
-func (s *Groups) reviewRecreated(g *shareGroup, id [16]byte, backlogs []Backlog, a *Answer) {
+// reviewRecreated adds the stall of one of those topics to a response.
+func (s *Groups) reviewRecreated(g *shareGroup, id [16]byte, backlogs []Backlog, a *Response) {
 	t, timeout := s.predecessor(g, id), s.env.Settings(g.id).ProgressTimeout
 	if t == nil || timeout <= 0 {
 		return
 	}
 	t.observe(id, backlogs, s.env.Now.Mono)
 	name := s.env.Topics.Name(id)
-	trouble := Trouble{Topic: name, Timeout: timeout, Workers: g.subscribers(name)}
+	problem := Problem{Topic: name, Timeout: timeout, Workers: g.subscribers(name)}
 	for _, w := range t.watches {
 		a.Watching = true
 		if s.env.Now.Mono-w.since >= timeout {
-			trouble.Stalled += w.waiting
+			problem.Stalled += w.waiting
 		}
 	}
-	if trouble.Stalled > 0 {
-		a.Troubles = append(a.Troubles, trouble)
+	if problem.Stalled > 0 {
+		a.Problems = append(a.Problems, problem)
 	}
 }
 

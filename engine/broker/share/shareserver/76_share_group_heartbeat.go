@@ -30,7 +30,7 @@ func (s *Server) handle76Heartbeat(c *kafkaserver.Call, req *kmsg.ShareGroupHear
 	for b := range s.deps.Catalog().Brokers() {
 		brokers |= 1 << (uint32(b.ID) % 64)
 	}
-	a, f := s.ask(c, f, &sharegroup.Heartbeat{Target: group.To(req.GroupID), Brokers: brokers, Member: sharegroup.Member{
+	a, f := s.submitChecked(c, f, &sharegroup.Heartbeat{Target: group.To(req.GroupID), Brokers: brokers, Member: sharegroup.Member{
 		ID: req.MemberID, Epoch: req.MemberEpoch, Rack: req.RackID, ClientID: c.ClientID, ClientHost: c.ClientHost(), Topics: req.SubscribedTopicNames,
 	}})
 	resp := &kmsg.ShareGroupHeartbeatResponse{ErrorCode: f.code, ErrorMessage: f.message, MemberEpoch: a.Epoch, HeartbeatIntervalMillis: int32(a.Interval.Milliseconds())}

@@ -24,7 +24,7 @@ func (s *Server) handle77Describe(c *kafkaserver.Call, req *kmsg.ShareGroupDescr
 		}
 		seen[id] = true
 		out := kmsg.ShareGroupDescribeResponseGroup{GroupID: id}
-		a, f := s.ask(c, s.admit(c, acl.Describe, id), &sharegroup.Describe{Target: group.To(id)})
+		a, f := s.submitChecked(c, s.admit(c, acl.Describe, id), &sharegroup.Describe{Target: group.To(id)})
 		if !f.failed() {
 			out.GroupState, out.GroupEpoch, out.AssignmentEpoch, out.Assignor = a.State, a.Epoch, a.Epoch, "simple"
 			out.Members, f = describeMembers(c, a.Members)

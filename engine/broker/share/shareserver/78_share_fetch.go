@@ -111,7 +111,7 @@ func (s *Server) fetchSession(c *kafkaserver.Call, req *kmsg.ShareFetchRequest, 
 
 func (s *Server) respondFetch(c *kafkaserver.Call, n *session, targets []*target) {
 	targets = slices.DeleteFunc(targets, func(t *target) bool {
-		known := t.entry == nil || t.entry.told.Swap(!t.failure.failed())
+		known := t.entry == nil || t.entry.reported.Swap(!t.failure.failed())
 		return known && len(t.acks)+len(t.ranges) == 0 && !t.failure.failed() && !t.ackFailure.failed()
 	})
 	r := redirects{call: c, snap: s.deps.Catalog()}

@@ -22,7 +22,7 @@ import (
 type (
 	describedTopic     = kmsg.DescribeShareGroupOffsetsResponseGroupTopic
 	describedPartition = kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition
-	askedTopic         = kmsg.DescribeShareGroupOffsetsRequestGroupTopic
+	requestedTopic     = kmsg.DescribeShareGroupOffsetsRequestGroupTopic
 )
 
 // offsetsQuery is the state of a DescribeShareGroupOffsets request.
@@ -42,7 +42,7 @@ type lagging struct {
 
 func (s *Server) handle90DescribeOffsets(c *kafkaserver.Call, req *kmsg.DescribeShareGroupOffsetsRequest) {
 	if c.TooMany("partitions", count(req.Groups, func(g *kmsg.DescribeShareGroupOffsetsRequestGroup) int {
-		return count(g.Topics, func(t *askedTopic) int { return len(t.Partitions) })
+		return count(g.Topics, func(t *requestedTopic) int { return len(t.Partitions) })
 	}), itemsMax) {
 		return
 	}
@@ -55,7 +55,7 @@ func (s *Server) handle90DescribeOffsets(c *kafkaserver.Call, req *kmsg.Describe
 		}
 		// A list of topics could repeat a partition with a large state.
 		seen[g.GroupID], q.withStates = true, tagged && g.Topics == nil
-		a, f := s.ask(c, s.admit(c, acl.Describe, g.GroupID), &sharegroup.ReadOffsets{Target: group.To(g.GroupID)})
+		a, f := s.submitChecked(c, s.admit(c, acl.Describe, g.GroupID), &sharegroup.ReadOffsets{Target: group.To(g.GroupID)})
 		// A backup must not have a state that could skip records.
 		if !q.truncateLost(&s.brokers, a.Offsets) && q.withStates {
 			a.Offsets, f = nil, fail(kerr.LeaderNotAvailable, "")
@@ -75,28 +75,28 @@ func (s *Server) handle90DescribeOffsets(c *kafkaserver.Call, req *kmsg.Describe
 	c.Respond(resp)
 }
 
-func (q *offsetsQuery) visibleTopics(offsets []sharegroup.Offset) (all []askedTopic) {
+func (q *offsetsQuery) visibleTopics(offsets []sharegroup.Offset) (all []requestedTopic) {
 	for some := range group.ByTopic(offsets) {
 		if t := live(q.snap.TopicByID(some[0].Topic)); t != nil && q.call.Sees(t.Name) {
-			asked := askedTopic{Topic: t.Name}
+			requested := requestedTopic{Topic: t.Name}
 			for _, o := range some {
-				asked.Partitions = append(asked.Partitions, o.Number)
+				requested.Partitions = append(requested.Partitions, o.Number)
 			}
-			all = append(all, asked)
+			all = append(all, requested)
 		}
 	}
 	return all
 }
 
-func (q *offsetsQuery) describe(asked askedTopic, offsets []sharegroup.Offset) describedTopic {
-	out := describedTopic{Topic: asked.Topic, Partitions: make([]describedPartition, len(asked.Partitions))}
+func (q *offsetsQuery) describe(requested requestedTopic, offsets []sharegroup.Offset) describedTopic {
+	out := describedTopic{Topic: requested.Topic, Partitions: make([]describedPartition, len(requested.Partitions))}
 	var f failure
-	if !q.call.May(acl.Describe, acl.Topic, asked.Topic) {
+	if !q.call.May(acl.Describe, acl.Topic, requested.Topic) {
 		f = fail(kerr.TopicAuthorizationFailed, "")
-	} else if t := live(q.snap.Topic(asked.Topic)); t != nil {
+	} else if t := live(q.snap.Topic(requested.Topic)); t != nil {
 		out.TopicID = t.ID
 	}
-	for i, number := range asked.Partitions {
+	for i, number := range requested.Partitions {
 		p, id := &out.Partitions[i], group.Partition{Topic: out.TopicID, Number: number}
 		*p = describedPartition{Partition: number, StartOffset: -1, Lag: -1, ErrorCode: f.code, ErrorMessage: f.message}
 		at, ok := slices.BinarySearchFunc(offsets, id, sharegroup.Offset.Compare)
@@ -118,7 +118,7 @@ func (q *offsetsQuery) describe(asked askedTopic, offsets []sharegroup.Offset) d
 func (q *offsetsQuery) addLag(b *brokers) {
 	led := byLeader(q.snap, slices.SortedFunc(maps.Keys(q.lagging), group.Partition.Compare))
 	for _, leader := range slices.Sorted(maps.Keys(led)) {
-		call := func(req kmsg.Request, resp kmsg.Response) bool { return q.askLeader(b, leader, req, resp) }
+		call := func(req kmsg.Request, resp kmsg.Response) bool { return q.queryLeader(b, leader, req, resp) }
 		for p, r := range logRanges(q.call.Context, q.snap, led[leader], call) {
 			for _, l := range q.lagging[p] {
 				l.out.Lag = l.state.Lag(r.Start, r.End)
@@ -155,7 +155,7 @@ func (q *offsetsQuery) truncateAt(b *brokers, leader int32, some []*sharegroup.O
 			{Partition: o.Number, CurrentLeaderEpoch: -1, LeaderEpoch: o.LeaderEpoch},
 		}})
 	}
-	if !q.askLeader(b, leader, req, resp) || len(resp.Topics) != len(some) {
+	if !q.queryLeader(b, leader, req, resp) || len(resp.Topics) != len(some) {
 		return false
 	}
 	complete := true
@@ -169,8 +169,8 @@ func (q *offsetsQuery) truncateAt(b *brokers, leader int32, some []*sharegroup.O
 	return complete
 }
 
-// askLeader reports whether the leader has responded. It waits only once for an unreachable node.
-func (q *offsetsQuery) askLeader(b *brokers, leader int32, req kmsg.Request, resp kmsg.Response) bool {
+// queryLeader reports whether the leader has responded. It waits only once for an unreachable node.
+func (q *offsetsQuery) queryLeader(b *brokers, leader int32, req kmsg.Request, resp kmsg.Response) bool {
 	q.call.StopWork()
 	defer q.call.StartWork()
 	q.unreachable[leader] = q.unreachable[leader] || b.call(q.call.Context, leader, req, resp) != nil

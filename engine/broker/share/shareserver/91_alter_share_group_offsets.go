@@ -30,10 +30,10 @@ func (s *Server) handle91AlterOffsets(c *kafkaserver.Call, req *kmsg.AlterShareG
 		admitted = s.checkReleases()
 	}
 	q, resp := &sharegroup.AlterOffsets{Target: group.To(req.GroupID)}, new(kmsg.AlterShareGroupOffsetsResponse)
-	for _, asked := range req.Topics {
-		out := kmsg.AlterShareGroupOffsetsResponseTopic{Topic: asked.Topic}
-		t, f := s.readableTopic(c, asked.Topic)
-		for _, p := range asked.Partitions {
+	for _, requested := range req.Topics {
+		out := kmsg.AlterShareGroupOffsetsResponseTopic{Topic: requested.Topic}
+		t, f := s.readableTopic(c, requested.Topic)
+		for _, p := range requested.Partitions {
 			if t != nil {
 				o := sharegroup.Offset{Partition: group.Partition{Topic: t.ID, Number: p.Partition}}
 				if o.State, f = alteredState(t, &p); !f.failed() {
@@ -46,7 +46,7 @@ func (s *Server) handle91AlterOffsets(c *kafkaserver.Call, req *kmsg.AlterShareG
 		}
 		resp.Topics = append(resp.Topics, out)
 	}
-	if _, f := s.ask(c, admitted, q); f.failed() {
+	if _, f := s.submitChecked(c, admitted, q); f.failed() {
 		resp.ErrorCode, resp.ErrorMessage, resp.Topics = f.code, f.message, nil
 	}
 	c.Respond(resp)

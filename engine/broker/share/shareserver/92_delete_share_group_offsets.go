@@ -24,15 +24,15 @@ func (s *Server) handle92DeleteOffsets(c *kafkaserver.Call, req *kmsg.DeleteShar
 		return
 	}
 	q, resp := &sharegroup.DeleteOffsets{Target: group.To(req.GroupID), Topics: map[[16]byte]bool{}}, new(kmsg.DeleteShareGroupOffsetsResponse)
-	for _, asked := range req.Topics {
-		t, f := s.readableTopic(c, asked.Topic)
-		out := kmsg.DeleteShareGroupOffsetsResponseTopic{Topic: asked.Topic, ErrorCode: f.code, ErrorMessage: f.message}
+	for _, requested := range req.Topics {
+		t, f := s.readableTopic(c, requested.Topic)
+		out := kmsg.DeleteShareGroupOffsetsResponseTopic{Topic: requested.Topic, ErrorCode: f.code, ErrorMessage: f.message}
 		if t != nil {
 			out.TopicID, q.Topics[t.ID] = t.ID, true
 		}
 		resp.Topics = append(resp.Topics, out)
 	}
-	a, f := s.ask(c, admitted, q)
+	a, f := s.submitChecked(c, admitted, q)
 	if f.failed() {
 		resp.ErrorCode, resp.ErrorMessage, resp.Topics = f.code, f.message, nil
 	}
@@ -50,7 +50,7 @@ func (s *Server) handle92DeleteOffsets(c *kafkaserver.Call, req *kmsg.DeleteShar
 
 // acknowledgeLosses responds once the nodes no longer report the losses.
 func (s *Server) acknowledgeLosses(c *kafkaserver.Call, admitted failure, id string) {
-	_, f := s.ask(c, admitted, &sharegroup.AcknowledgeLosses{Target: group.To(id)})
+	_, f := s.submitChecked(c, admitted, &sharegroup.AcknowledgeLosses{Target: group.To(id)})
 	if !f.failed() {
 		c.StopWork()
 		s.board.review(nil)

@@ -144,7 +144,7 @@ func (b *board) collect(backlogs map[string][]sharegroup.Backlog) (notices []not
 			return nil, false, false
 		}
 		watching = watching || a.Watching
-		for _, t := range a.Troubles {
+		for _, t := range a.Problems {
 			n := notice{reportOf(g.Group, t), offsets.PartitionFor(g.Group)}
 			if n.onlySkipped() {
 				notes = append(notes, n)
@@ -157,7 +157,7 @@ func (b *board) collect(backlogs map[string][]sharegroup.Backlog) (notices []not
 	return slices.Clone(notices[:min(len(notices), noticesMax)]), watching, true
 }
 
-func reportOf(id string, t sharegroup.Trouble) Report {
+func reportOf(id string, t sharegroup.Problem) Report {
 	r := Report{Group: id, Topic: t.Topic, Partition: -1}
 	if len(id) > noticeGroupBytesMax {
 		r.Group = strings.ToValidUTF8(id[:noticeGroupBytesMax], "")

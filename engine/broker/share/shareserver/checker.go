@@ -152,10 +152,10 @@ func (c *checker) pruneReports() {
 	s, unreachable := c.s, map[int32]bool{}
 	reports := slices.CompactFunc(s.leaderReports(), func(x, y Report) bool { return x.Group == y.Group })
 	for _, r := range reports {
-		if node, asked := s.relay.coordinator(r.Group), s.now(); !unreachable[node] {
+		if node, requested := s.relay.coordinator(r.Group), s.now(); !unreachable[node] {
 			switch s.relay.store(&sharegroup.Store{Target: group.To(r.Group)}).Err {
 			case kerr.GroupIDNotFound:
-				s.ledger.forget(r.Group, asked)
+				s.ledger.forget(r.Group, requested)
 			case kerr.CoordinatorNotAvailable:
 				unreachable[node] = true
 			}

@@ -108,7 +108,7 @@ func (f *fetch) poll(last bool) (due bool) {
 		if t.failure = f.locate(t); t.failure.failed() {
 			// An error that the client has already seen does not end the wait for the other
 			// partitions.
-			due = due || t.entry.told.Load() || !t.entry.failed.Swap(true)
+			due = due || t.entry.reported.Load() || !t.entry.failed.Swap(true)
 		} else if t.joined != nil {
 			led = append(led, t)
 		}

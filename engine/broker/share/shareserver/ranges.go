@@ -75,15 +75,15 @@ func (call leaderCall) Request(_ context.Context, req kmsg.Request) (kmsg.Respon
 func logRanges(ctx context.Context, snap *catalog.Snapshot, led []group.Partition, call leaderCall) map[group.Partition]LogRange {
 	ranges := map[group.Partition]LogRange{}
 	for some := range slices.Chunk(led, partitionsPerRequest) {
-		var asked []kafkaread.Partition
+		var requested []kafkaread.Partition
 		for _, p := range some {
-			asked = append(asked, kafkaread.Partition{Topic: snap.TopicByID(p.Topic).Name, Index: p.Number, LeaderEpoch: -1})
+			requested = append(requested, kafkaread.Partition{Topic: snap.TopicByID(p.Topic).Name, Index: p.Number, LeaderEpoch: -1})
 		}
-		starts, err := kafkaread.ListOffsets(ctx, call, asked, kafkaread.Query{Timestamp: kafkaread.Earliest})
+		starts, err := kafkaread.ListOffsets(ctx, call, requested, kafkaread.Query{Timestamp: kafkaread.Earliest})
 		if err != nil {
 			break
 		}
-		ends, _ := kafkaread.ListOffsets(ctx, call, asked, kafkaread.Query{Timestamp: kafkaread.Latest}) // each has the error
+		ends, _ := kafkaread.ListOffsets(ctx, call, requested, kafkaread.Query{Timestamp: kafkaread.Latest}) // each has the error
 		for i, p := range some {
 			if starts[i].Err == nil && ends[i].Err == nil {
 				ranges[p] = LogRange{starts[i].Offset, ends[i].Offset}

@@ -23,7 +23,7 @@ type acquired struct {
 	// partial is set if the records are at most half of the span's. excerpt may then replace it.
 	partial bool
 	excerpt []byte
-	// again asks for another attempt at once. loading is set while an answer of the coordinator is
+	// again asks for another attempt at once. loading is set while a response of the coordinator is
 	// due.
 	again, loading bool
 	// refusal says why the coordinator will not load the state.

@@ -46,10 +46,10 @@ type relayed struct {
 	Check bool `json:"Check,omitempty"`
 	// Posting replaces the state of a check.
 	Posting *posting `json:"Posting,omitempty"`
-	done    chan *sharegroup.Answer
+	done    chan *sharegroup.Response
 }
 
-type relayedAnswer struct {
+type relayedResponse struct {
 	Code    int16               `json:"Code,omitempty"`
 	Message string              `json:"Message,omitempty"`
 	Offsets []sharegroup.Offset `json:"Offsets,omitempty"`
@@ -68,8 +68,8 @@ func (r *relay) coordinator(id string) int32 {
 	return catalog.NoLeader
 }
 
-// store makes one attempt, and waits for the answer.
-func (r *relay) store(q *sharegroup.Store) *sharegroup.Answer {
+// store makes one attempt, and waits for the response.
+func (r *relay) store(q *sharegroup.Store) *sharegroup.Response {
 	if live(r.s.deps.Catalog().Topic(catalog.GroupOffsetsTopic)) == nil {
 		return sharegroup.Refuse(kerr.GroupIDNotFound, "")
 	}
@@ -84,7 +84,7 @@ func (r *relay) store(q *sharegroup.Store) *sharegroup.Answer {
 	return sharegroup.Refuse(kerr.CoordinatorNotAvailable, "")
 }
 
-func (r *relay) enqueue(node int32, q *sharegroup.Store) <-chan *sharegroup.Answer {
+func (r *relay) enqueue(node int32, q *sharegroup.Store) <-chan *sharegroup.Response {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.lanes == nil {
@@ -93,7 +93,7 @@ func (r *relay) enqueue(node int32, q *sharegroup.Store) <-chan *sharegroup.Answ
 	if r.lanes[node] == nil {
 		r.lanes[node] = new(lane)
 	}
-	l, done := r.lanes[node], make(chan *sharegroup.Answer, 1)
+	l, done := r.lanes[node], make(chan *sharegroup.Response, 1)
 	l.waiting = append(l.waiting, relayed{GroupID: []byte(q.Group), Store: *q, done: done})
 	if l.senders < connectionsMax && r.s.spawn(func() { r.run(node, l) }) {
 		l.senders++
@@ -121,38 +121,38 @@ func batchLength(all []relayed) (n int) {
 	return n
 }
 
-// sendAll sends batches until one fails, and returns the answers up to that one.
-func (r *relay) sendAll(node int32, all []relayed) (answers []relayedAnswer) {
+// sendAll sends batches until one fails, and returns the responses up to that one.
+func (r *relay) sendAll(node int32, all []relayed) (responses []relayedResponse) {
 	for len(all) > 0 {
 		n := batchLength(all)
 		some, err := r.send(r.s.ctx, node, all[:n])
 		if err != nil {
 			break
 		}
-		all, answers = all[n:], append(answers, some...)
+		all, responses = all[n:], append(responses, some...)
 	}
-	return answers
+	return responses
 }
 
 func (r *relay) run(node int32, l *lane) {
 	for some := r.take(l); len(some) > 0; some = r.take(l) {
-		answers, err := r.send(r.s.ctx, node, some)
+		responses, err := r.send(r.s.ctx, node, some)
 		for i, q := range some {
 			switch {
 			case err != nil:
 				q.done <- sharegroup.Refuse(kerr.CoordinatorNotAvailable, err.Error())
-			case answers[i].Code != 0:
-				q.done <- sharegroup.Refuse(kerr.TypedErrorForCode(answers[i].Code), answers[i].Message)
-			case q.Store.Owner != 0 && q.Store.Sequence == 0 && len(answers[i].Offsets) != 1:
+			case responses[i].Code != 0:
+				q.done <- sharegroup.Refuse(kerr.TypedErrorForCode(responses[i].Code), responses[i].Message)
+			case q.Store.Owner != 0 && q.Store.Sequence == 0 && len(responses[i].Offsets) != 1:
 				q.done <- sharegroup.Refuse(kerr.CorruptMessage, "")
 			default:
-				q.done <- &sharegroup.Answer{Offsets: answers[i].Offsets, Created: answers[i].Created, Counted: answers[i].Counted}
+				q.done <- &sharegroup.Response{Offsets: responses[i].Offsets, Created: responses[i].Created, Counted: responses[i].Counted}
 			}
 		}
 	}
 }
 
-func (r *relay) send(ctx context.Context, node int32, some []relayed) (answers []relayedAnswer, err error) {
+func (r *relay) send(ctx context.Context, node int32, some []relayed) (responses []relayedResponse, err error) {
 	req, resp := new(kmsg.AlterShareGroupOffsetsRequest), new(kmsg.AlterShareGroupOffsetsResponse)
 	body, _ := json.Marshal(some) // cannot fail: numbers and bytes
 	req.UnknownTags.Set(kafkaserver.ShareStateTag, body)
@@ -160,10 +160,10 @@ func (r *relay) send(ctx context.Context, node int32, some []relayed) (answers [
 		return nil, err
 	}
 	body, _ = kafkaserver.ShareState(&resp.UnknownTags)
-	if json.Unmarshal(body, &answers) != nil || len(answers) != len(some) {
+	if json.Unmarshal(body, &responses) != nil || len(responses) != len(some) {
 		return nil, fmt.Errorf("the response of node %d does not match the request", node)
 	}
-	return answers, nil
+	return responses, nil
 }
 
 // serve handles a batch from another node.
@@ -173,13 +173,13 @@ func (r *relay) serve(c *kafkaserver.Call, body []byte) {
 	if json.Unmarshal(body, &some) != nil || len(some) > relayStoresMax {
 		some, resp.ErrorCode = nil, kerr.InvalidRequest.Code
 	}
-	answers, pending := make([]relayedAnswer, len(some)), make([]func() *sharegroup.Answer, len(some))
+	responses, pending := make([]relayedResponse, len(some)), make([]func() *sharegroup.Response, len(some))
 	for i, q := range some {
 		switch {
 		case q.Posting != nil:
 			r.s.board.put(*q.Posting)
 		case q.Check:
-			answers[i].Waiting = r.s.checkState(string(q.GroupID), q.Store.Offset)
+			responses[i].Waiting = r.s.checkState(string(q.GroupID), q.Store.Offset)
 		default:
 			q.Store.Target = group.To(string(q.GroupID))
 			pending[i] = r.s.submit(&q.Store)
@@ -188,10 +188,10 @@ func (r *relay) serve(c *kafkaserver.Call, body []byte) {
 	for i, wait := range pending {
 		if wait != nil {
 			a := wait()
-			answers[i] = relayedAnswer{Code: fail(a.Err, "").code, Message: a.Message, Offsets: a.Offsets, Created: a.Created, Counted: a.Counted}
+			responses[i] = relayedResponse{Code: fail(a.Err, "").code, Message: a.Message, Offsets: a.Offsets, Created: a.Created, Counted: a.Counted}
 		}
 	}
-	body, _ = json.Marshal(answers) // cannot fail: numbers, strings and bytes
+	body, _ = json.Marshal(responses) // cannot fail: numbers, strings and bytes
 	resp.UnknownTags.Set(kafkaserver.ShareStateTag, body)
 	c.Respond(resp)
 }

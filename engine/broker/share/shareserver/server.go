@@ -69,7 +69,7 @@ type Deps struct {
 	// Recent calls back once Catalog is up to date, which may be never.
 	Recent func(func(error))
 	// Coordinator submits a request to this node's group coordinator.
-	Coordinator func(context.Context, group.Request, func(group.Answer))
+	Coordinator func(context.Context, group.Request, func(group.Response))
 	// ListGroups lists the groups of that coordinator.
 	ListGroups func(ctx context.Context, states []string, done func([]group.Listed, *kerr.Error))
 	// AwaitsFuller is as in kafkaserver.Deps, and may be nil.
@@ -235,30 +235,30 @@ func (s *Server) admitMember(c *kafkaserver.Call, id, member *string) failure {
 
 // submit sends a request to this node's coordinator, and returns a function that waits for the
 // answer.
-func (s *Server) submit(q sharegroup.Request) func() *sharegroup.Answer {
-	answered := make(chan *sharegroup.Answer, 1)
-	s.deps.Coordinator(s.ctx, q, func(answer group.Answer) {
-		a := answer.(*sharegroup.Answer)
+func (s *Server) submit(q sharegroup.Request) func() *sharegroup.Response {
+	responded := make(chan *sharegroup.Response, 1)
+	s.deps.Coordinator(s.ctx, q, func(response group.Response) {
+		a := response.(*sharegroup.Response)
 		if a.Lost {
 			s.board.schedule(reviewAfterLoss)
 		}
-		answered <- a
+		responded <- a
 	})
-	return func() *sharegroup.Answer {
-		if a, ok := receive(s.ctx, answered); ok {
+	return func() *sharegroup.Response {
+		if a, ok := receive(s.ctx, responded); ok {
 			return a
 		}
 		return sharegroup.Refuse(kerr.CoordinatorNotAvailable, "")
 	}
 }
 
-// ask sends a request to this node's coordinator, unless an earlier check has failed.
-func (s *Server) ask(c *kafkaserver.Call, earlier failure, q sharegroup.Request) (*sharegroup.Answer, failure) {
+// submitChecked sends a request to this node's coordinator, unless an earlier check has failed.
+func (s *Server) submitChecked(c *kafkaserver.Call, earlier failure, q sharegroup.Request) (*sharegroup.Response, failure) {
 	if earlier.failed() {
-		return &sharegroup.Answer{}, earlier
+		return &sharegroup.Response{}, earlier
 	}
 	if c.Withdrawn() {
-		return &sharegroup.Answer{}, fail(kerr.NotCoordinator, "")
+		return &sharegroup.Response{}, fail(kerr.NotCoordinator, "")
 	}
 	c.StopWork()
 	defer c.StartWork()

@@ -84,7 +84,7 @@ type entry struct {
 	group.Partition
 	// used is set once the session has reached the share-partition. told is set if the last
 	// response about it had no error, so that responses without records may omit it.
-	used, told atomic.Bool
+	used, reported atomic.Bool
 	// failed is set once the partition has had an error.
 	failed atomic.Bool
 }

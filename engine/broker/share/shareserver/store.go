@@ -28,7 +28,7 @@ type storeState struct {
 	checks, checked uint64
 	background      bool // the current load or check is for partition.catchUp
 	waiting         []confirmation
-	refusal         *sharegroup.Answer // of the last attempt, if it failed
+	refusal         *sharegroup.Response // of the last attempt, if it failed
 }
 
 // confirmation is an acknowledgement that waits for a version of the window to be stored.
@@ -92,7 +92,7 @@ func (p *partition) runStore() {
 	p.store.running = false
 }
 
-func (p *partition) storeFailed(a *sharegroup.Answer, succeeded time.Duration) {
+func (p *partition) storeFailed(a *sharegroup.Response, succeeded time.Duration) {
 	now := p.s.now()
 	p.store.refusal = a
 	p.store.confirm(errNotStored(), func(c confirmation) bool { return now-c.since >= storeTimeout })
@@ -108,7 +108,7 @@ func errNotStored() failure {
 }
 
 // send sends a state to the coordinator. p.mu is held, but released during the wait.
-func (p *partition) send(state share.State, losses share.Losses) *sharegroup.Answer {
+func (p *partition) send(state share.State, losses share.Losses) *sharegroup.Response {
 	q := &sharegroup.Store{
 		Target: group.To(p.queue.id), Owner: p.store.owner, Sequence: p.store.sequence, Background: p.store.background,
 		Offset: sharegroup.Offset{Partition: p.id, State: state, LeaderEpoch: p.leaderEpoch.Load()},
@@ -119,7 +119,7 @@ func (p *partition) send(state share.State, losses share.Losses) *sharegroup.Ans
 	return p.s.relay.store(q)
 }
 
-func (p *partition) load() *sharegroup.Answer {
+func (p *partition) load() *sharegroup.Response {
 	if p.store.owner == 0 {
 		var b [8]byte
 		_, _ = rand.Read(b[:]) // never fails
@@ -179,7 +179,7 @@ func (p *partition) initialOffset() (int64, error) {
 	return v.HighWatermark, nil
 }
 
-func (p *partition) write() *sharegroup.Answer {
+func (p *partition) write() *sharegroup.Response {
 	p.store.sequence++
 	version, checks, losses := p.window.Version(), p.store.checks, p.store.losses
 	a := p.send(p.window.State(), losses)

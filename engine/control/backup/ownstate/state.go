@@ -268,7 +268,7 @@ func Put(t *znode.Tree, p string, data []byte) []jute.Op {
 	return nil
 }
 
-// Rows holds the data of a znode's children, by name. It implements access.Tree for reading.
+// Rows holds the data of a znode's children, by name. It implements auth.Tree for reading.
 type Rows map[string][]byte
 
 // RowsOf returns the children of one znode in a list.
@@ -285,24 +285,24 @@ func RowsOf(all []archive.Znode, table string) Rows {
 // admins returns the names of the rows that hold a user with the admin role.
 func (r Rows) admins() (names []string) {
 	for _, name := range r.Keys() {
-		if users := access.New(Rows{name: r[name]}).All(); len(users) == 1 && users[0].Role() == access.Admin {
+		if users := auth.New(Rows{name: r[name]}).All(); len(users) == 1 && users[0].Role() == auth.Admin {
 			names = append(names, name)
 		}
 	}
 	return names
 }
 
-// Get implements access.Tree.
-func (r Rows) Get(key string) (access.Entry, bool) {
+// Get implements auth.Tree.
+func (r Rows) Get(key string) (auth.Entry, bool) {
 	data, ok := r[key]
-	return access.Entry{Data: data}, ok
+	return auth.Entry{Data: data}, ok
 }
 
-// Keys implements access.Tree.
+// Keys implements auth.Tree.
 func (r Rows) Keys() []string { return slices.Sorted(maps.Keys(r)) }
 
-// Any implements access.Tree.
+// Any implements auth.Tree.
 func (r Rows) Any() bool { return len(r) > 0 }
 
-// Put implements access.Tree. It always fails.
-func (r Rows) Put(context.Context, string, []byte, *access.Entry) error { return errors.ErrUnsupported }
+// Put implements auth.Tree. It always fails.
+func (r Rows) Put(context.Context, string, []byte, *auth.Entry) error { return errors.ErrUnsupported }

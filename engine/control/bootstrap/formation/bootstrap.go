@@ -14,7 +14,7 @@ import (
 // machines crash, are partitioned or never return, or if messages are lost.
 //
 // The machines must agree on a set: the list of the cluster's initial members. Each machine
-// repeatedly sends its status (Standing) to the others, after persisting the part that must survive
+// repeatedly sends its status (Status) to the others, after persisting the part that must survive
 // a crash (Kept). A machine is free if it has not promised to join any set.
 //
 //  1. When enough free machines are present, the one with the lowest public key proposes a set and
@@ -48,9 +48,9 @@ const (
 	freshMax = 5 * time.Second
 )
 
-// Founding is one machine's state in the bootstrap protocol. It is pure: the caller passes in
+// Bootstrap is one machine's state in the bootstrap protocol. It is pure: the caller passes in
 // monotonic time.
-type Founding struct {
+type Bootstrap struct {
 	expect int
 	own    Machine
 	at     string // this machine's configured address; if empty, the address that other machines report is used
@@ -67,20 +67,20 @@ type Founding struct {
 
 // peerStatus is the latest status received from another machine.
 type peerStatus struct {
-	Standing
+	Status
 	at      time.Duration
 	address string
 	there   time.Duration // when the machine last responded from the address in this struct
 }
 
-// NewFounding starts the bootstrap protocol, or resumes it from the persisted state in kept. If
+// NewBootstrap starts the bootstrap protocol, or resumes it from the persisted state in kept. If
 // expect is 0, the machine never bootstraps a cluster and only waits to join an existing one. The
 // Machine argument describes this machine. The boolean argument is true if the operator configured
 // this machine's address. Otherwise that address is replaced by the address at which other machines
 // see this machine.
-func NewFounding(expect int, own Machine, told bool, port int, kept Kept, now time.Duration) *Founding {
-	f := &Founding{expect: expect, own: own, port: port, kept: kept, seen: map[string]peerStatus{}, since: now}
-	if told {
+func NewBootstrap(expect int, own Machine, configured bool, port int, kept Kept, now time.Duration) *Bootstrap {
+	f := &Bootstrap{expect: expect, own: own, port: port, kept: kept, seen: map[string]peerStatus{}, since: now}
+	if configured {
 		f.at = own.Address
 	}
 	return f
@@ -89,23 +89,23 @@ func NewFounding(expect int, own Machine, told bool, port int, kept Kept, now ti
 // Reached sets this machine's own address to the result of the given function, unless the machine
 // already has a valid address. Normally a machine learns its address from the other machines. But a
 // machine that bootstraps alone has no peers, and its network may come up only after it starts.
-func (f *Founding) Reached(address func() string) {
+func (f *Bootstrap) Reached(address func() string) {
 	if _, err := server(1, f.own.Address, false); err != nil {
 		f.own.Address = address()
 	}
 }
 
 // Kept returns the state to persist. It must be on disk before this machine sends its status (see
-// Standing) to any other machine.
-func (f *Founding) Kept() Kept {
+// Status) to any other machine.
+func (f *Bootstrap) Kept() Kept {
 	k := f.kept
 	k.Dead = slices.Clone(k.Dead)
 	return k
 }
 
-// Standing returns the status to send to other machines.
-func (f *Founding) Standing(now time.Duration) Standing {
-	s := Standing{Kept: f.Kept(), Key: f.own.Key, Port: f.port, Expect: f.expect, At: f.at}
+// Status returns the status to send to other machines.
+func (f *Bootstrap) Status(now time.Duration) Status {
+	s := Status{Kept: f.Kept(), Key: f.own.Key, Port: f.port, Expect: f.expect, At: f.at}
 	for _, h := range f.fresh(now) {
 		if len(s.Others) < machinesMax {
 			s.Others = append(s.Others, h.address)
@@ -114,9 +114,9 @@ func (f *Founding) Standing(now time.Duration) Standing {
 	return s
 }
 
-// Hear stores the status received from another machine. The address is the one at which that
+// Receive stores the status received from another machine. The address is the one at which that
 // machine was dialed, or from which its request came.
-func (f *Founding) Hear(now time.Duration, address string, s Standing) {
+func (f *Bootstrap) Receive(now time.Duration, address string, s Status) {
 	if s.Key == f.own.Key || s.Check() != nil || len(f.seen) >= machinesMax && f.seen[s.Key].Key == "" {
 		return
 	}
@@ -142,8 +142,8 @@ func (f *Founding) Hear(now time.Duration, address string, s Standing) {
 	}
 }
 
-// fresh returns the machines that have been heard from recently, sorted by key.
-func (f *Founding) fresh(now time.Duration) []peerStatus {
+// fresh returns the machines that have sent a status recently, sorted by key.
+func (f *Bootstrap) fresh(now time.Duration) []peerStatus {
 	var all []peerStatus
 	for _, h := range f.seen {
 		if now-h.at <= freshMax {
@@ -162,7 +162,7 @@ type Outcome struct {
 
 // Step advances the protocol using the statuses received so far. If this machine proposes a set of
 // initial members, the set gets the given id.
-func (f *Founding) Step(now time.Duration, id string) Outcome {
+func (f *Bootstrap) Step(now time.Duration, id string) Outcome {
 	if s := f.kept.Promised; s != nil {
 		f.evaluate(now, s)
 	}
@@ -192,7 +192,7 @@ func (f *Founding) Step(now time.Duration, id string) Outcome {
 // evaluate handles the proposal of initial members that this machine has accepted (promised to
 // join). Depending on the other machines' statuses, this machine keeps waiting, commits to the
 // proposal, refuses it, or drops it because it can no longer reach a majority.
-func (f *Founding) evaluate(now time.Duration, s *Set) {
+func (f *Bootstrap) evaluate(now time.Duration, s *Set) {
 	k := &f.kept
 	refused := func(k *Kept) bool { return k.refuses(s) }
 	if slices.Contains(k.Dead, s.ID) || s.blocked(f.count(s, refused)) {
@@ -227,7 +227,7 @@ func (f *Founding) evaluate(now time.Duration, s *Set) {
 }
 
 // of returns the last known persisted state of a machine, or nil if it is unknown.
-func (f *Founding) of(key string) *Kept {
+func (f *Bootstrap) of(key string) *Kept {
 	if key == f.own.Key {
 		return &f.kept
 	}
@@ -239,7 +239,7 @@ func (f *Founding) of(key string) *Kept {
 
 // count returns how many voters in the proposed initial membership s have a last known state that
 // satisfies the predicate.
-func (f *Founding) count(s *Set, is func(*Kept) bool) (n int) {
+func (f *Bootstrap) count(s *Set, is func(*Kept) bool) (n int) {
 	for _, m := range s.voters() {
 		if k := f.of(m.Key); k != nil && is(k) {
 			n++
@@ -249,7 +249,7 @@ func (f *Founding) count(s *Set, is func(*Kept) bool) (n int) {
 }
 
 // markDead notes that the proposal of initial members with the given id can never form a cluster.
-func (f *Founding) markDead(id string) {
+func (f *Bootstrap) markDead(id string) {
 	if slices.Contains(f.kept.Dead, id) || len(id) != 2*idBytes {
 		return
 	}
@@ -260,7 +260,7 @@ func (f *Founding) markDead(id string) {
 // clusters returns the addresses of machines in an existing cluster that this machine can join. It
 // skips a new cluster that has no leader yet if this machine is one of its initial members, because
 // that cluster is waiting for this machine to start, not to join.
-func (f *Founding) clusters(now time.Duration) (at []string) {
+func (f *Bootstrap) clusters(now time.Duration) (at []string) {
 	for _, h := range f.fresh(now) {
 		if h.Member && (h.Serves || !h.Promised.is(f.kept.Promised)) {
 			at = append(at, h.address)
@@ -272,7 +272,7 @@ func (f *Founding) clusters(now time.Duration) (at []string) {
 // offered returns another machine's proposal of initial members that this machine can accept, or
 // nil. The proposal must include this machine, and at least one other machine must have accepted
 // it. If there are several, Set.beats picks the winner.
-func (f *Founding) offered(now time.Duration) (best *Set) {
+func (f *Bootstrap) offered(now time.Duration) (best *Set) {
 	for _, h := range f.fresh(now) {
 		s := h.Promised
 		if s == nil || h.Refused || h.Member || !s.has(f.own.Key) || f.expect == 0 || f.kept.refuses(s) || slices.Contains(f.kept.Dead, s.ID) {
@@ -285,13 +285,13 @@ func (f *Founding) offered(now time.Duration) (best *Set) {
 	return best
 }
 
-func (f *Founding) promise(now time.Duration, s *Set) {
+func (f *Bootstrap) promise(now time.Duration, s *Set) {
 	f.kept.Promised, f.since = s, now
 }
 
 // proposal returns a new set of initial members, chosen from the machines that are present. It
 // returns nil if this machine should not propose a set now.
-func (f *Founding) proposal(now time.Duration, id string) *Set {
+func (f *Bootstrap) proposal(now time.Duration, id string) *Set {
 	var free []peerStatus
 	round := f.kept.Floor
 	for _, h := range f.seen {
@@ -324,7 +324,7 @@ func (f *Founding) proposal(now time.Duration, id string) *Set {
 }
 
 // Waits describes what this machine is waiting for. The text is meant to follow "waiting for".
-func (f *Founding) Waits(now time.Duration) string {
+func (f *Bootstrap) Waits(now time.Duration) string {
 	here, promised := map[string]string{}, f.kept.Promised
 	var free, other []string
 	for _, h := range f.fresh(now) {

@@ -28,7 +28,7 @@ type site struct {
 type testMachine struct {
 	at       string
 	key      string
-	f        *Founding
+	f        *Bootstrap
 	disk     Kept
 	up, gone bool
 	side     int    // of the network, while it is cut
@@ -37,7 +37,7 @@ type testMachine struct {
 
 func (s *site) start(m *testMachine) {
 	m.up = !m.gone
-	m.f = NewFounding(s.expect, Machine{Key: m.key, Address: m.at}, false, 9601, m.disk, s.now)
+	m.f = NewBootstrap(s.expect, Machine{Key: m.key, Address: m.at}, false, 9601, m.disk, s.now)
 }
 
 func newSite(seed uint64, expect, machines int) *site {
@@ -68,21 +68,21 @@ func (s *site) serves(id string) bool {
 	return false
 }
 
-func (s *site) standing(m *testMachine) Standing {
-	st := m.f.Standing(s.now)
+func (s *site) state(m *testMachine) Status {
+	st := m.f.Status(s.now)
 	if m.founded != "" {
 		st.Member, st.Serves = true, s.serves(m.founded)
 	}
 	return st
 }
 
-// hear has a machine take what another one says, and write down what follows. It may crash before
+// receive has a machine take what another one says, and write down what follows. It may crash before
 // it has.
-func (s *site) hear(m, from *testMachine, said Standing) {
+func (s *site) receive(m, from *testMachine, reported Status) {
 	if !m.up || m.side != from.side {
 		return
 	}
-	m.f.Hear(s.now, from.at, said)
+	m.f.Receive(s.now, from.at, reported)
 	s.step(m)
 }
 
@@ -94,7 +94,7 @@ func (s *site) step(m *testMachine) {
 	out := m.f.Step(s.now, fmt.Sprintf("%032x", s.sets))
 	if s.rough && s.r.IntN(200) == 0 {
 		m.up = false
-		m.f = NewFounding(s.expect, Machine{Key: m.key, Address: m.at}, false, 9601, m.disk, s.now)
+		m.f = NewBootstrap(s.expect, Machine{Key: m.key, Address: m.at}, false, 9601, m.disk, s.now)
 		return
 	}
 	m.disk = m.f.Kept()
@@ -131,12 +131,12 @@ func (s *site) tick() {
 			if !m.up || o == m || !o.up || m.side != o.side || s.rough && s.r.IntN(3) > 0 {
 				continue
 			}
-			said := s.standing(m)
+			reported := s.state(m)
 			s.send(func() {
-				s.hear(o, m, said)
+				s.receive(o, m, reported)
 				if o.up {
-					answer := s.standing(o)
-					s.send(func() { s.hear(m, o, answer) })
+					response := s.state(o)
+					s.send(func() { s.receive(m, o, response) })
 				}
 			})
 		}
@@ -149,8 +149,8 @@ func (s *site) tick() {
 	}
 }
 
-// trouble is what may happen in a second. At most as many machines die for good as are to spare.
-func (s *site) trouble(spare *int) {
+// problem is what may happen in a second. At most as many machines die for good as are to spare.
+func (s *site) problem(spare *int) {
 	m := s.machines[s.r.IntN(len(s.machines))]
 	switch k := s.r.IntN(100); {
 	case k < 10 && m.up:
@@ -233,7 +233,7 @@ func TestThereIsOneCluster(t *testing.T) {
 		s.rough = true
 		spare := shape[1] - shape[0]
 		for range 50 + s.r.IntN(200) {
-			s.trouble(&spare)
+			s.problem(&spare)
 			s.tick()
 			if len(s.clusters) > 1 {
 				t.Fatalf("seed %d, %d of %d machines expected: two clusters\n%v", seed, shape[0], shape[1], s)

@@ -15,9 +15,9 @@ import (
 
 // Ensemble describes the nodes of an ensemble. A node without an Ensemble runs standalone.
 type Ensemble struct {
-	// Box is this node's id. Voters and Learners (non-voting members) are the ids of the initial
+	// NodeID is this node's id. Voters and Learners (non-voting members) are the ids of the initial
 	// members of a new ensemble.
-	Box              uint64
+	NodeID           uint64
 	Voters, Learners []uint64
 	// Listen is this node's inter-node listen address. Peers holds the other nodes' addresses.
 	Listen string
@@ -40,7 +40,7 @@ func FromFile(f *zoocfg.Config) *Ensemble {
 	if f.Standalone() {
 		return nil
 	}
-	e := &Ensemble{Box: uint64(f.ServerID), Peers: map[uint64][]string{}, Cluster: "zoo.cfg", Static: !f.ReconfigEnabled}
+	e := &Ensemble{NodeID: uint64(f.ServerID), Peers: map[uint64][]string{}, Cluster: "zoo.cfg", Static: !f.ReconfigEnabled}
 	for _, s := range f.Servers {
 		address := s.PeerAddress()
 		e.Servers.Servers = append(e.Servers.Servers, s)
@@ -67,8 +67,8 @@ const joined = "join"
 // position in that list, starting at 1. The other two arguments are this node's id and its listen
 // address. Depending on the length of the list, the first 1, 3 or 5 nodes are voters. The voters
 // bootstrap the ensemble if it does not exist yet.
-func Joined(addresses []string, box int, listen string) (*Ensemble, error) {
-	e := &Ensemble{Box: uint64(box), Listen: listen, Peers: map[uint64][]string{}, Cluster: joined, Admit: true}
+func Joined(addresses []string, nodeID int, listen string) (*Ensemble, error) {
+	e := &Ensemble{NodeID: uint64(nodeID), Listen: listen, Peers: map[uint64][]string{}, Cluster: joined, Admit: true}
 	voters := votersOf(len(addresses))
 	for i, address := range addresses {
 		s, err := server(uint64(i+1), address, i >= voters)
@@ -80,7 +80,7 @@ func Joined(addresses []string, box int, listen string) (*Ensemble, error) {
 		}
 		e.Servers.Servers = append(e.Servers.Servers, s)
 		id := uint64(s.ID)
-		if id != e.Box {
+		if id != e.NodeID {
 			e.Peers[id] = []string{s.PeerAddress()}
 		}
 		if s.Observer {
@@ -117,7 +117,7 @@ func (e *Ensemble) Addresses(c quorum.Config, changed bool) map[uint64][]string 
 	peers := map[uint64][]string{}
 	for _, s := range c.Servers {
 		id := uint64(s.ID)
-		if id == e.Box {
+		if id == e.NodeID {
 			continue
 		}
 		own, at := e.Peers[id], s.PeerAddress()

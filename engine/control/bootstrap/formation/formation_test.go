@@ -43,7 +43,7 @@ func TestEnsembleFromServerLines(t *testing.T) {
 		t.Fatal(err)
 	}
 	e := FromFile(f)
-	got := fmt.Sprintf("%d %v %v %s %v", e.Box, e.Voters, e.Learners, e.Listen, e.Peers)
+	got := fmt.Sprintf("%d %v %v %s %v", e.NodeID, e.Voters, e.Learners, e.Listen, e.Peers)
 	if want := "2 [1 2] [3] [::1]:2889 map[1:[a:2888] 3:[c:2890]]"; got != want {
 		t.Fatalf("%s, want %s", got, want)
 	}
@@ -74,7 +74,7 @@ func TestPlaces(t *testing.T) {
 		t.Fatal(err)
 	}
 	one, err := first.Ensemble()
-	if err != nil || one.Box != 1 || one.Listen != ":9601" || len(one.Peers) != 0 || !slices.Equal(one.Voters, []uint64{1}) {
+	if err != nil || one.NodeID != 1 || one.Listen != ":9601" || len(one.Peers) != 0 || !slices.Equal(one.Voters, []uint64{1}) {
 		t.Fatalf("%+v, %v", one, err)
 	}
 	fourth, err := Next(one.Servers, 4, "[2001:db8::4]:65000", map[uint64]string{1: "k"})
@@ -85,17 +85,17 @@ func TestPlaces(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	read, err := ParsePlace(b)
+	read, err := ParseMembership(b)
 	if err != nil {
 		t.Fatal(err)
 	}
 	e, err := read.Ensemble()
-	got := fmt.Sprintf("%d %v %v %s %v %s %v", e.Box, e.Voters, e.Learners, e.Listen, e.Peers, read.Keys[1], read.Anew)
+	got := fmt.Sprintf("%d %v %v %s %v %s %v", e.NodeID, e.Voters, e.Learners, e.Listen, e.Peers, read.Keys[1], read.Anew)
 	if want := "4 [1] [4] :65000 map[1:[a.lan:9601]] k true"; err != nil || got != want {
 		t.Errorf("%s, want %s: %v", got, want, err)
 	}
 	for _, bad := range []string{"", "{}", `{"node":2,"servers":"server.1=a:1:2"}`, `{"node":1,"servers":"?"}`} {
-		p, err := ParsePlace([]byte(bad))
+		p, err := ParseMembership([]byte(bad))
 		if err == nil {
 			_, err = p.Ensemble()
 		}

@@ -12,10 +12,10 @@ import (
 	"cairn/engine/ensemble/quorum"
 )
 
-// Place is a node's membership record, stored as cluster.json in the data directory: its node id,
+// Membership is a node's membership record, stored as cluster.json in the data directory: its node id,
 // and the addresses and keys of its peers. It is used if neither --join nor a zoo.cfg lists the
 // nodes. Once the node has loaded the replicated tree, the tree takes precedence.
-type Place struct {
+type Membership struct {
 	Node uint64 `json:"node"`
 	// Servers holds the server lines of the configuration, including this node's.
 	Servers string `json:"servers"`
@@ -28,9 +28,9 @@ type Place struct {
 	// the same key, and connected to the cluster first. This machine then contacts no peer until it
 	// has joined again with a new key.
 	Copy bool `json:"copy,omitempty"`
-	// Founding means that the cluster was just bootstrapped, so the replicated tree may not hold
+	// Bootstrapping means that the cluster was just bootstrapped, so the replicated tree may not hold
 	// the join secret and the machines' keys yet.
-	Founding bool `json:"founding,omitempty"`
+	Bootstrapping bool `json:"founding,omitempty"`
 	// Anew tells the node to delete the data in its data directory at the next start. It is set
 	// when an unused standalone node joins a cluster.
 	Anew bool `json:"anew,omitempty"`
@@ -40,9 +40,9 @@ type Place struct {
 }
 
 // First returns the membership record of a cluster's first node, which has the given host:port.
-func First(address string) (Place, error) {
+func First(address string) (Membership, error) {
 	s, err := server(1, address, false)
-	return Place{Node: 1, Servers: quorum.Config{Servers: []quorum.Server{s}}.Lines()}, err
+	return Membership{Node: 1, Servers: quorum.Config{Servers: []quorum.Server{s}}.Lines()}, err
 }
 
 // server returns the server line for a node at host:port.
@@ -61,17 +61,17 @@ func server(id uint64, address string, observer bool) (quorum.Server, error) {
 
 // Next returns the membership record for a machine that joins the cluster whose configuration is c.
 // The machine gets the given node id and host:port address.
-func Next(c quorum.Config, node uint64, address string, keys map[uint64]string) (Place, error) {
+func Next(c quorum.Config, node uint64, address string, keys map[uint64]string) (Membership, error) {
 	s, err := server(node, address, true)
 	if err != nil {
-		return Place{}, err
+		return Membership{}, err
 	}
 	c, err = c.Admit(s.ID, s.Text())
-	return Place{Node: node, Servers: c.Lines(), Keys: keys, Anew: true}, err
+	return Membership{Node: node, Servers: c.Lines(), Keys: keys, Anew: true}, err
 }
 
-// ParsePlace parses the output of Marshal.
-func ParsePlace(b []byte) (p Place, err error) {
+// ParseMembership parses the output of Marshal.
+func ParseMembership(b []byte) (p Membership, err error) {
 	if err = json.Unmarshal(b, &p); err == nil && p.Node == 0 {
 		err = errors.New("the node id is missing")
 	}
@@ -79,15 +79,15 @@ func ParsePlace(b []byte) (p Place, err error) {
 }
 
 // Marshal encodes the record as the content of cluster.json.
-func (p Place) Marshal() ([]byte, error) { return json.MarshalIndent(p, "", "  ") }
+func (p Membership) Marshal() ([]byte, error) { return json.MarshalIndent(p, "", "  ") }
 
 // Ensemble returns the ensemble that the record describes.
-func (p Place) Ensemble() (*Ensemble, error) {
+func (p Membership) Ensemble() (*Ensemble, error) {
 	c, err := quorum.ParseConfig(p.Servers)
 	if err != nil {
 		return nil, err
 	}
-	e := &Ensemble{Box: p.Node, Listen: p.Listen, Peers: map[uint64][]string{}, Cluster: joined, Admit: true, Servers: c}
+	e := &Ensemble{NodeID: p.Node, Listen: p.Listen, Peers: map[uint64][]string{}, Cluster: joined, Admit: true, Servers: c}
 	for _, s := range c.Servers {
 		id := uint64(s.ID)
 		if id == p.Node {

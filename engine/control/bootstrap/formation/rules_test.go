@@ -9,32 +9,32 @@ import (
 )
 
 // machineB has heard machines with the given keys and state. It started at time 0.
-func machineB(expect int, own Kept, now time.Duration, others map[string]Standing) *Founding {
-	f := NewFounding(expect, Machine{"b", "b:1"}, true, 1, own, 0)
+func machineB(expect int, own Kept, now time.Duration, others map[string]Status) *Bootstrap {
+	f := NewBootstrap(expect, Machine{"b", "b:1"}, true, 1, own, 0)
 	for key, s := range others {
 		s.Key = key
-		f.seen[key] = peerStatus{Standing: s, at: now, address: key + ":1"}
+		f.seen[key] = peerStatus{Status: s, at: now, address: key + ":1"}
 	}
 	return f
 }
 
 func TestWhenAMachineProposesACluster(t *testing.T) {
-	free, bound := Standing{Expect: 2}, Standing{Expect: 2, Kept: Kept{Promised: &Set{Round: 6}}}
+	free, bound := Status{Expect: 2}, Status{Expect: 2, Kept: Kept{Promised: &Set{Round: 6}}}
 	for name, c := range map[string]struct {
 		expect int
-		others map[string]Standing
+		others map[string]Status
 		round  uint64 // 0 for no proposal
 	}{
 		"alone":                   {1, nil, 1},
 		"it only joins":           {0, nil, 0},
 		"too few":                 {2, nil, 0},
-		"as expected":             {2, map[string]Standing{"c": free}, 1},
-		"one more":                {2, map[string]Standing{"c": free, "d": free}, 1},
-		"enough for two clusters": {2, map[string]Standing{"c": free, "d": free, "e": free}, 0},
-		"a lower key":             {2, map[string]Standing{"a": free}, 0},
-		"another size":            {2, map[string]Standing{"c": {Expect: 3}}, 0},
-		"after a promise":         {2, map[string]Standing{"a": bound, "c": free}, 7},
-		"after a refusal":         {2, map[string]Standing{"c": {Expect: 2, Kept: Kept{Floor: 4}}}, 5},
+		"as expected":             {2, map[string]Status{"c": free}, 1},
+		"one more":                {2, map[string]Status{"c": free, "d": free}, 1},
+		"enough for two clusters": {2, map[string]Status{"c": free, "d": free, "e": free}, 0},
+		"a lower key":             {2, map[string]Status{"a": free}, 0},
+		"another size":            {2, map[string]Status{"c": {Expect: 3}}, 0},
+		"after a promise":         {2, map[string]Status{"a": bound, "c": free}, 7},
+		"after a refusal":         {2, map[string]Status{"c": {Expect: 2, Kept: Kept{Floor: 4}}}, 5},
 	} {
 		f := machineB(c.expect, Kept{}, time.Hour, c.others)
 		if f.proposal(time.Hour, "") != nil || f.proposal(time.Hour+gatherTime-1, "") != nil {
@@ -67,7 +67,7 @@ func TestWhenAMachineCommitsToAProposal(t *testing.T) {
 		"that one was refused": {Kept{Promised: &Set{Round: 3}, Refused: true}, promised, promised, 0, promised},
 		"a weaker proposal":    {Kept{Promised: &Set{Round: 1}}, promised, promised, 0, promised},
 	} {
-		f := machineB(3, c.own, c.now, map[string]Standing{"a": {Kept: c.a}, "c": {Kept: c.c}})
+		f := machineB(3, c.own, c.now, map[string]Status{"a": {Kept: c.a}, "c": {Kept: c.c}})
 		f.there = true
 		f.evaluate(c.now, s)
 		if !reflect.DeepEqual(f.kept, c.want) || f.there != (c.want.Promised != nil) {

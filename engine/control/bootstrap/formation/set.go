@@ -66,10 +66,10 @@ func (s *Set) check() error {
 	return nil
 }
 
-// Place returns the membership record (cluster.json) that the machine with the given key has in the
+// Membership returns the membership record (cluster.json) that the machine with the given key has in the
 // cluster formed from this set.
-func (s *Set) Place(key string) (Place, error) {
-	p := Place{Keys: map[uint64]string{}, Founding: true}
+func (s *Set) Membership(key string) (Membership, error) {
+	p := Membership{Keys: map[uint64]string{}, Bootstrapping: true}
 	var c quorum.Config
 	for i, m := range s.Machines {
 		id := uint64(i + 1)
@@ -111,8 +111,8 @@ func (k *Kept) refuses(s *Set) bool {
 
 func (k *Kept) begun(s *Set) bool { return k.Begun && k.Promised.is(s) }
 
-// Standing is the bootstrap status that a machine sends to other machines.
-type Standing struct {
+// Status is the bootstrap status that a machine sends to other machines.
+type Status struct {
 	Kept
 	Key    string `json:"key"`
 	Port   int    `json:"port"`             // the sender's inter-node port
@@ -128,10 +128,10 @@ type Standing struct {
 	Others []string `json:"others,omitempty"`
 }
 
-func (s *Standing) free() bool { return s.Promised == nil && !s.Member && s.Expect > 0 }
+func (s *Status) free() bool { return s.Promised == nil && !s.Member && s.Expect > 0 }
 
 // Check validates a status received from another machine.
-func (s *Standing) Check() error {
+func (s *Status) Check() error {
 	if s.Key == "" || s.Floor > roundMax || len(s.Dead) > deadMax || len(s.Others) > machinesMax || s.Begun && s.Refused || s.Promised == nil && (s.Begun || s.Refused) {
 		return fmt.Errorf("machine %.80q sent an invalid bootstrap status", s.Key)
 	}

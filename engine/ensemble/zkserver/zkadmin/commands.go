@@ -161,7 +161,7 @@ func (a *Admin) links(w http.ResponseWriter, base string) {
 	for _, c := range commands {
 		names = append(names, c.names[0])
 	}
-	if a.cfg.Carrier != nil {
+	if a.cfg.Dumper != nil {
 		names = append(names, "restore", "snapshot")
 	}
 	slices.Sort(names)

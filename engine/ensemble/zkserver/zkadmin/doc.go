@@ -5,5 +5,5 @@
 //
 // The package starts no goroutine: a word runs on the connection's goroutine, and a command on the
 // HTTP server's. It must not change the tree or the sessions itself. The snapshot and restore
-// commands are delegated to a Carrier, and shed_connections is not supported.
+// commands are delegated to a Dumper, and shed_connections is not supported.
 package zkadmin

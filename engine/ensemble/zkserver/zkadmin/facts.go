@@ -165,9 +165,9 @@ type Learner struct {
 	// Votes marks a voter, and Observer a configured observer. A server that is neither will become
 	// a voter once it has caught up with the log.
 	Votes, Observer bool
-	// Heard means that the leader has heard from the server recently. Synced means that the server
+	// Active means that the leader has heard from the server recently. Synced means that the server
 	// has also caught up.
-	Heard, Synced bool
+	Active, Synced bool
 }
 
 // count returns the number of learners that satisfy a predicate.
@@ -264,8 +264,8 @@ type Config struct {
 	// CommandURL is the URL path under which the admin commands are served. The index page uses it
 	// for its links.
 	CommandURL string
-	// Carrier implements the snapshot and restore commands. nil disables them.
-	Carrier Carrier
+	// Dumper implements the snapshot and restore commands. nil disables them.
+	Dumper Dumper
 }
 
 // Pair is a name with a value.

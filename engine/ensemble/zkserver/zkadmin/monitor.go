@@ -134,7 +134,7 @@ func (s *Stats) gauges() object {
 		return o
 	}
 	return append(o, object{
-		{"learners", q.count(func(l *Learner) bool { return l.Heard })},
+		{"learners", q.count(func(l *Learner) bool { return l.Active })},
 		{"synced_followers", q.count(func(l *Learner) bool { return l.Synced && !l.Observer })},
 		{"synced_non_voting_followers", q.count(func(l *Learner) bool { return l.Synced && !l.Observer && !l.Votes })},
 		{"synced_observers", q.count((*Learner).syncedObserver)},

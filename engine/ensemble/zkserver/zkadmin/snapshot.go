@@ -10,8 +10,8 @@ import (
 	"strconv"
 )
 
-// Carrier exports the tree and restores it, for the snapshot and restore commands.
-type Carrier interface {
+// Dumper exports the tree and restores it, for the snapshot and restore commands.
+type Dumper interface {
 	// Snapshot exports the current tree in the given format. The caller must close the result.
 	Snapshot(ctx context.Context, format string) (*Snapshot, error)
 	// Restore replaces the tree with the content of r, which may be in any format that Snapshot
@@ -19,7 +19,7 @@ type Carrier interface {
 	Restore(r io.Reader) (Restored, error)
 }
 
-// The formats that Carrier.Snapshot supports.
+// The formats that Dumper.Snapshot supports.
 const (
 	FormatZooKeeper  = "zookeeper"   // a ZooKeeper snapshot
 	FormatCairn      = "cairn"       // a cairn backup
@@ -43,7 +43,7 @@ type Restored struct {
 	Reserved   int   // znodes of the source under /cairn that were skipped
 }
 
-// Refusal is an error from a Carrier, with the HTTP status for the response.
+// Refusal is an error from a Dumper, with the HTTP status for the response.
 type Refusal struct {
 	Status int
 	Err    error
@@ -86,7 +86,7 @@ func (a *Admin) servePrivileged(w http.ResponseWriter, r *http.Request, c *privi
 		w.Header().Set("Allow", c.method)
 		refuse(http.StatusMethodNotAllowed, "%s must be requested with %s", c.name, c.method)
 		return
-	case a.cfg.Carrier == nil || c.run == nil:
+	case a.cfg.Dumper == nil || c.run == nil:
 		refuse(http.StatusForbidden, "%s is not supported by this server", c.name)
 		return
 	}
@@ -130,9 +130,9 @@ func (a *Admin) snapshot(w http.ResponseWriter, r *http.Request) {
 		a.write(w, http.StatusBadRequest, "snapshot", fmt.Sprintf("unknown format %.32q: want %s, %s or %s", format, FormatZooKeeper, FormatCairn, FormatCairnUsers), nil)
 		return
 	}
-	s, err := a.cfg.Carrier.Snapshot(r.Context(), format)
+	s, err := a.cfg.Dumper.Snapshot(r.Context(), format)
 	if err != nil {
-		a.writeCarrierError(w, "snapshot", err)
+		a.writeDumpError(w, "snapshot", err)
 		return
 	}
 	defer func() { _ = s.Close() }() // read-only, so a close error does not matter
@@ -152,9 +152,9 @@ func (a *Admin) snapshot(w http.ResponseWriter, r *http.Request) {
 
 // restore restores the tree from the request body.
 func (a *Admin) restore(w http.ResponseWriter, r *http.Request) {
-	done, err := a.cfg.Carrier.Restore(r.Body)
+	done, err := a.cfg.Dumper.Restore(r.Body)
 	if err != nil {
-		a.writeCarrierError(w, "restore", err)
+		a.writeDumpError(w, "restore", err)
 		return
 	}
 	a.write(w, http.StatusOK, "restore", "", object{
@@ -162,7 +162,7 @@ func (a *Admin) restore(w http.ResponseWriter, r *http.Request) {
 	})
 }
 
-func (a *Admin) writeCarrierError(w http.ResponseWriter, name string, err error) {
+func (a *Admin) writeDumpError(w http.ResponseWriter, name string, err error) {
 	status := http.StatusInternalServerError
 	var refusal *Refusal
 	if errors.As(err, &refusal) {

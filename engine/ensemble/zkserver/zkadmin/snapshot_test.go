@@ -12,7 +12,7 @@ import (
 	"testing"
 )
 
-// carried is a Carrier that holds a tree in memory.
+// carried is a Dumper that holds a tree in memory.
 type carried struct {
 	tree   string
 	format string
@@ -49,7 +49,7 @@ func TestSnapshotAndRestore(t *testing.T) {
 	source := example()
 	c := &carried{tree: "the tree"}
 	a := newAdmin(source)
-	a.cfg.Carrier = c
+	a.cfg.Dumper = c
 	call := func(method, path, auth, body string) (int, map[string]any, *httptest.ResponseRecorder) {
 		t.Helper()
 		r := httptest.NewRequest(method, "/commands/"+path, bytes.NewReader([]byte(body)))
@@ -119,7 +119,7 @@ func TestSnapshotAndRestore(t *testing.T) {
 	if _, m, _ := call("GET", "snapshot", owner, ""); m["error"] != notServing {
 		t.Errorf("not serving: %v", m)
 	}
-	a.cfg.Carrier = nil
+	a.cfg.Dumper = nil
 	if code, _, _ := call("GET", "snapshot", owner, ""); code != 403 {
 		t.Errorf("not offered: %d", code)
 	}

@@ -92,8 +92,8 @@ func (a *Admin) allowed(name string) bool {
 	return name == "srvr" || slices.Contains(a.cfg.Words, name) || slices.Contains(a.cfg.Words, "*")
 }
 
-// Answer returns the response to a four-letter word. The server then closes the connection.
-func (a *Admin) Answer(name string, argument []byte) string {
+// Respond returns the response to a four-letter word. The server then closes the connection.
+func (a *Admin) Respond(name string, argument []byte) string {
 	var b strings.Builder
 	w := words[name]
 	switch {

@@ -12,8 +12,8 @@ import (
 	"cairn/platform/observe"
 )
 
-// told is a Source that says what it was told to.
-type told struct {
+// reported is a Source that says what it was told to.
+type reported struct {
 	stats       Stats
 	connections []Connection
 	sessions    []Session
@@ -21,14 +21,14 @@ type told struct {
 	resets      string
 }
 
-func (s *told) Stats() Stats              { return s.stats }
-func (s *told) Connections() []Connection { return s.connections }
-func (s *told) Sessions() []Session       { return s.sessions }
-func (s *told) Watches() []Watch          { return s.watches }
-func (s *told) ResetStats()               { s.resets += "s" }
-func (s *told) ResetConnectionStats()     { s.resets += "c" }
+func (s *reported) Stats() Stats              { return s.stats }
+func (s *reported) Connections() []Connection { return s.connections }
+func (s *reported) Sessions() []Session       { return s.sessions }
+func (s *reported) Watches() []Watch          { return s.watches }
+func (s *reported) ResetStats()               { s.resets += "s" }
+func (s *reported) ResetConnectionStats()     { s.resets += "c" }
 
-func (s *told) Authorize(header string, _ netip.Addr) (int, string) {
+func (s *reported) Authorize(header string, _ netip.Addr) (int, string) {
 	switch header {
 	case "":
 		return 401, "Auth info is missing for the command"
@@ -38,9 +38,9 @@ func (s *told) Authorize(header string, _ netip.Addr) (int, string) {
 	return 403, "Not authorized"
 }
 
-func example() *told {
+func example() *reported {
 	at := time.Unix(1_800_000_000, 0)
-	return &told{
+	return &reported{
 		stats: Stats{Serving: true, Mode: "leader", Quorum: trio(), Zxid: 0x1f, Nodes: 5, Latency: Latency{Min: 1, Max: 9, Sum: 16, Count: 3},
 			ProposalSizes: Sizes{Last: 48, Min: 36, Max: 90}, ResponseSizes: NoSizes(), Digests: []Digest{{Zxid: 0x1e, Digest: 1 << 63, Version: 2}}},
 		connections: []Connection{
@@ -63,7 +63,7 @@ func trio() *Quorum {
 	return &Quorum{
 		Leader: 1, Voters: 3, PendingSyncs: 2, LeaderUptime: 5 * time.Second, Servers: func() quorum.Config { return servers },
 		Learners: []Learner{
-			{Server: 2, Votes: true, Heard: true, Synced: true}, {Server: 3, Votes: true}, {Server: 4, Observer: true, Heard: true, Synced: true},
+			{Server: 2, Votes: true, Active: true, Synced: true}, {Server: 3, Votes: true}, {Server: 4, Observer: true, Active: true, Synced: true},
 		},
 	}
 }
@@ -94,7 +94,7 @@ func TestAnswers(t *testing.T) {
 			"initLimit=10\nsyncLimit=5\nelectionAlg=3\nelectionPort=3\nquorumPort=2\npeerType=0\nmembership: \n" +
 			"server.1=a:2:3:participant;0.0.0.0:1\nserver.2=b:2:3:participant\nserver.3=c:2:3:participant\nserver.4=[::1]:2:3:observer;0.0.0.0:9\nversion=1f",
 	} {
-		if got := a.Answer(word, nil); got != want {
+		if got := a.Respond(word, nil); got != want {
 			t.Errorf("%s:\n%q, want\n%q", word, got, want)
 		}
 	}
@@ -119,7 +119,7 @@ func TestMonitorByRole(t *testing.T) {
 		if role.mode == "standalone" {
 			s.stats.Quorum = nil
 		}
-		got := a.Answer("mntr", nil)
+		got := a.Respond("mntr", nil)
 		for _, line := range strings.Split(strings.TrimSpace(always+" zk_server_state\t"+role.mode+" "+role.has), " zk_") {
 			if want := "zk_" + strings.TrimPrefix(line, "zk_") + "\n"; !strings.Contains(got, want) {
 				t.Errorf("%s: no %q in %s", role.mode, want, got)
@@ -132,12 +132,12 @@ func TestMonitorByRole(t *testing.T) {
 		}
 	}
 	s.stats.Quorum = trio()
-	if s.stats.Quorum.Leader = 0; !strings.Contains(a.Answer("mntr", nil), "zk_peer_state\tlooking\n") {
+	if s.stats.Quorum.Leader = 0; !strings.Contains(a.Respond("mntr", nil), "zk_peer_state\tlooking\n") {
 		t.Error("nobody leads, and it does not look")
 	}
 }
 
-// Prometheus gets what the box's metrics do not have themselves, each once.
+// Prometheus gets what the node's metrics do not have themselves, each once.
 func TestMetrics(t *testing.T) {
 	s := example()
 	s.stats.Counters, s.stats.Metered = []Counter{{"bytes_received_count", 7}}, []Counter{{"commit_count", 8}}
@@ -175,17 +175,17 @@ func TestDumpByRole(t *testing.T) {
 			"0x100\t0ms\n0x200\t6000ms\n",
 	} {
 		s.stats.Mode = mode
-		if got, _, _ := strings.Cut(a.Answer("dump", nil), ephemerals); got != want {
+		if got, _, _ := strings.Cut(a.Respond("dump", nil), ephemerals); got != want {
 			t.Errorf("%s: %q, want %q", mode, got, want)
 		}
 	}
 	s.stats.Mode = "follower"
-	if got := answerOf(t, a, "dump")["expiry_time_to_session_ids"]; len(got.(map[string]any)) != 0 {
+	if got := respondOf(t, a, "dump")["expiry_time_to_session_ids"]; len(got.(map[string]any)) != 0 {
 		t.Errorf("a follower says when the sessions end: %v", got)
 	}
 }
 
-func answerOf(t *testing.T, a *Admin, name string) map[string]any {
+func respondOf(t *testing.T, a *Admin, name string) map[string]any {
 	t.Helper()
 	w := httptest.NewRecorder()
 	a.Handler().ServeHTTP(w, httptest.NewRequest("GET", "/commands/"+name, nil))
@@ -210,7 +210,7 @@ func TestQuorumCommands(t *testing.T) {
 			`{"all_addresses":["a:3"],"all_host_strings":["a"],"all_ports":[3],"empty":false,"one":"a:3","wildcard_addresses":["0.0.0.0:3"]},"error":null,"is_leader":true,"last_zxid":"0x1f",` +
 			`"myid":1,"quorum_address":{"all_addresses":["a:2"],"all_host_strings":["a"],"all_ports":[2],"empty":false,"one":"a:2","wildcard_addresses":["0.0.0.0:2"]},"voting":true,"zab_counter":31,"zab_epoch":0,"zabstate":"broadcast"}`,
 	} {
-		got, err := json.Marshal(answerOf(t, a, name))
+		got, err := json.Marshal(respondOf(t, a, name))
 		if err != nil || string(got) != want {
 			t.Errorf("%s: %s %v, want\n%s", name, got, err, want)
 		}
@@ -226,21 +226,21 @@ func TestWatchesAreCountedWhenShown(t *testing.T) {
 	a := newAdmin(s, "*")
 	for word := range words {
 		if word != "mntr" {
-			a.Answer(word, make([]byte, 8))
+			a.Respond(word, make([]byte, 8))
 		}
 	}
 	if counted != 0 {
 		t.Errorf("counted %d times", counted)
 	}
-	if got := a.Answer("mntr", nil); !strings.Contains(got, "zk_watch_count\t7\n") || counted != 1 {
+	if got := a.Respond("mntr", nil); !strings.Contains(got, "zk_watch_count\t7\n") || counted != 1 {
 		t.Errorf("%q, counted %d times", got, counted)
 	}
 }
 
 func TestNotServing(t *testing.T) {
-	a := newAdmin(&told{}, "*")
+	a := newAdmin(&reported{}, "*")
 	for word := range words {
-		got := a.Answer(word, make([]byte, 8))
+		got := a.Respond(word, make([]byte, 8))
 		switch word {
 		case "ruok", "envi", "gtmk", "stmk":
 			if got == "" || strings.Contains(got, notServing) {
@@ -267,10 +267,10 @@ func TestNotServing(t *testing.T) {
 func TestWhitelistAndResets(t *testing.T) {
 	s := example()
 	a := newAdmin(s, "crst")
-	if got := a.Answer("srst", nil); got != "srst is not executed because it is not in the whitelist.\n" || s.resets != "" {
+	if got := a.Respond("srst", nil); got != "srst is not executed because it is not in the whitelist.\n" || s.resets != "" {
 		t.Errorf("%q %q", got, s.resets)
 	}
-	if a.Answer("crst", nil); s.resets != "c" {
+	if a.Respond("crst", nil); s.resets != "c" {
 		t.Errorf("%q", s.resets)
 	}
 	if a.WordArgument("stmk") != 0 || newAdmin(s, "stmk").WordArgument("stmk") != 8 {

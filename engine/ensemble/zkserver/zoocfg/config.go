@@ -46,8 +46,8 @@ type Config struct {
 	Properties Properties
 	// Warnings holds log messages about values that were corrected or look like mistakes.
 	Warnings []string
-	// Unkept lists the configured settings that cairn ignores.
-	Unkept []Unkept
+	// Ignored lists the configured settings that cairn ignores.
+	Ignored []IgnoredSetting
 }
 
 // Clients holds the settings for client listeners and sessions.

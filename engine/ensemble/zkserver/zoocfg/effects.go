@@ -6,12 +6,12 @@ import (
 	"strings"
 )
 
-// Unkept is an ignored setting: a configured key that has no effect in cairn, with the reason.
-type Unkept struct {
+// IgnoredSetting is an ignored setting: a configured key that has no effect in cairn, with the reason.
+type IgnoredSetting struct {
 	Name, Why string
-	// Grave means that the setting protects data or restricts access. The server refuses to start
+	// Fatal means that the setting protects data or restricts access. The server refuses to start
 	// rather than ignore such a setting.
-	Grave bool
+	Fatal bool
 }
 
 // ignored describes a ZooKeeper key that has no effect in cairn. A test verifies that every known
@@ -21,7 +21,7 @@ type ignored struct {
 	// same is the value of the key that describes what cairn does anyway. If the key has this
 	// value, ignoring it changes nothing, so no warning is reported. "*" matches any value.
 	same string
-	// fatal means that the server refuses to start rather than ignore the key (Unkept.Grave).
+	// fatal means that the server refuses to start rather than ignore the key (IgnoredSetting.Fatal).
 	fatal bool
 }
 
@@ -127,10 +127,10 @@ func Effective() []string {
 
 // Idle returns all the keys that cairn ignores, with the reasons, sorted. A name that ends in a dot
 // covers all keys that start with it.
-func Idle() []Unkept {
-	var all []Unkept
+func Idle() []IgnoredSetting {
+	var all []IgnoredSetting
 	for _, key := range slices.Sorted(maps.Keys(ignoredKeys)) {
-		all = append(all, Unkept{Name: key, Why: ignoredKeys[key].why, Grave: ignoredKeys[key].fatal})
+		all = append(all, IgnoredSetting{Name: key, Why: ignoredKeys[key].why, Fatal: ignoredKeys[key].fatal})
 	}
 	return all
 }
@@ -204,6 +204,6 @@ func (l *loader) note(key, value string, e ignored) {
 	case e.same == "*" || e.same != "" && strings.EqualFold(e.same, value) || e.same == "" && off:
 	case key == "dataLogDir" && value == l.c.DataDir:
 	default:
-		l.c.Unkept = append(l.c.Unkept, Unkept{Name: key, Why: e.why, Grave: e.fatal})
+		l.c.Ignored = append(l.c.Ignored, IgnoredSetting{Name: key, Why: e.why, Fatal: e.fatal})
 	}
 }

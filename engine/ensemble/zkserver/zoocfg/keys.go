@@ -175,7 +175,7 @@ func (l *loader) digest(name string) crypto.Hash {
 	if h, ok := digests[strings.ToUpper(name)]; ok {
 		return h
 	}
-	l.c.Unkept = append(l.c.Unkept, Unkept{Name: "DigestAuthenticationProvider.digestAlg", Grave: true,
+	l.c.Ignored = append(l.c.Ignored, IgnoredSetting{Name: "DigestAuthenticationProvider.digestAlg", Fatal: true,
 		Why: name + " is not a supported algorithm; use one of " + strings.Join(slices.Sorted(maps.Keys(digests)), ", ")})
 	return crypto.SHA1
 }

@@ -65,7 +65,7 @@ const providerPackage = "org.apache.zookeeper.server.auth."
 
 // fatal notes a security setting that cairn cannot apply. The server then refuses to start.
 func (l *loader) fatal(name, format string, args ...any) {
-	l.c.Unkept = append(l.c.Unkept, Unkept{Name: name, Why: fmt.Sprintf(format, args...), Grave: true})
+	l.c.Ignored = append(l.c.Ignored, IgnoredSetting{Name: name, Why: fmt.Sprintf(format, args...), Fatal: true})
 }
 
 func (l *loader) security() {
@@ -87,9 +87,9 @@ func (l *loader) security() {
 			s.SuperUsers = append(s.SuperUsers, value)
 		}
 	}
-	for i := range c.Unkept {
-		if u := &c.Unkept[i]; len(c.Servers) == 0 && (u.Name == "sslQuorum" || u.Name == "quorum.auth.enableSasl") {
-			u.Why, u.Grave = "this is a standalone server", false
+	for i := range c.Ignored {
+		if u := &c.Ignored[i]; len(c.Servers) == 0 && (u.Name == "sslQuorum" || u.Name == "quorum.auth.enableSasl") {
+			u.Why, u.Fatal = "this is a standalone server", false
 		}
 	}
 	s.AllowFailed, s.Audit = on("allowSaslFailedClients"), on("audit.enable")

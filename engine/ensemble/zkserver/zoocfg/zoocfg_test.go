@@ -77,7 +77,7 @@ func TestScripts(t *testing.T) {
 				}
 				got := fmt.Sprint(v.Interface())
 				if field == "Unkept" {
-					got = unkept(c.Unkept)
+					got = ignoredNames(c.Ignored)
 				}
 				if got != want {
 					t.Errorf("%s = %q, want %q", field, got, want)
@@ -87,13 +87,13 @@ func TestScripts(t *testing.T) {
 	}
 }
 
-// unkept are the names of keys, grave ones with an exclamation mark, and the reasons' first words.
-func unkept(list []Unkept) string {
+// ignoredNames are the names of keys, grave ones with an exclamation mark, and the reasons' first words.
+func ignoredNames(list []IgnoredSetting) string {
 	var texts []string
 	for _, u := range list {
 		why := strings.Fields(u.Why)
 		text := u.Name + " (" + strings.Join(why[:min(len(why), 4)], " ") + ")"
-		if u.Grave {
+		if u.Fatal {
 			text += "!"
 		}
 		texts = append(texts, text)

@@ -23,27 +23,27 @@ import (
 const readTimeout = 10 * time.Minute
 
 // Routes adds the routes to the table.
-func (s *Service) Routes(t *api.Table) {
-	route := func(id, method, path, summary, description string, timeout time.Duration) api.Route {
-		return api.Route{ID: id, Method: method, Path: path, Tag: "Audit trails", Summary: summary, Description: description, Access: api.Kafka, Timeout: timeout}
+func (s *Service) Routes(t *route.Table) {
+	newRoute := func(id, method, path, summary, description string, timeout time.Duration) route.Route {
+		return route.Route{ID: id, Method: method, Path: path, Tag: "Audit trails", Summary: summary, Description: description, Access: route.Kafka, Timeout: timeout}
 	}
 	const topic, partition = "/topics/{topic}/audit", "/topics/{topic}/audit/{partition}"
-	api.Handle(t, route("getAuditKey", "GET", "/audit/key", "Get the key that verifies checkpoints", "The key is created for the first audited topic.", 0), s.key)
-	rotate := route("rotateAuditKey", "POST", "/audit/key", "Replace the key that signs checkpoints", "The trails continue. Earlier checkpoints need the earlier key.", 0)
-	rotate.Access = api.Admins
-	api.Handle(t, rotate, s.rotateKey)
-	origins := route("startAuditOrigins", "POST", "/audit/origins", "Continue all audit trails under new origins",
+	route.Handle(t, newRoute("getAuditKey", "GET", "/audit/key", "Get the key that verifies checkpoints", "The key is created for the first audited topic.", 0), s.key)
+	rotate := newRoute("rotateAuditKey", "POST", "/audit/key", "Replace the key that signs checkpoints", "The trails continue. Earlier checkpoints need the earlier key.", 0)
+	rotate.Access = route.Admins
+	route.Handle(t, rotate, s.rotateKey)
+	origins := newRoute("startAuditOrigins", "POST", "/audit/origins", "Continue all audit trails under new origins",
 		"Call it after a cold backup or a disk snapshot was restored, before producers resume.", readTimeout)
-	origins.Access = api.Admins
-	api.Handle(t, origins, s.newOrigins)
-	api.Handle(t, route("getAudit", "GET", topic, "Get the latest checkpoints of a topic", "", 0), s.status)
-	api.Handle(t, route("signAudit", "POST", topic, "Sign a topic's new records now",
+	origins.Access = route.Admins
+	route.Handle(t, origins, s.newOrigins)
+	route.Handle(t, newRoute("getAudit", "GET", topic, "Get the latest checkpoints of a topic", "", 0), s.status)
+	route.Handle(t, newRoute("signAudit", "POST", topic, "Sign a topic's new records now",
 		"The checkpoints cover all records that were committed before the request.", readTimeout), s.sign)
-	api.Handle(t, route("getAuditTree", "GET", partition+"/tree", "Get the stored subtrees of a partition",
+	route.Handle(t, newRoute("getAuditTree", "GET", partition+"/tree", "Get the stored subtrees of a partition",
 		"A verifier continues from the subtrees of the deleted records.", 0), s.tree)
-	api.Handle(t, route("proveRecord", "GET", partition+"/proof", "Prove that a record is in a partition's tree",
+	route.Handle(t, newRoute("proveRecord", "GET", partition+"/proof", "Prove that a record is in a partition's tree",
 		"Returns an inclusion proof of RFC 6962.", readTimeout), s.proveRecord)
-	api.Handle(t, route("proveConsistency", "GET", partition+"/consistency", "Prove that a partition's tree extends an earlier one",
+	route.Handle(t, newRoute("proveConsistency", "GET", partition+"/consistency", "Prove that a partition's tree extends an earlier one",
 		"Returns a consistency proof of RFC 6962.", readTimeout), s.proveConsistency)
 }
 
@@ -64,7 +64,7 @@ func (s *Service) key(ctx context.Context, _ *struct{}) (out v1.AuditKey, err er
 		out.Key, err = s.auditor.PublicKey()
 	}
 	if err == nil && out.Key == "" {
-		return out, api.Errorf(http.StatusNotFound, "no_audit_key", "the cluster has no audit key yet; it is created for the first topic with cairn.audit=true")
+		return out, route.Errorf(http.StatusNotFound, "no_audit_key", "the cluster has no audit key yet; it is created for the first topic with cairn.audit=true")
 	}
 	return out, problemOf(err)
 }
@@ -86,12 +86,12 @@ func (s *Service) newOrigins(ctx context.Context, _ *struct{}) (v1.AuditOrigins,
 }
 
 func noKafka() error {
-	return api.WithStatus(http.StatusNotImplemented, errors.New("this node does not serve Kafka"))
+	return route.WithStatus(http.StatusNotImplemented, errors.New("this node does not serve Kafka"))
 }
 
 // open checks that the caller may read a topic, and returns the selected partitions.
 func (s *Service) open(ctx context.Context, name string, only *int32) (t *records.Topic, partitions []int32, err error) {
-	client, err := api.KafkaClient(ctx)
+	client, err := route.KafkaClient(ctx)
 	if err == nil {
 		err = s.auditor.Sync(ctx)
 	}
@@ -103,11 +103,11 @@ func (s *Service) open(ctx context.Context, name string, only *int32) (t *record
 	}
 	switch {
 	case errors.Is(err, kerr.UnknownTopicOrPartition):
-		return nil, nil, api.Errorf(http.StatusNotFound, "unknown_topic_or_partition", "topic %s does not exist", name)
+		return nil, nil, route.Errorf(http.StatusNotFound, "unknown_topic_or_partition", "topic %s does not exist", name)
 	case err != nil:
 		return nil, nil, problemOf(err)
 	case only != nil && *only >= t.Partitions():
-		return nil, nil, api.Errorf(http.StatusNotFound, "unknown_topic_or_partition", "%v", &records.PartitionError{Topic: name, Partition: *only, Partitions: t.Partitions()})
+		return nil, nil, route.Errorf(http.StatusNotFound, "unknown_topic_or_partition", "%v", &records.PartitionError{Topic: name, Partition: *only, Partitions: t.Partitions()})
 	case only != nil:
 		return t, []int32{*only}, nil
 	}
@@ -147,11 +147,11 @@ func (s *Service) describe(topic string, partitions []int32) (out v1.Audit, err 
 			return out, problemOf(err)
 		}
 		p := v1.AuditPartition{
-			Partition: index, Checkpoint: trail.Checkpoint, Origin: trail.Origin, Size: api.Int64(trail.Tree.Size()), Root: trail.Tree.Root().String(),
-			Offset: api.Int64(trail.Offset), StartOffset: api.Int64(trail.StartOffset), Trimmed: api.Int64(trail.Trimmed), SignedMs: api.Int64(trail.Time.UnixMilli()),
+			Partition: index, Checkpoint: trail.Checkpoint, Origin: trail.Origin, Size: route.Int64(trail.Tree.Size()), Root: trail.Tree.Root().String(),
+			Offset: route.Int64(trail.Offset), StartOffset: route.Int64(trail.StartOffset), Trimmed: route.Int64(trail.Trimmed), SignedMs: route.Int64(trail.Time.UnixMilli()),
 		}
 		if l := trail.Previous; l != nil {
-			p.Previous = &v1.AuditLink{Reason: l.Reason, Origin: l.Origin, Size: api.Int64(l.Size), Root: l.Root.String()}
+			p.Previous = &v1.AuditLink{Reason: l.Reason, Origin: l.Origin, Size: route.Int64(l.Size), Root: l.Root.String()}
 		}
 		out.Partitions = append(out.Partitions, p)
 	}
@@ -172,7 +172,7 @@ func (s *Service) tree(ctx context.Context, in *AuditTrail) (v1.AuditTree, error
 	_, trail, err := s.trail(ctx, in)
 	out := v1.AuditTree{Checkpoint: trail.Checkpoint, Subtrees: []v1.AuditSubtree{}}
 	for _, sub := range trail.Tree.Subtrees {
-		out.Subtrees = append(out.Subtrees, v1.AuditSubtree{Level: int32(sub.Level), Offset: api.Int64(sub.Offset), Hash: sub.Hash.String()})
+		out.Subtrees = append(out.Subtrees, v1.AuditSubtree{Level: int32(sub.Level), Offset: route.Int64(sub.Offset), Hash: sub.Hash.String()})
 	}
 	return out, err
 }
@@ -195,7 +195,7 @@ func (s *Service) proveRecord(ctx context.Context, in *struct {
 		}
 		return found.Hashes, nil
 	})
-	out.Index, out.Leaf = new(api.Int64(found.Index)), base64.StdEncoding.EncodeToString(found.Leaf)
+	out.Index, out.Leaf = new(route.Int64(found.Index)), base64.StdEncoding.EncodeToString(found.Leaf)
 	return out, err
 }
 
@@ -214,9 +214,9 @@ func (s *Service) prove(ctx context.Context, in *AuditProofRequest, f func(*audi
 	if err != nil {
 		return v1.AuditProof{}, err
 	}
-	out := v1.AuditProof{Size: api.Int64(trail.Tree.Size()), Checkpoint: trail.Checkpoint, Hashes: []string{}}
+	out := v1.AuditProof{Size: route.Int64(trail.Tree.Size()), Checkpoint: trail.Checkpoint, Hashes: []string{}}
 	if in.Size != nil && *in.Size != trail.Tree.Size() {
-		out.Size, out.Checkpoint = api.Int64(*in.Size), ""
+		out.Size, out.Checkpoint = route.Int64(*in.Size), ""
 	}
 	err = s.auditor.Prove(ctx, t, in.Partition, &trail, func(read audit.Read) error {
 		hashes, err := f(&trail.Tree, int64(out.Size), read)
@@ -246,7 +246,7 @@ func problemOf(err error) error {
 		{ensemble.ErrFull, http.StatusServiceUnavailable, "unavailable"},
 	} {
 		if errors.Is(err, known.err) {
-			return api.Errorf(known.status, known.code, "%v", err)
+			return route.Errorf(known.status, known.code, "%v", err)
 		}
 	}
 	return err

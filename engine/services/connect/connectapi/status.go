@@ -12,19 +12,19 @@ import (
 
 // FindingOf converts a finding of the runtime.
 func FindingOf(f task.Finding) v1.ConnectorFinding {
-	return v1.ConnectorFinding{Code: string(f.Code), Subject: f.Subject, Bad: f.Bad, Text: f.Text, Effect: string(f.Effect), Records: api.Int64(f.Records)}
+	return v1.ConnectorFinding{Code: string(f.Code), Subject: f.Subject, Bad: f.Bad, Text: f.Text, Effect: string(f.Effect), Records: route.Int64(f.Records)}
 }
 
-func (c routes) list(ctx context.Context, in *api.PageRequest) (api.Page[v1.Connector], error) {
+func (c routes) list(ctx context.Context, in *route.PageRequest) (route.Page[v1.Connector], error) {
 	statuses, err := c.runtime.Statuses(ctx)
 	if err != nil {
-		return api.Page[v1.Connector]{}, ProblemOf(err)
+		return route.Page[v1.Connector]{}, ProblemOf(err)
 	}
 	all := make([]v1.Connector, len(statuses))
 	for i := range statuses {
 		all[i] = connectorOf(&statuses[i])
 	}
-	return api.Paginate(*in, all, func(c v1.Connector) string { return c.Name })
+	return route.Paginate(*in, all, func(c v1.Connector) string { return c.Name })
 }
 
 func (c routes) get(ctx context.Context, in *ConnectorName) (v1.Connector, error) {
@@ -62,19 +62,19 @@ func addFindings(c *v1.Connector, findings []task.Finding) {
 func taskOf(t *connect.TaskStatus) v1.ConnectorTask {
 	n := t.Counters
 	out := v1.ConnectorTask{
-		ID: int32(t.ID), Node: t.Node, State: string(t.State), Error: t.Error, Restarts: api.Int64(t.Restarts), Summary: t.Summary,
+		ID: int32(t.ID), Node: t.Node, State: string(t.State), Error: t.Error, Restarts: route.Int64(t.Restarts), Summary: t.Summary,
 		Topics: append([]string{}, t.Topics...),
 		Counters: v1.ConnectorCounters{
-			Inputs: api.Int64(n.Inputs), Delivered: api.Int64(n.Delivered), Filtered: api.Int64(n.Filtered),
-			Records: api.Int64(n.Records), Bytes: api.Int64(n.Bytes), DeadLetters: api.Int64(n.DeadLetters), Lost: api.Int64(n.Lost), Repeated: api.Int64(n.Repeated), Retries: api.Int64(n.Retries),
-			NetworkBytes: api.Int64(n.NetworkBytes), BacklogRecords: api.Int64(n.BacklogRecords), BacklogBytes: api.Int64(n.BacklogBytes), Connections: api.Int64(n.Connections),
+			Inputs: route.Int64(n.Inputs), Delivered: route.Int64(n.Delivered), Filtered: route.Int64(n.Filtered),
+			Records: route.Int64(n.Records), Bytes: route.Int64(n.Bytes), DeadLetters: route.Int64(n.DeadLetters), Lost: route.Int64(n.Lost), Repeated: route.Int64(n.Repeated), Retries: route.Int64(n.Retries),
+			NetworkBytes: route.Int64(n.NetworkBytes), BacklogRecords: route.Int64(n.BacklogRecords), BacklogBytes: route.Int64(n.BacklogBytes), Connections: route.Int64(n.Connections),
 		},
 	}
 	if !t.Since.IsZero() {
-		out.SinceMs = api.Int64(t.Since.UnixMilli())
+		out.SinceMs = route.Int64(t.Since.UnixMilli())
 	}
 	if len(t.Details) > 0 {
-		_ = api.DecodeJSON(t.Details, &out.Details) // details that are not an object are left out
+		_ = route.DecodeJSON(t.Details, &out.Details) // details that are not an object are left out
 	}
 	return out
 }

@@ -21,7 +21,7 @@ type configBody map[string]any
 // patch returns the settings as text, and nil for a null.
 func (s configBody) patch() (map[string]*string, error) {
 	if s == nil {
-		return nil, api.Invalid("the request has no connector configuration")
+		return nil, route.Invalid("the request has no connector configuration")
 	}
 	patch := make(map[string]*string, len(s))
 	for key, value := range s {
@@ -35,7 +35,7 @@ func (s configBody) patch() (map[string]*string, error) {
 		case bool:
 			patch[key] = new(strconv.FormatBool(value))
 		default:
-			return nil, api.Invalid("the value of %.200s must be a string; separate the items of a list with commas", key)
+			return nil, route.Invalid("the value of %.200s must be a string; separate the items of a list with commas", key)
 		}
 	}
 	return patch, nil
@@ -57,7 +57,7 @@ func (s configBody) config() (map[string]string, error) {
 func (s configBody) named(name string) (map[string]string, error) {
 	config, err := s.config()
 	if inside, set := config[task.NameSetting]; set && strings.TrimSpace(inside) != name {
-		return nil, api.Invalid("the name in the configuration (%.200s) differs from the connector's name (%.200s)", inside, name)
+		return nil, route.Invalid("the name in the configuration (%.200s) differs from the connector's name (%.200s)", inside, name)
 	}
 	config[task.NameSetting] = name
 	return config, err
@@ -125,7 +125,7 @@ func (s *server) create(r *http.Request) (response, error) {
 	}
 	name, state := strings.TrimSpace(body.Name), connect.State(strings.ToUpper(body.InitialState))
 	if state != "" && state != connect.Running && state != connect.Paused && state != connect.Stopped {
-		return response{}, api.Invalid("initial_state must be RUNNING, PAUSED or STOPPED")
+		return response{}, route.Invalid("initial_state must be RUNNING, PAUSED or STOPPED")
 	}
 	config, err := body.Config.named(name)
 	if err != nil {
@@ -224,7 +224,7 @@ func (s *server) alterOffsets(r *http.Request) (response, error) {
 		return response{}, err
 	}
 	if len(body.Offsets) == 0 {
-		return response{}, api.Invalid("the request lists no offsets")
+		return response{}, route.Invalid("the request lists no offsets")
 	}
 	for i := range body.Offsets {
 		if o := &body.Offsets[i]; string(o.Offset) == "null" {

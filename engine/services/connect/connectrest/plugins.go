@@ -119,7 +119,7 @@ func (s *server) validate(r *http.Request) (response, error) {
 		return response{}, err
 	}
 	if config[task.TypeSetting] = cmp.Or(config[task.TypeSetting], t.Name); config[task.TypeSetting] != t.Name {
-		return response{}, api.Invalid("%s is %.200s, but the URL names the type %s", task.TypeSetting, config[task.TypeSetting], t.Name)
+		return response{}, route.Invalid("%s is %.200s, but the URL names the type %s", task.TypeSetting, config[task.TypeSetting], t.Name)
 	}
 	_, err = s.runtime.Validate(config)
 	wrong := settings.SettingErrors(err)

@@ -40,14 +40,14 @@ type Config struct {
 
 type server struct {
 	cfg     Config
-	api     *api.API
+	api     *route.API
 	runtime *connect.Runtime
 }
 
-// Sections returns the console's routes. The API authorizes their requests.
-func Sections(cfg Config, a *api.API, runtime *connect.Runtime) []console.Section {
+// Sections returns the HTTP server's routes. The API authorizes their requests.
+func Sections(cfg Config, a *route.API, runtime *connect.Runtime) []httpserver.Section {
 	s := &server{cfg, a, runtime}
-	return []console.Section{{Path: prefix + "/", Title: "Kafka Connect's REST API", Router: s}, {Path: prefix, Router: s}}
+	return []httpserver.Section{{Path: prefix + "/", Title: "Kafka Connect's REST API", Router: s}, {Path: prefix, Router: s}}
 }
 
 // response is a successful result. A nil body is not sent.
@@ -61,45 +61,45 @@ func ok(body any, err error) (response, error) {
 	return response{status: http.StatusOK, body: body}, err
 }
 
-type route struct {
+type endpoint struct {
 	method, path string
-	access       api.Access
+	access       route.Access
 	handle       func(*http.Request) (response, error)
 }
 
-func (s *server) routes() []route {
+func (s *server) routes() []endpoint {
 	const one = "/connectors/{name}"
-	return []route{
-		{http.MethodGet, "", api.Viewers, s.describeWorker},
-		{http.MethodGet, "/health", api.Viewers, s.health},
-		{http.MethodGet, "/connectors", api.Viewers, s.list},
-		{http.MethodPost, "/connectors", api.Admins, s.create},
-		{http.MethodGet, one, api.Admins, s.get},
-		{http.MethodDelete, one, api.Admins, s.remove},
-		{http.MethodGet, one + "/config", api.Admins, s.getConfig},
-		{http.MethodPut, one + "/config", api.Admins, s.putConfig},
-		{http.MethodPatch, one + "/config", api.Admins, s.patchConfig},
-		{http.MethodGet, one + "/status", api.Viewers, s.status},
-		{http.MethodGet, one + "/tasks", api.Admins, s.tasks},
-		{http.MethodGet, one + "/tasks/{task}/status", api.Viewers, s.taskStatus},
-		{http.MethodPost, one + "/tasks/{task}/restart", api.Admins, s.restartTask},
-		{http.MethodPost, one + "/restart", api.Admins, s.restart},
-		{http.MethodPut, one + "/pause", api.Admins, s.setTarget(connect.Paused, http.StatusAccepted)},
-		{http.MethodPut, one + "/resume", api.Admins, s.setTarget(connect.Running, http.StatusAccepted)},
-		{http.MethodPut, one + "/stop", api.Admins, s.setTarget(connect.Stopped, http.StatusNoContent)},
-		{http.MethodGet, one + "/topics", api.Viewers, s.topics},
-		{http.MethodPut, one + "/topics/reset", api.Admins, s.resetTopics},
-		{http.MethodGet, one + "/offsets", api.Admins, s.offsets},
-		{http.MethodPatch, one + "/offsets", api.Admins, s.alterOffsets},
-		{http.MethodDelete, one + "/offsets", api.Admins, s.resetOffsets},
-		{http.MethodGet, "/connector-plugins", api.Viewers, s.plugins},
-		{http.MethodGet, "/connector-plugins/{plugin}/config", api.Viewers, s.pluginConfig},
-		{http.MethodPut, "/connector-plugins/{plugin}/config/validate", api.Admins, s.validate},
+	return []endpoint{
+		{http.MethodGet, "", route.Viewers, s.describeWorker},
+		{http.MethodGet, "/health", route.Viewers, s.health},
+		{http.MethodGet, "/connectors", route.Viewers, s.list},
+		{http.MethodPost, "/connectors", route.Admins, s.create},
+		{http.MethodGet, one, route.Admins, s.get},
+		{http.MethodDelete, one, route.Admins, s.remove},
+		{http.MethodGet, one + "/config", route.Admins, s.getConfig},
+		{http.MethodPut, one + "/config", route.Admins, s.putConfig},
+		{http.MethodPatch, one + "/config", route.Admins, s.patchConfig},
+		{http.MethodGet, one + "/status", route.Viewers, s.status},
+		{http.MethodGet, one + "/tasks", route.Admins, s.tasks},
+		{http.MethodGet, one + "/tasks/{task}/status", route.Viewers, s.taskStatus},
+		{http.MethodPost, one + "/tasks/{task}/restart", route.Admins, s.restartTask},
+		{http.MethodPost, one + "/restart", route.Admins, s.restart},
+		{http.MethodPut, one + "/pause", route.Admins, s.setTarget(connect.Paused, http.StatusAccepted)},
+		{http.MethodPut, one + "/resume", route.Admins, s.setTarget(connect.Running, http.StatusAccepted)},
+		{http.MethodPut, one + "/stop", route.Admins, s.setTarget(connect.Stopped, http.StatusNoContent)},
+		{http.MethodGet, one + "/topics", route.Viewers, s.topics},
+		{http.MethodPut, one + "/topics/reset", route.Admins, s.resetTopics},
+		{http.MethodGet, one + "/offsets", route.Admins, s.offsets},
+		{http.MethodPatch, one + "/offsets", route.Admins, s.alterOffsets},
+		{http.MethodDelete, one + "/offsets", route.Admins, s.resetOffsets},
+		{http.MethodGet, "/connector-plugins", route.Viewers, s.plugins},
+		{http.MethodGet, "/connector-plugins/{plugin}/config", route.Viewers, s.pluginConfig},
+		{http.MethodPut, "/connector-plugins/{plugin}/config/validate", route.Admins, s.validate},
 	}
 }
 
-// Handler implements console.Router.
-func (s *server) Handler(gate console.Gate) http.Handler {
+// Handler implements httpserver.Router.
+func (s *server) Handler(gate httpserver.Gate) http.Handler {
 	mux := sync.OnceValue(func() *http.ServeMux { return s.newMux(gate) })
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		h := w.Header()
@@ -111,7 +111,7 @@ func (s *server) Handler(gate console.Gate) http.Handler {
 	})
 }
 
-func (s *server) newMux(gate console.Gate) *http.ServeMux {
+func (s *server) newMux(gate httpserver.Gate) *http.ServeMux {
 	mux, allowed := http.NewServeMux(), map[string][]string{}
 	for _, x := range s.routes() {
 		allowed[x.path] = append(allowed[x.path], x.method)
@@ -120,17 +120,17 @@ func (s *server) newMux(gate console.Gate) *http.ServeMux {
 	for path, methods := range allowed {
 		mux.HandleFunc(prefix+path, func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Allow", strings.Join(methods, ", "))
-			fail(w, api.WithStatus(http.StatusMethodNotAllowed, errors.New("HTTP 405 Method Not Allowed")))
+			fail(w, route.WithStatus(http.StatusMethodNotAllowed, errors.New("HTTP 405 Method Not Allowed")))
 		})
 	}
 	mux.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) { fail(w, notFound("HTTP 404 Not Found")) })
 	return mux
 }
 
-func (s *server) serve(gate console.Gate, x *route, w http.ResponseWriter, r *http.Request) {
+func (s *server) serve(gate httpserver.Gate, x *endpoint, w http.ResponseWriter, r *http.Request) {
 	access := x.access
 	if expands(r, "info") { // that includes the settings
-		access = api.Admins
+		access = route.Admins
 	}
 	ctx, err := s.api.Authorize(gate, access, w, r)
 	if err != nil {
@@ -152,11 +152,11 @@ func (s *server) serve(gate console.Gate, x *route, w http.ResponseWriter, r *ht
 }
 
 func notFound(format string, args ...any) error {
-	return api.Errorf(http.StatusNotFound, "not_found", format, args...)
+	return route.Errorf(http.StatusNotFound, "not_found", format, args...)
 }
 
 func fail(w http.ResponseWriter, err error) {
-	p := api.ProblemOf(connectapi.ProblemOf(err))
+	p := route.ProblemOf(connectapi.ProblemOf(err))
 	if p.Status == http.StatusTooManyRequests || p.Status == http.StatusServiceUnavailable {
 		w.Header().Set("Retry-After", "5")
 	}
@@ -170,7 +170,7 @@ func write(w http.ResponseWriter, r response) {
 	var line []byte
 	if r.body != nil {
 		var err error
-		if line, err = api.Line(r.body); err != nil {
+		if line, err = route.Line(r.body); err != nil {
 			fail(w, err)
 			return
 		}
@@ -187,17 +187,17 @@ func write(w http.ResponseWriter, r response) {
 func readBody(r *http.Request, into any) error {
 	if header := r.Header.Get("Content-Type"); header != "" {
 		if mediaType, _, _ := mime.ParseMediaType(header); mediaType != "application/json" {
-			return api.WithStatus(http.StatusUnsupportedMediaType, errors.New("send the body with the header Content-Type: application/json"))
+			return route.WithStatus(http.StatusUnsupportedMediaType, errors.New("send the body with the header Content-Type: application/json"))
 		}
 	}
 	data, err := io.ReadAll(r.Body)
 	if err == nil {
-		data, err = api.Text(data)
+		data, err = route.Text(data)
 	}
 	if err != nil {
 		return err
 	}
-	return api.DecodeJSON(data, into)
+	return route.DecodeJSON(data, into)
 }
 
 func (s *server) describeWorker(*http.Request) (response, error) {

@@ -159,26 +159,26 @@ func (c *Cluster) pack(flights []*Flight) (requests []*request) {
 	return requests
 }
 
-// Ask implements Target.
-func (c *Cluster) Ask(ctx context.Context, q Question, list []*Evidence) {
+// Query implements Target.
+func (c *Cluster) Query(ctx context.Context, q Query, list []*Evidence) {
 	switch q {
-	case AskEnd:
-		c.askEnd(ctx, list)
-	case AskProducer:
+	case QueryEnd:
+		c.queryEnd(ctx, list)
+	case QueryProducer:
 		for _, ofBroker := range kafkaclient.GroupBy(list, c.leader) {
-			c.askProducer(ctx, ofBroker)
+			c.queryProducer(ctx, ofBroker)
 		}
-	case AskLog:
+	case QueryLog:
 		for _, e := range list {
 			e.Log, e.Err = c.searchLog(ctx, e)
 		}
-	case AskTimestamp:
+	case QueryTimestamp:
 		for i, l := range c.lookUp(ctx, list, func(e *Evidence) int64 { return max(e.Plan.MaxTimestamp, 0) }) {
 			list[i].TimestampMatches, list[i].Err = l.Offset >= 0 && l.Found == l.Timestamp, l.Err
 		}
 	}
 	for _, e := range list {
-		if q != AskEnd && Withheld(e.Err) {
+		if q != QueryEnd && Withheld(e.Err) {
 			e.Err = nil
 		}
 		if e.Err != nil {
@@ -198,7 +198,7 @@ func (c *Cluster) leader(e *Evidence) int32 {
 	return c.topics[e.Plan.Topic].LeaderOf(e.Plan.Index).Broker
 }
 
-func (c *Cluster) askEnd(ctx context.Context, list []*Evidence) {
+func (c *Cluster) queryEnd(ctx context.Context, list []*Evidence) {
 	var names []string
 	for _, e := range list {
 		names = append(names, e.Plan.Topic)
@@ -228,8 +228,8 @@ func (c *Cluster) lookUp(ctx context.Context, list []*Evidence, timestamp func(*
 	return lookups
 }
 
-// askProducer sends DescribeProducers (KIP-664) for partitions with the same leader.
-func (c *Cluster) askProducer(ctx context.Context, list []*Evidence) {
+// queryProducer sends DescribeProducers (KIP-664) for partitions with the same leader.
+func (c *Cluster) queryProducer(ctx context.Context, list []*Evidence) {
 	req, index := kmsg.NewPtrDescribeProducersRequest(), map[kafkaclient.Partition]*Evidence{}
 	for _, ofTopic := range kafkaclient.GroupBy(list, func(e *Evidence) string { return e.Plan.Topic }) {
 		topic := kmsg.DescribeProducersRequestTopic{Topic: ofTopic[0].Plan.Topic}

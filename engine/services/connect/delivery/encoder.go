@@ -95,7 +95,7 @@ func (e *Encoder) Add(r *Record) bool {
 		length += bytesSize(len(h.Key)) + bytesSize(len(h.Value))
 	}
 	size := bytesSize(length)
-	if e.count > 0 && !e.makeRoom(size) {
+	if e.count > 0 && !e.makeSpace(size) {
 		return false
 	}
 	b := append(binary.AppendVarint(e.block, int64(length)), 0)
@@ -109,8 +109,8 @@ func (e *Encoder) Add(r *Record) bool {
 	return true
 }
 
-// makeRoom reports whether a record fits even if it does not compress.
-func (e *Encoder) makeRoom(size int) bool {
+// makeSpace reports whether a record fits even if it does not compress.
+func (e *Encoder) makeSpace(size int) bool {
 	fits := func() bool {
 		pending := len(e.block) + size
 		return batch.HeaderSize+e.out.Len()+pending+pending>>10+slackBytes <= e.bytesMax

@@ -31,19 +31,19 @@ type Plan struct {
 	Exclusive bool `json:"Exclusive"`
 }
 
-// Question is something that the target can be asked about a planned batch.
-type Question uint8
+// Query is something that the target can be asked about a planned batch.
+type Query uint8
 
-// The questions, in the order in which they are asked.
+// The queries, in the order in which they are sent.
 const (
-	// AskEnd sets Evidence.End and Recreated. It needs the permission Describe, which Write implies.
-	AskEnd Question = 1 << iota
-	// AskProducer sets Evidence.Known and LastSequence. It needs Read.
-	AskProducer
-	// AskLog sets Evidence.Log. It needs Read.
-	AskLog
-	// AskTimestamp sets Evidence.TimestampMatches. It needs Describe.
-	AskTimestamp
+	// QueryEnd sets Evidence.End and Recreated. It needs the permission Describe, which Write implies.
+	QueryEnd Query = 1 << iota
+	// QueryProducer sets Evidence.Known and LastSequence. It needs Read.
+	QueryProducer
+	// QueryLog sets Evidence.Log. It needs Read.
+	QueryLog
+	// QueryTimestamp sets Evidence.TimestampMatches. It needs Describe.
+	QueryTimestamp
 )
 
 // Presence tells whether a batch is in the target's log.
@@ -56,11 +56,11 @@ const (
 	Absent
 )
 
-// Evidence is what the target has said about a planned batch. A question that the target refuses
+// Evidence is what the target has said about a planned batch. A query that the target refuses
 // leaves its fields zero.
 type Evidence struct {
 	Plan *Plan
-	// Err means that the last question failed, and should be asked again later.
+	// Err means that the last query failed, and should be retried later.
 	Err error
 
 	// End is the high watermark. Recreated means that the topic has another ID than in the plan.
@@ -75,7 +75,7 @@ type Evidence struct {
 	// exactly that timestamp.
 	TimestampMatches bool
 
-	asked Question
+	queried Query
 }
 
 // Start returns the lowest offset at which the batch can be.
@@ -106,11 +106,11 @@ const (
 	doubtful
 )
 
-// judge returns the verdict, or undecided and the next question.
-func judge(e *Evidence) (verdict, Question) {
+// judge returns the verdict, or undecided and the next query.
+func judge(e *Evidence) (verdict, Query) {
 	p := e.Plan
-	if e.asked&AskEnd == 0 {
-		return undecided, AskEnd
+	if e.queried&QueryEnd == 0 {
+		return undecided, QueryEnd
 	}
 	added, count := e.End-e.Start(), int64(p.Count)
 	if added < count {
@@ -125,19 +125,19 @@ func judge(e *Evidence) (verdict, Question) {
 	// The end offset alone is the weakest evidence: a cloned disk may have written as many records.
 	// Their timestamps would differ.
 	switch {
-	case fits && e.asked&AskTimestamp == 0:
-		return undecided, AskTimestamp
+	case fits && e.queried&QueryTimestamp == 0:
+		return undecided, QueryTimestamp
 	case fits && e.TimestampMatches:
 		return arrived, 0
 	}
 	return doubtful, 0
 }
 
-func judgeByProducer(e *Evidence, fits bool) (verdict, Question) {
+func judgeByProducer(e *Evidence, fits bool) (verdict, Query) {
 	const sequences, nearby = 1 << 31, 4
 	p := e.Plan
-	if e.asked&AskProducer == 0 {
-		return undecided, AskProducer
+	if e.queried&QueryProducer == 0 {
+		return undecided, QueryProducer
 	}
 	ahead := (int64(e.LastSequence) - int64(batch.AddSequence(p.Sequence, p.Count-1))) & (sequences - 1)
 	last := e.Known && ahead == 0
@@ -150,8 +150,8 @@ func judgeByProducer(e *Evidence, fits bool) (verdict, Question) {
 		return arrived, 0
 	case last && e.End-e.Start() > nearby*int64(p.Count): // sending costs less than searching
 		return remembered, 0
-	case e.asked&AskLog == 0:
-		return undecided, AskLog
+	case e.queried&QueryLog == 0:
+		return undecided, QueryLog
 	case e.Log == Present:
 		return arrived, 0
 	case e.Log == Absent:

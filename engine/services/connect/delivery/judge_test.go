@@ -8,7 +8,7 @@ import (
 )
 
 func TestVerdicts(t *testing.T) {
-	const all = AskEnd | AskProducer | AskLog | AskTimestamp
+	const all = QueryEnd | QueryProducer | QueryLog | QueryTimestamp
 	shared := Plan{Producer: Producer{ID: 7}, Sequence: 20, Count: 10, End: 100}
 	alone, wrapping, plain := shared, shared, shared
 	alone.Exclusive, wrapping.Sequence, plain.Producer.ID = true, math.MaxInt32-3, -1
@@ -31,7 +31,7 @@ func TestVerdicts(t *testing.T) {
 		"a new topic is empty":              {Evidence{Plan: &alone, Recreated: true}, missing},
 		"no idempotence":                    {Evidence{Plan: &plain, End: 110, Log: Present}, doubtful},
 	} {
-		c.evidence.asked = all
+		c.evidence.queried = all
 		if got, _ := judge(&c.evidence); got != c.want {
 			t.Errorf("%s: verdict %d, want %d", name, got, c.want)
 		}

@@ -21,7 +21,7 @@ func (w *Writer) settleWithoutData(ctx context.Context, f *Flight) {
 		return
 	}
 	e := &Evidence{Plan: &f.Plan, End: f.end}
-	switch w.sender.target.Ask(ctx, AskLog, []*Evidence{e}); {
+	switch w.sender.target.Query(ctx, QueryLog, []*Evidence{e}); {
 	case e.Err != nil:
 		f.Stage, f.Err = Uncertain, e.Err
 	case e.Log == Absent:
@@ -76,10 +76,10 @@ func (s *Sender) Verify(ctx context.Context, plans []*Plan, maySearch func() boo
 	}
 	open := slices.Clone(all)
 	failed := map[string]error{} // the target has discarded the metadata of these topics
-	ask := func(q Question, decided func(*Evidence) bool) {
+	query := func(q Query, decided func(*Evidence) bool) {
 		open = slices.DeleteFunc(open, decided)
 		if len(open) > 0 {
-			s.target.Ask(ctx, q, open)
+			s.target.Query(ctx, q, open)
 		}
 		for _, e := range open {
 			failed[e.Plan.Topic] = cmp.Or(failed[e.Plan.Topic], e.Err)
@@ -88,15 +88,15 @@ func (s *Sender) Verify(ctx context.Context, plans []*Plan, maySearch func() boo
 			e.Err = failed[e.Plan.Topic]
 		}
 	}
-	ask(AskEnd, func(*Evidence) bool { return false })
-	ask(AskProducer, func(e *Evidence) bool { return e.Err != nil || e.Plan.Count == 0 })
+	query(QueryEnd, func(*Evidence) bool { return false })
+	query(QueryProducer, func(e *Evidence) bool { return e.Err != nil || e.Plan.Count == 0 })
 	for _, e := range open {
 		switch {
 		case e.Err != nil || e.Known || e.short():
 		case failed[e.Plan.Topic] != nil || !maySearch():
 			e.Err = errPostponed
 		default:
-			s.target.Ask(ctx, AskLog, []*Evidence{e})
+			s.target.Query(ctx, QueryLog, []*Evidence{e})
 			failed[e.Plan.Topic] = e.Err
 		}
 	}
@@ -132,10 +132,10 @@ func (s *Sender) FindGap(ctx context.Context, f *Flight) (_ Gap, found bool) {
 		return Gap{}, false
 	}
 	gap, e := Gap{End: -1}, &Evidence{Plan: &f.Plan}
-	s.target.Ask(ctx, AskEnd, []*Evidence{e})
+	s.target.Query(ctx, QueryEnd, []*Evidence{e})
 	if e.Err == nil {
 		gap.End = e.End
-		s.target.Ask(ctx, AskProducer, []*Evidence{e})
+		s.target.Query(ctx, QueryProducer, []*Evidence{e})
 	}
 	if !e.Known {
 		return gap, f.lane != nil // a resumed flight is also out of order if a clone has overtaken it

@@ -126,24 +126,24 @@ func (c *connection) NewProducer(context.Context) (Producer, error) {
 	return Producer{ID: c.producers}, nil
 }
 
-func (c *connection) Ask(_ context.Context, q Question, list []*Evidence) {
+func (c *connection) Query(_ context.Context, q Query, list []*Evidence) {
 	e := list[0]
 	switch {
 	case c.fails():
 		e.Err = errBroken
-	case q == AskEnd:
+	case q == QueryEnd:
 		e.End = c.end(c.committed)
-	case q == AskProducer && c.mayRead:
+	case q == QueryProducer && c.mayRead:
 		if last := c.remembered(e.Plan.Producer.ID); len(last) > 0 {
 			e.Known, e.LastSequence = true, last[0].LastSequence()
 		}
-	case q == AskLog && c.mayRead:
+	case q == QueryLog && c.mayRead:
 		s := search{plan: e.Plan, next: e.Start()}
 		for i := 0; i < c.committed && !s.found; i++ {
 			s.observe(&c.log[i].Header)
 		}
 		e.Log = s.result(e.End)
-	case q == AskTimestamp:
+	case q == QueryTimestamp:
 		for _, b := range c.log[:c.committed] {
 			if i := slices.IndexFunc(b.records, func(r modelRecord) bool { return r.timestamp >= e.Plan.MaxTimestamp }); i >= 0 {
 				e.TimestampMatches = b.records[i].timestamp == e.Plan.MaxTimestamp

@@ -14,8 +14,8 @@ import (
 // probeBytes spans several packets, so that a path that drops full packets counts as an outage.
 const probeBytes = 3 << 10
 
-// Unanswered reports whether a request has begun, and its connection has ended without a response.
-func Unanswered(err error) bool {
+// NoResponse reports whether a request has begun, and its connection has ended without a response.
+func NoResponse(err error) bool {
 	_, responded := errors.AsType[*kerr.Error](err)
 	return err != nil && !responded && !kafkaclient.Is(err, kafkaclient.ErrNotSent, kafkaclient.ErrUnsupported,
 		kafkaclient.ErrUnreadable, kafkaclient.ErrOmitted, context.Canceled)
@@ -38,5 +38,5 @@ func (c *Cluster) Probe(ctx context.Context, f *Flight) bool {
 	small := e.Finish()
 	stampProducer(small, Producer{ID: batch.NoProducerID}, 0)
 	err := send(small)
-	return !errors.Is(err, kafkaclient.ErrNotSent) && !Unanswered(err) && Unanswered(send(f.Data))
+	return !errors.Is(err, kafkaclient.ErrNotSent) && !NoResponse(err) && NoResponse(send(f.Data))
 }

@@ -236,20 +236,20 @@ func TestSeededFaultSchedules(t *testing.T) {
 	for seed := range uint64(1000) {
 		w := runSchedule(seed)
 		repeated, counted, err := w.verify()
-		canTell := w.Idempotent && !w.Clones && (w.MayRead || !w.Shared)
+		canReport := w.Idempotent && !w.Clones && (w.MayRead || !w.Shared)
 		switch {
 		case err != nil:
 		case repeated > counted:
 			err = fmt.Errorf("%d records arrived twice, but only %d were counted", repeated, counted)
 		case repeated > 0 && w.Idempotent && !w.Forgets:
 			err = fmt.Errorf("%d records arrived twice, although the target remembered the producer", repeated)
-		case canTell && (repeated > 0 || counted > 0 && !w.Shared):
+		case canReport && (repeated > 0 || counted > 0 && !w.Shared):
 			err = fmt.Errorf("%d records were counted and %d arrived twice, although the target could tell", counted, repeated)
 		}
 		if err != nil {
 			t.Fatalf("seed %d, %+v: %v", seed, w.scenario, err)
 		}
-		if repeatedAll += repeated; canTell && w.outages > 0 {
+		if repeatedAll += repeated; canReport && w.outages > 0 {
 			exact++
 		}
 	}

@@ -16,8 +16,8 @@ import (
 type Target interface {
 	// NewProducer returns a producer ID that has never been used.
 	NewProducer(context.Context) (Producer, error)
-	// Ask answers one question for plans with distinct destinations.
-	Ask(context.Context, Question, []*Evidence)
+	// Query runs one query for plans with distinct destinations.
+	Query(context.Context, Query, []*Evidence)
 	// Produce sends batches with distinct destinations once, and returns their results in order.
 	Produce(context.Context, []*Flight) []kafkaclient.Ack
 }
@@ -130,7 +130,7 @@ func (s *Sender) Prepare(ctx context.Context, destinations []Destination) []erro
 		s.producer = &p
 	}
 	if len(unknown) > 0 {
-		s.target.Ask(ctx, AskEnd, unknown)
+		s.target.Query(ctx, QueryEnd, unknown)
 	}
 	for j, e := range unknown {
 		if errs[at[j]] = e.Err; e.Err == nil {
@@ -163,16 +163,16 @@ func (s *Sender) Examine(ctx context.Context, flights []*Flight) {
 	for i, f := range flights {
 		evidence[i].Plan = &f.Plan
 	}
-	for q := AskEnd; q <= AskTimestamp; q <<= 1 {
-		var asking []*Evidence
+	for q := QueryEnd; q <= QueryTimestamp; q <<= 1 {
+		var undecided []*Evidence
 		for i := range evidence {
 			if _, next := judge(&evidence[i]); next == q && evidence[i].Err == nil {
-				evidence[i].asked |= q
-				asking = append(asking, &evidence[i])
+				evidence[i].queried |= q
+				undecided = append(undecided, &evidence[i])
 			}
 		}
-		if len(asking) > 0 {
-			s.target.Ask(ctx, q, asking)
+		if len(undecided) > 0 {
+			s.target.Query(ctx, q, undecided)
 		}
 	}
 	for i, f := range flights {

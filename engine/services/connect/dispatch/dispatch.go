@@ -47,9 +47,9 @@ type Result struct {
 	Err, Reason error
 	// Delay is the least time before a retry.
 	Delay time.Duration
-	// Unanswered means that the records were sent and no response came. MaybeStored means that the
+	// NoResponse means that the records were sent and no response came. MaybeStored means that the
 	// response leaves open whether the server has stored them.
-	Unanswered, MaybeStored bool
+	NoResponse, MaybeStored bool
 	TimedOut                bool
 	// Unprocessable means that a rejection is about the content, so an outage is unlikely.
 	Unprocessable bool

@@ -50,7 +50,7 @@ func loadLedger(state task.State) ledger {
 
 // Attempted records whether a request may have left a copy of an item at the server.
 func (d *Dispatcher) Attempted(x Item, r Result) {
-	if r.Unanswered || r.MaybeStored && d.resends[idOf(x)] == 0 {
+	if r.NoResponse || r.MaybeStored && d.resends[idOf(x)] == 0 {
 		d.resends[idOf(x)]++
 	}
 }

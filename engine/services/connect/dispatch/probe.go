@@ -107,7 +107,7 @@ func (d *Dispatcher) acceptsEmpty(ctx context.Context, b *sink.Batch, r Result) 
 }
 
 func (d *Dispatcher) mayProbe(ctx context.Context, t *trial, b *sink.Batch, r Result) bool {
-	if !r.Unanswered || d.link.Responds == nil {
+	if !r.NoResponse || d.link.Responds == nil {
 		return true
 	}
 	// A frozen server would process the probes when it wakes up. So it must respond both before and

@@ -42,14 +42,14 @@ type Config struct {
 
 // Governor admits the tasks of one node. It is safe for concurrent use. A nil Governor admits all.
 type Governor struct {
-	cfg     Config
-	began   time.Time
-	ctx     context.Context // canceled by Close
-	cancel  context.CancelFunc
-	changed chan struct{} // holds a value if a sample is due
-	running sync.WaitGroup
-	marker  markerFile
-	turn    chan struct{} // holds a value during a Lease.Exclusive
+	cfg       Config
+	began     time.Time
+	ctx       context.Context // canceled by Close
+	cancel    context.CancelFunc
+	changed   chan struct{} // holds a value if a sample is due
+	running   sync.WaitGroup
+	marker    markerFile
+	exclusive chan struct{} // holds a value during a Lease.Exclusive
 
 	mu sync.Mutex // protects the fields below and all leases; /proc is read while it is held
 	queue
@@ -68,7 +68,7 @@ type Governor struct {
 
 // Open returns a governor, which finds out whether the kernel has killed the node's last process.
 func Open(cfg Config) *Governor {
-	g := &Governor{cfg: cfg, began: time.Now(), changed: make(chan struct{}, 1), turn: make(chan struct{}, 1), leases: map[*entry]*Lease{}}
+	g := &Governor{cfg: cfg, began: time.Now(), changed: make(chan struct{}, 1), exclusive: make(chan struct{}, 1), leases: map[*entry]*Lease{}}
 	g.ctx, g.cancel = context.WithCancel(context.Background())
 	if left, found := g.marker.open(cfg); found {
 		if cfg.Machine.OOMKills().Since(left.Counters) {
@@ -128,11 +128,11 @@ func (g *Governor) govern() time.Duration {
 	if stops, delays := g.effectOf(s); (stops || delays) && g.cfg.Heap.collect(stops) { // garbage must not stop or delay a task
 		s = g.measure()
 	}
-	spare := g.cfg.Heap.confine(s.room() - 2*s.reserve()) // garbage leaves room for children and new tasks
+	spare := g.cfg.Heap.confine(s.available() - 2*s.reserve()) // garbage leaves room for children and new tasks
 
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.latest, g.spare = s, min(s.room(), spare)
+	g.latest, g.spare = s, min(s.available(), spare)
 	for _, l := range g.leases {
 		l.measureChildren()
 	}
@@ -172,7 +172,7 @@ func (g *Governor) effectOf(s sample) (stops, delays bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	now := g.now()
-	return g.victim(now, s) != nil, slices.ContainsFunc(g.entries, func(e *entry) bool { return !e.running && e.need(now) > s.room() })
+	return g.victim(now, s) != nil, slices.ContainsFunc(g.entries, func(e *entry) bool { return !e.running && e.need(now) > s.available() })
 }
 
 func (g *Governor) interval(now time.Duration, stopping bool) time.Duration {
@@ -184,7 +184,7 @@ func (g *Governor) interval(now time.Duration, stopping bool) time.Duration {
 			least = intervalMin
 		}
 	}
-	milliseconds := min(g.latest.room()/(growthPerSecond/1000), most.Milliseconds())
+	milliseconds := min(g.latest.available()/(growthPerSecond/1000), most.Milliseconds())
 	return max(time.Duration(milliseconds)*time.Millisecond, least)
 }
 
@@ -206,8 +206,8 @@ func (g *Governor) mark(now time.Duration) {
 
 // Status describes the memory of a node.
 type Status struct {
-	// LimitBytes is the nearest limit, or 0 if it is unknown. RoomBytes is what further tasks may take.
-	LimitBytes, RoomBytes int64
+	// LimitBytes is the nearest limit, or 0 if it is unknown. AvailableBytes is what further tasks may take.
+	LimitBytes, AvailableBytes int64
 	// Waiting counts the tasks that wait now, and Stops the tasks that were ever stopped.
 	Waiting int
 	Stops   int64
@@ -225,7 +225,7 @@ func (g *Governor) Status() Status {
 	defer g.mu.Unlock()
 	status := Status{LimitBytes: s.limit, Stops: g.stops, Kills: g.kills, Waiting: len(g.filter(func(e *entry) bool { return !e.running }))}
 	if s.limit > 0 {
-		status.RoomBytes = max(g.unreserved(g.now(), s), 0)
+		status.AvailableBytes = max(g.unreserved(g.now(), s), 0)
 	}
 	return status
 }

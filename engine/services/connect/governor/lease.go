@@ -139,9 +139,9 @@ func (l *Lease) Waiting() (why string, need int64) {
 	}[e.cause]
 	switch need = e.need(now); {
 	case e.running:
-	case s.limit > 0 && need > s.room():
+	case s.limit > 0 && need > s.available():
 		return fmt.Sprintf("%sit needs at least %d MiB of memory, and %d of the node's %d MiB are available",
-			before, (need+1<<20-1)>>20, max(s.room(), 0)>>20, s.limit>>20), need
+			before, (need+1<<20-1)>>20, max(s.available(), 0)>>20, s.limit>>20), need
 	case g.kills > 0:
 		return fmt.Sprintf("%safter an out-of-memory kill, tasks start one at a time, at least %v apart", before, g.gap()), 0
 	case now < e.notBefore:
@@ -201,11 +201,11 @@ func (l *Lease) Continue() error {
 	if l == nil {
 		return nil
 	}
-	room := l.Room(true)
+	available := l.Available(true)
 	g, e := l.g, &l.entry
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if room < e.ChildBytes || e.cause == rotated {
+	if available < e.ChildBytes || e.cause == rotated {
 		return ErrShort
 	}
 	e.cause, l.ownAtEnd = none, 0

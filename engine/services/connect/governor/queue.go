@@ -64,7 +64,7 @@ type sample struct{ limit, free, own int64 }
 // reserve is kept free for the executable's pages, and for growth between two samples.
 func (s sample) reserve() int64 { return min(max(s.limit/16, 5<<20), 16<<20) }
 
-func (s sample) room() int64 { return s.free - s.reserve() }
+func (s sample) available() int64 { return s.free - s.reserve() }
 
 // cause says why a task has lost its admission.
 type cause int
@@ -149,7 +149,7 @@ func (q *queue) step(now time.Duration, s sample) (start []*entry, stop *entry) 
 		why = rotated
 	}
 	if stop != nil {
-		stop.cause, stop.contested, q.nextStop = why, s.room(), now+stopTime
+		stop.cause, stop.contested, q.nextStop = why, s.available(), now+stopTime
 		for _, e := range q.filter(func(e *entry) bool { return e != stop && e.running && e.Kind == Deferrable }) {
 			stop.contested += e.child
 		}
@@ -160,7 +160,7 @@ func (q *queue) step(now time.Duration, s sample) (start []*entry, stop *entry) 
 // victim returns the task to stop if memory is about to run out. Small tasks go on if other programs
 // have taken the memory, because stopping them would not help.
 func (q *queue) victim(now time.Duration, s sample) *entry {
-	if s.room() >= 0 || now < q.nextStop {
+	if s.available() >= 0 || now < q.nextStop {
 		return nil
 	}
 	candidates := q.filter(func(e *entry) bool {
@@ -182,11 +182,11 @@ func (q *queue) victim(now time.Duration, s sample) *entry {
 
 // unreserved returns the memory that further tasks may take.
 func (q *queue) unreserved(now time.Duration, s sample) int64 {
-	room := s.room()
+	available := s.available()
 	for _, e := range q.entries {
-		room -= e.reserved(now)
+		available -= e.reserved(now)
 	}
-	return room
+	return available
 }
 
 // admit starts the waiting tasks that fit, oldest first. Smaller ones may overtake a task, except

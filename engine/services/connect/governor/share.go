@@ -32,17 +32,17 @@ func (l *Lease) Share() int {
 	return int(min(max(g.spare/g.busy(now), shareMin), Ample))
 }
 
-// Room returns the memory that the node's tasks can still take: at the last sample, or now if fresh.
-func (l *Lease) Room(fresh bool) int64 {
+// Available returns the memory that the node's tasks can still take: at the last sample, or now if fresh.
+func (l *Lease) Available(fresh bool) int64 {
 	switch {
 	case l == nil:
 		return unlimited
 	case fresh:
-		return l.g.measure().room()
+		return l.g.measure().available()
 	}
 	l.g.mu.Lock()
 	defer l.g.mu.Unlock()
-	return l.g.latest.room()
+	return l.g.latest.available()
 }
 
 // Exclusive waits until no other task is between Exclusive and done, or until the context ends. It is
@@ -52,11 +52,11 @@ func (l *Lease) Exclusive(ctx context.Context) (done func()) {
 		return func() {}
 	}
 	select {
-	case l.g.turn <- struct{}{}:
+	case l.g.exclusive <- struct{}{}:
 	case <-ctx.Done():
 		return func() {}
 	}
-	release := sync.OnceFunc(func() { <-l.g.turn })
+	release := sync.OnceFunc(func() { <-l.g.exclusive })
 	expiry := time.AfterFunc(exclusiveMax, release)
 	return func() {
 		expiry.Stop()

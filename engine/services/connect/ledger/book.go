@@ -28,9 +28,9 @@ type Sum struct {
 type Entry struct {
 	Sum
 	Effect task.Effect `json:"effect"`
-	// Text and Place are those of the latest incident.
-	Text  string `json:"text"`
-	Place string `json:"place,omitempty"`
+	// Text and Location are those of the latest incident.
+	Text     string `json:"text"`
+	Location string `json:"place,omitempty"`
 	// Total is the value of the latest incident that had task.Incident.Total.
 	Total int64 `json:"total,omitempty"`
 	// Allowed is the number of incidents since the last one without task.Incident.Allowed.
@@ -63,7 +63,7 @@ func (b Book) add(i task.Incident) (added int64, changed bool) {
 	}
 	if added > 0 || !i.Total {
 		e.Incidents, e.Records, e.Effect, e.Stamp = e.Incidents+1, e.Records+added, i.Effect, expiry.Stamp{}
-		if e.Text, e.Place = i.Text, i.Place; len(e.Text) > textBytesMax {
+		if e.Text, e.Location = i.Text, i.Location; len(e.Text) > textBytesMax {
 			e.Text = strings.ToValidUTF8(e.Text[:textBytesMax], "") + "…"
 		}
 		if i.Key != "" {
@@ -122,8 +122,8 @@ func (b Book) Findings(marks Marks, command string) (list []task.Finding) {
 		e, m := b[code], b[code].cleared(marks[code])
 		records := e.Records - m.Records
 		text := headline(e.Effect, records, e.Uncounted > m.Uncounted)
-		if e.Place != "" {
-			text += " " + e.Place
+		if e.Location != "" {
+			text += " " + e.Location
 		}
 		if !e.Stamp.Time.IsZero() {
 			text += ", most recently at " + e.Stamp.Time.UTC().Format("2006-01-02 15:04 MST")

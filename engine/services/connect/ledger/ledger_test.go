@@ -66,7 +66,7 @@ func TestFindingsCountEachRecordOnce(t *testing.T) {
 
 func TestAFindingSaysWhereRecordsAreMissing(t *testing.T) {
 	b := Book{}
-	b.add(task.Incident{Code: "gap", Effect: task.Gap, Records: 2, Place: "from the backups", Text: "why"})
+	b.add(task.Incident{Code: "gap", Effect: task.Gap, Records: 2, Location: "from the backups", Text: "why"})
 	if got := b.Findings(nil, "ack")[0].Text; got != "2 records may be missing from the backups: why; `ack` clears this finding" {
 		t.Error(got)
 	}

@@ -51,7 +51,7 @@ type Reader[P Partition] struct {
 	watching sync.WaitGroup
 }
 
-// log answers questions about partitions' logs. It is Config.Client, except in tests.
+// log responds to queries about partitions' logs. It is Config.Client, except in tests.
 type log interface {
 	ListOffsets(ctx context.Context, lookups []*kafkaclient.Lookup, committed bool)
 	EpochEnds(ctx context.Context, lookups []*kafkaclient.EpochLookup)

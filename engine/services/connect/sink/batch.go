@@ -117,13 +117,13 @@ func (r *runner) newBatch(p *partition) *Batch {
 
 // cut returns the next batch of a partition's fetched records.
 func (r *runner) cut(ctx context.Context, p *partition, memoryMax int) (*Batch, error) {
-	b, room := r.newBatch(p), r.target.BytesMax
+	b, space := r.newBatch(p), r.target.BytesMax
 	if r.target.BytesLimit != nil {
-		room = min(room, cmp.Or(r.target.BytesLimit(), room))
+		space = min(space, cmp.Or(r.target.BytesLimit(), space))
 	}
 	return b, b.fill(ctx, p.fetchedEnd, func(record *records.Record) bool {
-		room -= record.Size
-		return len(b.Records) == 0 || len(b.Records) < r.target.RecordsMax && room >= 0 && b.memory <= memoryMax
+		space -= record.Size
+		return len(b.Records) == 0 || len(b.Records) < r.target.RecordsMax && space >= 0 && b.memory <= memoryMax
 	})
 }
 

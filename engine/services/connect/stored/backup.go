@@ -141,7 +141,7 @@ func mergeTaskStates(s *ownstate.State, saved []archive.Znode, t *znode.Tree, pa
 // describeTopics returns what the restored tasks learn about the restored topics.
 func describeTopics(m *archive.Manifest, now *catalog.Snapshot) []byte {
 	facts := Restore{Cluster: m.Header.ClusterID, Topics: map[string]RestoredTopic{}}
-	room := restoredTopicsBytesMax
+	space := restoredTopicsBytesMax
 	for _, saved := range m.Topics {
 		topic := now.Topic(saved.Name)
 		if topic == nil || strings.HasPrefix(saved.Name, catalog.ReservedPrefix) {
@@ -151,7 +151,7 @@ func describeTopics(m *archive.Manifest, now *catalog.Snapshot) []byte {
 		for _, r := range saved.Partitions {
 			described.Ends = append(described.Ends, r.End)
 		}
-		if room -= len(saved.Name) + len(Marshal(described)); room >= 0 {
+		if space -= len(saved.Name) + len(Marshal(described)); space >= 0 {
 			facts.Topics[saved.Name] = described
 		}
 	}

@@ -107,17 +107,17 @@ func DeadLetterRecord(connector string, from *kgo.Record, reason string, bytesMa
 	if size := RecordBytes(from); size > bytesMax-RecordBytes(r) {
 		add(HeaderTruncated, strconv.Itoa(size))
 	}
-	room := max(bytesMax-RecordBytes(r), 0)
+	space := max(bytesMax-RecordBytes(r), 0)
 	take := func(b []byte) []byte {
-		n := min(len(b), room)
-		room -= n
+		n := min(len(b), space)
+		space -= n
 		return append(b[:0:0], b[:n]...) // keeps nil and empty apart
 	}
 	r.Key = take(from.Key)
-	if size := RecordBytes(&kgo.Record{Headers: from.Headers}); size <= room {
-		room -= len(from.Headers) * headerOverhead
+	if size := RecordBytes(&kgo.Record{Headers: from.Headers}); size <= space {
+		space -= len(from.Headers) * headerOverhead
 		for _, h := range from.Headers {
-			room -= len(h.Key)
+			space -= len(h.Key)
 			r.Headers = append(r.Headers, kgo.RecordHeader{Key: h.Key, Value: take(h.Value)})
 		}
 	}

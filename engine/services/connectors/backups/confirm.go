@@ -141,7 +141,7 @@ func (s *scheduler) confirm(ctx context.Context) {
 
 func (s *scheduler) repair(ctx context.Context, damage string) {
 	s.env.Log.Warn("beginning a new series of backups", "reason", damage)
-	s.env.Incident(task.Incident{Code: codeDiverged, Effect: task.Gap, Place: missingFrom,
+	s.env.Incident(task.Incident{Code: codeDiverged, Effect: task.Gap, Location: missingFrom,
 		Text: "earlier backups cannot be restored: " + damage + newSeriesAdvice + ", and " + lifecycleAdvice})
 	_, _ = s.beginSeries(ctx, history{Repair: true}) // a failure ends the task
 }

@@ -127,7 +127,7 @@ func (s *scheduler) diverge(ctx context.Context, cause error) (*series.State, er
 	if s.env.Config.Has(directorySetting) {
 		return s.beginSeries(ctx, history{Diverged: cause.Error()})
 	}
-	s.env.Incident(task.Incident{Code: codeDiverged, Effect: task.Gap, Place: missingFrom,
+	s.env.Incident(task.Incident{Code: codeDiverged, Effect: task.Gap, Location: missingFrom,
 		Text: "earlier backups may be gone, because " + cause.Error() + newSeriesAdvice})
 	return s.beginSeries(ctx, history{})
 }
@@ -200,7 +200,7 @@ func (s *scheduler) keep(state *series.State) {
 
 func (s *scheduler) miss(records int64, topics string) {
 	s.env.Log.Warn("records were deleted before a late backup could copy them", "records", records, "in", topics)
-	s.env.Incident(task.Incident{Code: codeMissed, Effect: task.Gap, Place: missingFrom, Records: records,
+	s.env.Incident(task.Incident{Code: codeMissed, Effect: task.Gap, Location: missingFrom, Records: records,
 		Text: "a run was late, and records of " + topics + " were deleted before it could copy them; lengthen the retention to outlast such delays"})
 }
 

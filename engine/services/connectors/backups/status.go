@@ -45,7 +45,7 @@ const (
 	codePruneFailed task.Code = "backup-prune-failed"
 )
 
-// missingFrom is the task.Incident.Place of all incidents. The cluster itself has lost nothing.
+// missingFrom is the task.Incident.Location of all incidents. The cluster itself has lost nothing.
 const missingFrom = "from the backups"
 
 const newSeriesAdvice = "; a new series has begun with a full copy; check the earlier ones with `cairn backup verify`"

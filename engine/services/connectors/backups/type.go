@@ -108,8 +108,8 @@ func checkSigningKey(text string) error {
 // admit applies the rule of full backups. In a cluster without users, any local program may manage
 // other connectors, but this one would give it the CA's private key.
 func admit(ctx context.Context, _ settings.Config, _ []task.Peer) error {
-	if api.LacksAdminRole(ctx) {
-		return api.Errorf(http.StatusForbidden, "forbidden", "a backup holds the CA's private key, so scheduling one requires an admin: "+
+	if route.LacksAdminRole(ctx) {
+		return route.Errorf(http.StatusForbidden, "forbidden", "a backup holds the CA's private key, so scheduling one requires an admin: "+
 			"log in as a user with the role admin, or use the Unix socket by setting CAIRN_DATA to the node's data directory")
 	}
 	return nil

@@ -159,7 +159,7 @@ func pause(have resource.Values) resource.Values {
 }
 
 func (a connectors) check(ctx context.Context, run *resource.Run, c *resource.Change) error {
-	if a.table == backupKind && changesSettings(c) && api.LacksAdminRole(ctx) { // the type would refuse it later
+	if a.table == backupKind && changesSettings(c) && route.LacksAdminRole(ctx) { // the type would refuse it later
 		return resource.Invalid("", "a backup holds the CA's private key: log in as an admin, or set CAIRN_DATA to use the Unix socket")
 	}
 	if c.Have != nil {

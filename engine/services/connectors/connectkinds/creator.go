@@ -20,7 +20,7 @@ import (
 func (a transforms) cluster(run *resource.Run, state resource.State, name string, s *transform.Spec) *transform.Planned {
 	p := &transform.Planned{
 		Others: plannedSpecs(state, name), Topics: state["topic"],
-		Admin:      s.Creator.User == "" || roleOf(state, s.Creator) == access.Admin,
+		Admin:      s.Creator.User == "" || roleOf(state, s.Creator) == auth.Admin,
 		ModelOwner: func(model string) string { return state[modelTable][model][ownerKey] },
 	}
 	if !p.Admin {
@@ -32,8 +32,8 @@ func (a transforms) cluster(run *resource.Run, state resource.State, name string
 	return p
 }
 
-func roleOf(state resource.State, c transform.Creator) access.Role {
-	return access.Role(state["user"][c.User]["role"])
+func roleOf(state resource.State, c transform.Creator) auth.Role {
+	return auth.Role(state["user"][c.User]["role"])
 }
 
 func principalOf(c transform.Creator) *policy.Principal {
@@ -70,7 +70,7 @@ func rights(state resource.State, c transform.Creator, node policy.Node, broker 
 	return func(o acl.Operation, t acl.ResourceType, name string) bool {
 		return slices.ContainsFunc(clients, func(client acl.Client) bool {
 			verdict := set.Judge(&client, o, t, name)
-			return verdict.Allowed() && (verdict != acl.AllowedByDefault || o == acl.Read || roleOf(state, c) != access.Viewer)
+			return verdict.Allowed() && (verdict != acl.AllowedByDefault || o == acl.Read || roleOf(state, c) != auth.Viewer)
 		})
 	}
 }

@@ -16,12 +16,12 @@ func TestLimitsCountWhatIsRemovedLater(t *testing.T) {
 		Before: resource.State{modelTable: {"old": {resource.FileKey: "a"}}}, After: resource.State{modelTable: {"new": c.Want}},
 		Files: map[string][][]byte{"b": {{1}, {2}}},
 	}
-	for room, fits := range map[int]bool{1: false, 2: true} {
-		if err := run.CheckCount(c, room, "models"); (err == nil) != fits || !fits && !strings.Contains(fmt.Sprint(err), resource.TwoSteps) {
-			t.Errorf("room for %d models: %v", room, err)
+	for space, fits := range map[int]bool{1: false, 2: true} {
+		if err := run.CheckCount(c, space, "models"); (err == nil) != fits || !fits && !strings.Contains(fmt.Sprint(err), resource.TwoSteps) {
+			t.Errorf("room for %d models: %v", space, err)
 		}
-		if err := checkModelBytes(run, c, map[string]transform.Model{"old": {Bytes: limits.ModelsBytesMax - int64(room)}}); (err == nil) != fits {
-			t.Errorf("room for %d bytes: %v", room, err)
+		if err := checkModelBytes(run, c, map[string]transform.Model{"old": {Bytes: limits.ModelsBytesMax - int64(space)}}); (err == nil) != fits {
+			t.Errorf("room for %d bytes: %v", space, err)
 		}
 	}
 }

@@ -71,7 +71,7 @@ func (a transforms) check(ctx context.Context, run *resource.Run, c *resource.Ch
 	if user := s.Creator.User; user != "" && run.After["user"][user] == nil {
 		return resource.Invalid("creator.user", "user %q does not exist", user)
 	}
-	if s.Creator.User != "" && roleOf(run.After, s.Creator) != access.Admin && len(reachable(run.Security(), s.Creator)) == 0 {
+	if s.Creator.User != "" && roleOf(run.After, s.Creator) != auth.Admin && len(reachable(run.Security(), s.Creator)) == 0 {
 		return resource.Invalid("creator.user", `Kafka listens only on loopback, so this user also needs creator.address = "127.0.0.1"`)
 	}
 	files := map[string][][]byte{}

@@ -123,7 +123,7 @@ func (r *follower) overlapOf(f *file, c *candidate) (o overlap, _ error) {
 		return overlap{}, nil
 	}
 	o.entries, o.whole = o.Records, true
-	var last place
+	var last recordEnd
 	for at, value := range r.entries(opened, o.progress, f.Offset) {
 		n := stored.match(value)
 		if o.whole = n > 0 || len(stored) > 0 && at.isTorn() && r.isStartOf(f, value, stored[0]); !o.whole {
@@ -195,23 +195,23 @@ func (r *follower) isStartOf(f *file, fragment []byte, record digest) (starts bo
 	return starts
 }
 
-// place is the end of a record in a chunk.
-type place struct {
+// recordEnd is the end of a record in a chunk.
+type recordEnd struct {
 	chunk *chunk
 	index int
 }
 
-func (p place) progress() progress { return p.chunk.mark(p.chunk.ends[p.index]).progress }
+func (p recordEnd) progress() progress { return p.chunk.mark(p.chunk.ends[p.index]).progress }
 
 // isTorn reports whether the record is followed by a hole or by nothing, and may so be incomplete.
-func (p place) isTorn() bool {
+func (p recordEnd) isTorn() bool {
 	rest := p.chunk.data[p.chunk.lead+p.chunk.ends[p.index].size:]
 	return len(rest) == 0 || p.chunk.from.Units.leadingNULs(rest) > 0
 }
 
 // entries returns the records of a content that begin between a progress and an offset.
-func (r *follower) entries(opened *content, from progress, until int64) iter.Seq2[place, []byte] {
-	return func(yield func(place, []byte) bool) {
+func (r *follower) entries(opened *content, from progress, until int64) iter.Seq2[recordEnd, []byte] {
+	return func(yield func(recordEnd, []byte) bool) {
 		for f := (&file{content: opened}); from.Offset < until; {
 			c, _ := r.load(f, from, readBytes) // readNext reports the error when it gets there
 			if c == nil {
@@ -225,7 +225,7 @@ func (r *follower) entries(opened *content, from progress, until int64) iter.Seq
 				return
 			}
 			for i, record := range g.records {
-				if !yield(place{c, i}, record.Value) || from.Offset+int64(c.ends[i].size) >= until {
+				if !yield(recordEnd{c, i}, record.Value) || from.Offset+int64(c.ends[i].size) >= until {
 					return
 				}
 			}

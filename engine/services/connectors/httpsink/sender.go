@@ -126,7 +126,7 @@ func (s *sender) send(ctx context.Context, items []dispatch.Item, a dispatch.Att
 	if err != nil {
 		return dispatch.Result{
 			Signal: peer.SignalOfError(err, q.conn.Load() != nil), Err: err,
-			Unanswered: q.connections.Load() > 0, TimedOut: errors.Is(err, errTimeout) && q.conn.Load() != nil,
+			NoResponse: q.connections.Load() > 0, TimedOut: errors.Is(err, errTimeout) && q.conn.Load() != nil,
 		}
 	}
 	r, resent := s.resultOf(response), q.connections.Load() > 1

@@ -114,14 +114,14 @@ func (j journalctl) execute(ctx context.Context, args []string, next func(*bufio
 	if !ended {
 		cancel()
 	}
-	exit, said := cmd.Wait(), strings.Join(strings.Fields(string(stderr.text)), " ")
+	exit, message := cmd.Wait(), strings.Join(strings.Fields(string(stderr.text)), " ")
 	switch {
 	case forget(ctx.Err() == nil && cmd.ProcessState.ExitCode() < 0):
 		return fmt.Errorf("the kernel has killed journalctl: %w", governor.ErrShort)
-	case strings.Contains(said, "insufficient permissions") || strings.Contains(said, "not seeing messages") || exit != nil && strings.Contains(said, "Permission denied"):
+	case strings.Contains(message, "insufficient permissions") || strings.Contains(message, "not seeing messages") || exit != nil && strings.Contains(message, "Permission denied"):
 		return errors.New("cairn has no permission to read the journal; " + collect.DropIn("SupplementaryGroups=systemd-journal"))
 	case ended && exit != nil:
-		return fmt.Errorf("journalctl: %w: %s", exit, said)
+		return fmt.Errorf("journalctl: %w: %s", exit, message)
 	case err == io.EOF || err == errEnough:
 		return nil
 	}

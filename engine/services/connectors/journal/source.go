@@ -123,7 +123,7 @@ func (s *source) unread(ctx context.Context, boots []string) (spans []span, _ er
 func (s *source) catchUp(ctx context.Context, spans []span) error {
 	for _, p := range spans {
 		boot := p.last.boot
-		if fits, err := s.makeRoom(ctx, boot); err != nil {
+		if fits, err := s.makeSpace(ctx, boot); err != nil {
 			return err
 		} else if !fits {
 			continue
@@ -183,8 +183,8 @@ func (s *source) reportGap(ctx context.Context, at, next cursor) error {
 // may be mounted late.
 const absentMax = 128
 
-// makeRoom reports whether a boot can have a mark. Before a new one, it deletes those of deleted boots.
-func (s *source) makeRoom(ctx context.Context, boot string) (bool, error) {
+// makeSpace reports whether a boot can have a mark. Before a new one, it deletes those of deleted boots.
+func (s *source) makeSpace(ctx context.Context, boot string) (bool, error) {
 	if _, known := s.marks[boot]; known || len(s.marks) <= absentMax {
 		return true, nil
 	}

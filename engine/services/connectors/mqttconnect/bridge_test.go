@@ -71,7 +71,7 @@ func (d device) next() *mqttclient.Delivery {
 	case m := <-d.Deliveries():
 		d.Ack(m)
 		return m
-	case <-time.After(connecttest.Patience):
+	case <-time.After(connecttest.Timeout):
 		d.t.Fatal("no message has arrived")
 		return nil
 	}
@@ -264,7 +264,7 @@ func TestBridgeReportsAQueueThatIsDeletedInAnOutage(t *testing.T) {
 	setTarget(t, site, "mqtt", connect.Paused)
 	select {
 	case <-done:
-	case <-time.After(connecttest.Patience):
+	case <-time.After(connecttest.Timeout):
 	}
 	if err, lost := stop(), tasktest.Incidents(env)["mqtt-subscription-reset"]; err == nil || lost.Records == 0 {
 		t.Errorf("the error is %v, and the incident %+v", err, lost)

@@ -130,7 +130,7 @@ func (t *bridgeTopics) add(fields []string) error {
 const bridgeStatePrefix = "$SYS/broker/connection/"
 
 func isServerTopic(name string) bool {
-	return strings.HasPrefix(name, "$share/") || (strings.HasPrefix(name, "$SYS/") && !topic.Match(bridgeStatePrefix+"+/state", name))
+	return strings.HasPrefix(name, "$share/") || (strings.HasPrefix(name, "$SYS/") && !mqtttopic.Match(bridgeStatePrefix+"+/state", name))
 }
 
 // twoWay reports whether the remote broker could return a message that the bridge has sent.
@@ -165,7 +165,7 @@ func (all routes) match(name string) bool {
 	return slices.ContainsFunc(all, func(r route) bool { return r.matches(name) })
 }
 
-func (r route) matches(name string) bool { return topic.Match(unshared(r.filter), name) }
+func (r route) matches(name string) bool { return mqtttopic.Match(unshared(r.filter), name) }
 
 // translate returns a topic's name at the other broker, and the highest QoS of its routes. As in
 // Mosquitto, the first matching route with a prefix decides the name.

@@ -52,8 +52,8 @@ type echoes struct {
 	moved, swept time.Duration
 	// drained is when the backlog of a resumed session has ended, or will count as ended.
 	drained time.Duration
-	// answered is the time of the newest message whose echo has come.
-	answered time.Duration
+	// newestEcho is the time of the newest message whose echo has come.
+	newestEcho time.Duration
 	// unacknowledged lists the expectations that have inFlight set.
 	unacknowledged []echoID
 }
@@ -85,9 +85,9 @@ func retainedID(topic string) echoID {
 	return echoID{hash: hashOf(&mqttclient.Message{Topic: topic}), retained: true}
 }
 
-// makeRoom removes expired expectations, and reports whether the given one fits. If it does not, the
+// makeSpace removes expired expectations, and reports whether the given one fits. If it does not, the
 // echo is delivered, and goes no further. The caller holds the mutex.
-func (e *echoes) makeRoom(id echoID, now time.Duration) bool {
+func (e *echoes) makeSpace(id echoID, now time.Duration) bool {
 	if e.expected == nil {
 		e.expected = map[echoID]expectation{}
 	}
@@ -107,7 +107,7 @@ func (e *echoes) makeRoom(id echoID, now time.Duration) bool {
 func (e *echoes) expectRetained(m *mqttclient.Message, now time.Duration) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if id := retainedID(m.Topic); e.makeRoom(id, now) {
+	if id := retainedID(m.Topic); e.makeSpace(id, now) {
 		e.expected[id] = expectation{count: 1, sent: now, content: hashOf(m)}
 	}
 }
@@ -116,7 +116,7 @@ func (e *echoes) expectRetained(m *mqttclient.Message, now time.Duration) {
 func (e *echoes) expect(id echoID, now time.Duration) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if !e.makeRoom(id, now) {
+	if !e.makeSpace(id, now) {
 		return
 	}
 	x, found := e.expected[id]
@@ -147,7 +147,7 @@ func (e *echoes) acknowledged(now time.Duration) {
 
 // isLate excuses an echo while those before it are still arriving.
 func (e *echoes) isLate(x expectation, now time.Duration) bool {
-	queued := x.sent >= e.answered && now-e.moved < quietTime
+	queued := x.sent >= e.newestEcho && now-e.moved < quietTime
 	return !x.inFlight && !queued && now-max(x.sent, e.drained) >= promptTime
 }
 
@@ -179,7 +179,7 @@ func (e *echoes) take(id echoID, now time.Duration) verdict {
 	late := !id.retained && e.isLate(x, now)
 	e.remove(id, 1)
 	if e.moved = now; x.count == 1 && !id.retained {
-		e.answered = max(e.answered, x.sent)
+		e.newestEcho = max(e.newestEcho, x.sent)
 	}
 	switch {
 	case !late:

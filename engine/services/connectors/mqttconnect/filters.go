@@ -22,7 +22,7 @@ func unshared(filter string) string {
 // matching returns how many of the filters match a topic.
 func matching(filters []string, name string) (n int) {
 	for _, filter := range filters {
-		if topic.Match(unshared(filter), name) {
+		if mqtttopic.Match(unshared(filter), name) {
 			n++
 		}
 	}

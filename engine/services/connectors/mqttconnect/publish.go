@@ -73,7 +73,7 @@ func (p *publisher) pipeline(ctx context.Context, items []dispatch.Item) (done i
 		switch err := receipts[0](ctx); {
 		case err != nil:
 			r := p.failed(err)
-			if p.dispatcher.Attempted(items[next], r); !r.Unanswered && r.Signal == peer.Unexplained {
+			if p.dispatcher.Attempted(items[next], r); !r.NoResponse && r.Signal == peer.Unexplained {
 				p.dispatcher.Suspect(items[next])
 			}
 			open, p.window = false, 1
@@ -123,11 +123,11 @@ func (p *publisher) start(ctx context.Context, x dispatch.Item) (mqttclient.Rece
 
 // failed returns the result of a message, and ends a connection that has not responded to it.
 func (p *publisher) failed(err error) dispatch.Result {
-	r := dispatch.Result{Signal: peer.Unexplained, Err: err, Unanswered: true}
+	r := dispatch.Result{Signal: peer.Unexplained, Err: err, NoResponse: true}
 	if refusal, ok := errors.AsType[*mqttclient.Refusal](err); ok {
-		r.Signal, r.Unanswered = signalOf(refusal.Code), refusal.Disconnected
+		r.Signal, r.NoResponse = signalOf(refusal.Code), refusal.Disconnected
 	}
-	if r.Unanswered {
+	if r.NoResponse {
 		r.Delay = reconnectDelayMin
 		p.client.Abort(err)
 	}

@@ -113,7 +113,7 @@ func (s *subscriptions) plan(client *mqttclient.Client) []string {
 	plan := planFilters(next.wanted, !client.Identifiers && s.merges(), s.refused)
 	for _, filter := range plan {
 		old, wasMerged := s.known.Merged[filter]
-		parts := slices.DeleteFunc(slices.Clone(next.wanted), func(part string) bool { return !topic.Match(filter, part) })
+		parts := slices.DeleteFunc(slices.Clone(next.wanted), func(part string) bool { return !mqtttopic.Match(filter, part) })
 		qos, exists := s.known.Filters[filter]
 		if !exists || qos == unconfirmed || wasMerged && !slices.Equal(old, parts) { // new parts need their retained messages
 			s.known.Filters[filter], next.added = unconfirmed, including(next.added, filter)

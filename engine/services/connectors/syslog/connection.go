@@ -120,7 +120,7 @@ func (c *connection) detect(ctx context.Context) (string, error) {
 		return "", nil // a health check
 	}
 	plain, acknowledged := tcp, relp
-	if first[0] != door.TLSFirst {
+	if first[0] != listen.TLSFirst {
 		c.pending = append(c.buf[:0], first[0])
 	} else if c.server.tls == nil {
 		return "", notEnabled(tlsTCP)
@@ -145,7 +145,7 @@ func (c *connection) handshake(reading context.Context) (*tls.Conn, error) {
 	login := c.server.logins.Login(c.raw, nil)
 	ctx, cancel := context.WithTimeout(admission.NewContext(reading, login), handshakeTime)
 	defer cancel()
-	watched := &watchedConn{Conn: door.Unread(c.raw, door.TLSFirst)}
+	watched := &watchedConn{Conn: listen.Unread(c.raw, listen.TLSFirst)}
 	secure, err := admission.Handshake(ctx, watched, c.server.tls)
 	if err == nil {
 		login.Succeed()

@@ -72,10 +72,10 @@ type server struct {
 	silent         atomic.Int64 // connections that have sent nothing yet
 	// unstored counts the records that are not durable, and that no sender will repeat. stored is their
 	// callback.
-	unstored  atomic.Int64
-	stored    func(error)
-	envelopes sync.Pool
-	seldom    observe.Seldom
+	unstored   atomic.Int64
+	stored     func(error)
+	envelopes  sync.Pool
+	logLimiter observe.LogLimiter
 
 	mu          sync.Mutex // protects the fields below; only sockets are called while it is held
 	connections map[*connection]struct{}
@@ -121,7 +121,7 @@ func newServer(ctx context.Context, env *task.Env) (s *server, err error) {
 			return nil, err
 		}
 	}
-	s.sockets, err = listen(ctx, env.Config)
+	s.sockets, err = openSockets(ctx, env.Config)
 	return s, err
 }
 
@@ -251,7 +251,7 @@ func (s *server) refuse(peer string, reason error) {
 	s.mu.Lock()
 	now := s.env.Clock.Now().Mono
 	s.refused, s.refusedAt, s.refusal = s.refused+1, now, peer+": "+reason.Error()
-	count, due := s.seldom.Due("refused", now)
+	count, due := s.logLimiter.Due("refused", now)
 	s.mu.Unlock()
 	if due {
 		s.env.Log.Warn("refused a syslog connection", "peer", peer, "reason", reason, "count", count)

@@ -21,7 +21,7 @@ import (
 	"cairn/platform/loopback"
 )
 
-const patience = time.Minute
+const timeout = time.Minute
 
 type produced struct {
 	*kgo.Record
@@ -99,7 +99,7 @@ func (r *rig) dial(network, text string) net.Conn {
 		r.t.Fatal(err)
 	}
 	r.t.Cleanup(func() { c.Close() })
-	c.SetDeadline(time.Now().Add(patience))
+	c.SetDeadline(time.Now().Add(timeout))
 	io.WriteString(c, text)
 	return c
 }
@@ -109,7 +109,7 @@ func (r *rig) next() produced {
 	select {
 	case p := <-r.records:
 		return p
-	case <-time.After(patience):
+	case <-time.After(timeout):
 		r.t.Fatal("no record arrives")
 		return produced{}
 	}
@@ -175,7 +175,7 @@ func TestEveryDatagramIsStoredOrCounted(t *testing.T) {
 		c.Write(make([]byte, 60_000))
 	}
 	stored := int64(0)
-	for deadline := time.After(patience); stored+r.report().Details.(details).DroppedDatagrams < sent; {
+	for deadline := time.After(timeout); stored+r.report().Details.(details).DroppedDatagrams < sent; {
 		select {
 		case <-r.records:
 			stored++

@@ -80,7 +80,7 @@ type sockets struct {
 	datagram *net.UDPConn
 }
 
-func listen(ctx context.Context, c settings.Config) (s sockets, _ error) {
+func openSockets(ctx context.Context, c settings.Config) (s sockets, _ error) {
 	var config net.ListenConfig
 	address, protocols := c.String("listen"), c.List("protocols")
 	if slices.ContainsFunc(protocols, func(p string) bool { return p != udp }) {
@@ -120,7 +120,7 @@ func explainListen(err error) error {
 
 func test(ctx context.Context, env *task.Env) []task.Check {
 	port := task.Check{Name: "listen on " + env.Config.String("listen")}
-	s, err := listen(ctx, env.Config)
+	s, err := openSockets(ctx, env.Config)
 	if s.close(); errors.Is(err, syscall.EADDRINUSE) {
 		port.Note = "the port is in use, which is expected only if this connector is running"
 	} else {

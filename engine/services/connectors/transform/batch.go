@@ -213,8 +213,8 @@ func (s *session) Output(out steps.Record) error {
 func (s *session) DeadLetter(d steps.DeadLetter) error {
 	origin := s.kafkaRecord(&d.Record)
 	origin.Topic, origin.Offset = s.spec.From, d.Record.Offset
-	room := s.rules[s.spec.DeadLetters].batchBytes - batchOverhead
-	r := task.DeadLetterRecord(s.env.Name, origin, d.Reason[:min(len(d.Reason), room/4)], room)
+	space := s.rules[s.spec.DeadLetters].batchBytes - batchOverhead
+	r := task.DeadLetterRecord(s.env.Name, origin, d.Reason[:min(len(d.Reason), space/4)], space)
 	r.Topic, r.Partition, r.Timestamp = s.spec.DeadLetters, origin.Partition, s.env.Clock.Now().Wall
 	s.totals.Errors++
 	return s.transaction.produce(s.ctx, r)

@@ -48,7 +48,7 @@ func denied(setting, format string, args ...any) error {
 
 // Creator is the principal as which a transform runs. The zero value has full access.
 type Creator struct {
-	// User is the name of a cluster user. ID is access.User.ID, or "" to accept any user of that name.
+	// User is the name of a cluster user. ID is auth.User.ID, or "" to accept any user of that name.
 	User, ID string
 	// Address, Certified and Proxied are those of the request that has defined the transform.
 	Address            netip.Addr
@@ -94,7 +94,7 @@ func (c *Caller) Owns(owner Creator) bool {
 
 // CallerOf returns the caller for an authenticated principal. Until the cluster has users, a client on
 // the node's machine is an admin, and any other client is a viewer, as for connectors.
-func (n *Node) CallerOf(p *policy.Principal, role access.Role) Caller {
+func (n *Node) CallerOf(p *policy.Principal, role auth.Role) Caller {
 	if p.User == nil {
 		admin := p.Owner || p.Local() && !n.deps.Users.Any()
 		return Caller{Admin: admin, Viewer: !admin}
@@ -103,7 +103,7 @@ func (n *Node) CallerOf(p *policy.Principal, role access.Role) Caller {
 	if !exists || !p.User.IsUser() {
 		return Caller{}
 	}
-	return Caller{Creator{user.Name, user.ID(), p.Address, p.Certified, p.Proxied}, role == access.Admin, role == access.Viewer}
+	return Caller{Creator{user.Name, user.ID(), p.Address, p.Certified, p.Proxied}, role == auth.Admin, role == auth.Viewer}
 }
 
 // Enroll prepares the caller to own something, or refuses that. It gives the user an ID if necessary.
@@ -116,7 +116,7 @@ func (n *Node) Enroll(ctx context.Context, c *Caller) error {
 	case c.User == "" || c.ID != "":
 		return nil
 	}
-	return n.deps.Users.Alter(ctx, c.User, func(u access.User) (access.User, error) {
+	return n.deps.Users.Alter(ctx, c.User, func(u auth.User) (auth.User, error) {
 		if !u.Exists() {
 			return u, host.ErrRevoked
 		}
@@ -178,7 +178,7 @@ func (id *identity) caller() *Caller { return id.node.callerAs(id.Creator) }
 
 func (n *Node) callerAs(c Creator) *Caller {
 	user, _ := n.deps.Users.Find(c.User)
-	return &Caller{Creator: c, Admin: c.User == "" || user.Role() == access.Admin}
+	return &Caller{Creator: c, Admin: c.User == "" || user.Role() == auth.Admin}
 }
 
 // authorize checks that the creator may run the transform now, and returns the metadata of its topics.

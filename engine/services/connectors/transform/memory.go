@@ -17,12 +17,12 @@ func (s *session) processBatch() (child.Outcome, error) {
 	b := &s.batch
 	alone, _ := s.suspects.lookup(b.partition.index, b.first)
 	s.env.Memory.Share() // the memory of a busy task is measured more often
-	room := s.env.Memory.Room(alone)
+	space := s.env.Memory.Available(alone)
 	outcome, err := s.child.Process(b.partition.index, s)
-	if child.IsShortage(err) && room >= burstBytes {
-		err = &child.Crash{Reason: fmt.Sprintf("the steps exceeded the %d MiB of memory that were free", room>>20), Killed: true}
+	if child.IsShortage(err) && space >= burstBytes {
+		err = &child.Crash{Reason: fmt.Sprintf("the steps exceeded the %d MiB of memory that were free", space>>20), Killed: true}
 	}
-	if crash, ok := errors.AsType[*child.Crash](err); ok && crash.Killed && room >= burstBytes {
+	if crash, ok := errors.AsType[*child.Crash](err); ok && crash.Killed && space >= burstBytes {
 		s.burst = marked{crash, errRestart}
 	}
 	return outcome, err

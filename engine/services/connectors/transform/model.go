@@ -72,7 +72,7 @@ func (n *Node) StoreModel(ctx context.Context, c *Caller, name string, file reso
 	defer end()
 	all, _, err := models.Store(open).List(ctx)
 	if err == nil {
-		_, err = placeModel(c, name, file.Size(), all) // another user's transforms must not show in an error
+		_, err = ownedModel(c, name, file.Size(), all) // another user's transforms must not show in an error
 	}
 	if err != nil {
 		return Model{}, err
@@ -82,7 +82,7 @@ func (n *Node) StoreModel(ctx context.Context, c *Caller, name string, file reso
 		return Model{}, err
 	}
 	return n.changeModel(ctx, open, name, file, func(all map[string]Model) (Model, error) {
-		m, err := placeModel(c, name, file.Size(), all)
+		m, err := ownedModel(c, name, file.Size(), all)
 		m.Features, m.Outputs, m.Operators, m.Uploaded = info.Features, info.Outputs, info.Operators, n.deps.Clock.Now().Wall.UnixMilli()
 		return m, err
 	})
@@ -97,8 +97,8 @@ func (n *Node) changeModel(ctx context.Context, open opener, name string, file r
 	return models.Store(open).Change(ctx, name, file, plan)
 }
 
-// placeModel returns a model with the owner that an upload gives it, or refuses the upload.
-func placeModel(c *Caller, name string, size int64, all map[string]Model) (Model, error) {
+// ownedModel returns a model with the owner that an upload gives it, or refuses the upload.
+func ownedModel(c *Caller, name string, size int64, all map[string]Model) (Model, error) {
 	old, exists := all[name]
 	owned := 0
 	for other, m := range all {

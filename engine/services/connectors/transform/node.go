@@ -30,7 +30,7 @@ type Host = *host.Host
 // Deps are the dependencies of a Node.
 type Deps struct {
 	Host  Host
-	Users *access.Users
+	Users *auth.Users
 	Clock clock.Clock
 	// Dial connects a preview to inference servers.
 	Dial outbound.DialFunc

@@ -125,7 +125,7 @@ func TestRecreatedSourceTopic(t *testing.T) {
 	from.create("t", 1)
 	from.produce("t", numbered("new", 1500)...)
 	must(0, edge.Runtime(1).SetTarget(t.Context(), "cloud", connect.Running))(t)
-	await(t, get, func(s status) bool { return s.Sent == 2500 && s.Lost == 7 && s.says("7 records were dropped") })
+	await(t, get, func(s status) bool { return s.Sent == 2500 && s.Lost == 7 && s.reports("7 records were dropped") })
 	to.want("s.t", slices.Concat(numbered("old", 1000), numbered("new", 1500))...)
 }
 
@@ -152,7 +152,7 @@ func TestDeleteRecordsInAnUnreadPartition(t *testing.T) {
 	if s := await(t, get, sent(6)); s.Lost == 0 {
 		t.Fatalf("the loss is not counted: %+v", s)
 	}
-	await(t, get, func(s status) bool { return s.Lost == 7 && s.LostExact && s.says("7 records were dropped") })
+	await(t, get, func(s status) bool { return s.Lost == 7 && s.LostExact && s.reports("7 records were dropped") })
 }
 
 // Both sides have three nodes. The task's node stops, and then a node of the center.
@@ -243,7 +243,7 @@ func TestFullDisk(t *testing.T) {
 			write()
 			return false
 		}
-		return sampled && s.says("the disk lasts")
+		return sampled && s.reports("the disk lasts")
 	}
 	if s := await(t, get, forecast); s.Lost != 0 {
 		t.Fatalf("retention has not waited: %+v", s)
@@ -251,10 +251,10 @@ func TestFullDisk(t *testing.T) {
 	for ; written < 1000 && must(from.admin.ListStartOffsets(t.Context(), "t"))(t)["t"][0].Offset < 50; time.Sleep(10 * time.Millisecond) {
 		write()
 	}
-	await(t, get, says("had to be deleted"))
+	await(t, get, reports("had to be deleted"))
 	link.down.Store(false)
 	s := await(t, get, func(s status) bool { return s.Connected && s.BacklogRecords == 0 && s.Sent+s.Lost >= int64(written) })
-	if arrived := must(to.admin.ListEndOffsets(t.Context(), "s.t"))(t)["s.t"][0].Offset; s.Sent != arrived || s.Lost != int64(written)-arrived || !s.LostExact || !s.says("were dropped") {
+	if arrived := must(to.admin.ListEndOffsets(t.Context(), "s.t"))(t)["s.t"][0].Offset; s.Sent != arrived || s.Lost != int64(written)-arrived || !s.LostExact || !s.reports("were dropped") {
 		t.Errorf("%d of %d records have arrived, and the status is %+v", arrived, written, s)
 	}
 }

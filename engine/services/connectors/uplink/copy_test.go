@@ -252,7 +252,7 @@ func testCreation(t *testing.T, s *scene) {
 		}
 	})
 	l := s.start(nil, nil)
-	l.await(says("create it in the target, or grant Create"))
+	l.await(reports("create it in the target, or grant Create"))
 	s.proxy.set(func() {
 		var names []string
 		for _, c := range last.Configs {
@@ -268,7 +268,7 @@ func testCreation(t *testing.T, s *scene) {
 		return three
 	})
 	s.center.create(s.target, 2)
-	l.await(func(st status) bool { return st.Sent == 1 && !st.says("waits") })
+	l.await(func(st status) bool { return st.Sent == 1 && !st.reports("waits") })
 }
 
 func testMonthLimit(t *testing.T, s *scene) {
@@ -280,14 +280,14 @@ func testMonthLimit(t *testing.T, s *scene) {
 	s.edge.produce(s.topic, values...)
 	limited := keyValues{"max.bytes.per.month": "100KB"}
 	l := s.start(nil, limited)
-	st := l.await(says("raise max.bytes.per.month"))
+	st := l.await(reports("raise max.bytes.per.month"))
 	if used := s.proxy.bytes.Load(); st.MonthBytes != used || used > limit+3000 || st.Sent < 80 {
 		t.Errorf("the link has carried %d bytes, and the status is %+v", used, st)
 	}
 	state, requests := l.shutDown(), s.proxy.requests.Load()
 	s.clock = clock.NewVirtual(time.UnixMilli(0))
 	l = s.start(state, limited)
-	l.await(says("raise max.bytes.per.month"))
+	l.await(reports("raise max.bytes.per.month"))
 	if state = l.shutDown(); s.proxy.requests.Load() != requests {
 		t.Error("a restart without a clock has renewed the allowance")
 	}
@@ -351,7 +351,7 @@ func testDownlink(t *testing.T, s *scene) {
 		t.Errorf("the link has carried %d bytes for 4 MB", carried)
 	}
 	s.proxy.cut()
-	l.await(says("the link is down"))
+	l.await(reports("the link is down"))
 	s.center.produce(s.topic, "last")
 	s.proxy.down.Store(false)
 	l.await(sent(len(values) + 1))

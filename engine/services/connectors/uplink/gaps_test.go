@@ -105,7 +105,7 @@ func testIdleTruncatedPartition(_ *testing.T, s *scene) {
 		}
 	})
 	l := s.start(state, nil)
-	l.await(says("has lost"))
+	l.await(reports("has lost"))
 	l.wantIncident("link-target-gap", 2)
 }
 
@@ -216,7 +216,7 @@ func testIdleLocalTopicIsDeleted(_ *testing.T, s *scene) {
 	state := l.shutDown()
 	s.edge.delete(s.topic)
 	l = s.start(state, nil)
-	l.await(says("was replaced"))
+	l.await(reports("was replaced"))
 	s.center.produce(s.topic, "d")
 	l.await(sent(4))
 	l.wantIncident("link-target-gap", 3)

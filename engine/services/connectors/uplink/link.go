@@ -106,7 +106,7 @@ func (r *runner) sourceFailed(s *stream, err error) {
 	if errors.Is(err, kafkaclient.ErrUnreadable) {
 		err = fmt.Errorf("%w; if the topic has such large batches, raise max.record.bytes", err)
 	}
-	if r.direction == down && delivery.Unanswered(err) && s.failures > 0 && s.At.Offset != s.Latest {
+	if r.direction == down && delivery.NoResponse(err) && s.failures > 0 && s.At.Offset != s.Latest {
 		r.ceiling.lower(r.source.fetchBytes) // the link works, but not for such a response
 	}
 	r.discoverAt = time.Time{}

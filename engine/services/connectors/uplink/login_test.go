@@ -93,7 +93,7 @@ func TestLogins(t *testing.T) {
 	serverCertificate, serverKey := selfSigned(t, "center")
 	clientCertificate, clientKey := selfSigned(t, "shop")
 	tokenURL, keys := startIssuer(t, serverCertificate, serverKey)
-	strangerURL, _ := startIssuer(t, serverCertificate, serverKey)
+	unauthenticatedURL, _ := startIssuer(t, serverCertificate, serverKey)
 	edge := connecttest.Start(t, connecttest.Options{})
 	center := connecttest.Start(t, connecttest.Options{Configure: func(_ int, cfg *node.Config, _ *node.Deps) {
 		maps.Copy(cfg.Kafka.Settings, keyValues{
@@ -150,7 +150,7 @@ func TestLogins(t *testing.T) {
 				t.Errorf("the test reports %q, with %d tunnels for the broker and the issuer", got, proxy.Tunnels.Load())
 			}
 			l := s.start(nil, with(login, "proxy.password", "wrong"))
-			l.await(says("through proxy"))
+			l.await(reports("through proxy"))
 			s.start(l.shutDown(), login).await(sent(1))
 			s.center.want(s.target, "a")
 		})
@@ -163,7 +163,7 @@ func TestLogins(t *testing.T) {
 	}{
 		"password":    {login: with(user, "sasl.password", "wrong "+secret), want: "authenticate with SCRAM-SHA-512: SASL_AUTHENTICATION_FAILED"},
 		"secret":      {login: with(oauth, "sasl.oauthbearer.client.credentials.client.secret", "wrong "+secret), want: `401 and error "invalid_client"`},
-		"issuer":      {login: with(oauth, "sasl.oauthbearer.token.endpoint.url", strangerURL), want: "the broker refuses the token"},
+		"issuer":      {login: with(oauth, "sasl.oauthbearer.token.endpoint.url", unauthenticatedURL), want: "the broker refuses the token"},
 		"certificate": {login: anonymous, want: "client certificate"},
 		"authority":   {login: with(user, "ssl.truststore.certificates", clientCertificate), want: "put the server's CA certificate into"},
 		"clock":       {login: user, clock: clock.NewVirtual(time.UnixMilli(0)), want: "this node's clock shows 1970"},
@@ -179,7 +179,7 @@ func TestLogins(t *testing.T) {
 			s.edge.create(s.topic, 1)
 			s.edge.produce(s.topic, "a")
 			tested := failuresOf(s.typ.Test(t.Context(), s.env(c.login)))
-			st := s.start(nil, c.login).await(says(c.want))
+			st := s.start(nil, c.login).await(reports(c.want))
 			if !strings.Contains(tested, c.want) || strings.Contains(fmt.Sprint(tested, st), secret) || !st.findings[0].Bad {
 				t.Errorf("the test reports %q, and the status %+v", tested, st)
 			}

@@ -114,9 +114,9 @@ func testOvertaken(t *testing.T, s *scene) {
 	original.shutDown()
 
 	l := s.start(copied, nil)
-	l.await(func(st status) bool { return st.Sent >= 2 && st.says("copy of this cluster's disk") })
+	l.await(func(st status) bool { return st.Sent >= 2 && st.reports("copy of this cluster's disk") })
 	s.clock = clock.NewVirtual(time.Now().AddDate(0, 0, 8))
-	if st := s.start(l.shutDown(), nil).await(func(st status) bool { return st.Connected }); st.says("copy of this cluster's disk") {
+	if st := s.start(l.shutDown(), nil).await(func(st status) bool { return st.Connected }); st.reports("copy of this cluster's disk") {
 		t.Errorf("after eight days, the findings are %v", st.findings)
 	}
 }
@@ -131,7 +131,7 @@ func testOwnTopic(t *testing.T, s *scene) {
 			t.Errorf("the checks are %v", checks)
 		}
 		l.stop, _ = tasktest.Start(t, s.typ, l.env)
-		l.await(says("the source topic itself"))
+		l.await(reports("the source topic itself"))
 		must(0, l.stop())(t)
 	}
 	s.edge.want(s.topic, "a")
@@ -146,7 +146,7 @@ func testRecreatedTarget(t *testing.T, s *scene) {
 	s.edge.produce(s.topic, "b")
 	l.await(sent(2))
 	s.edge.produce(s.topic, "c")
-	l.await(func(st status) bool { return st.Sent == 3 && st.says("was replaced") })
+	l.await(func(st status) bool { return st.Sent == 3 && st.reports("was replaced") })
 	s.center.want(s.target, "b", "c")
 }
 
@@ -194,7 +194,7 @@ func testCutBack(t *testing.T, s *scene) {
 			}
 		}
 	})
-	if st := s.start(state, nil).await(sent(5)); !st.says("cut back from offset 3 to 1") {
+	if st := s.start(state, nil).await(sent(5)); !st.reports("cut back from offset 3 to 1") {
 		t.Errorf("the findings are %v", st.findings)
 	}
 	s.edge.want(s.topic, "a", "b", "c", "b", "c")
@@ -211,7 +211,7 @@ func testRecreatedRemote(t *testing.T, s *scene) {
 	s.center.delete(s.topic)
 	s.center.create(s.topic, 1)
 	s.center.produce(s.topic, numbered("new", 1500)...)
-	if st := s.start(state, nil).await(sent(2500)); !st.says("created again") {
+	if st := s.start(state, nil).await(sent(2500)); !st.reports("created again") {
 		t.Errorf("the findings are %v", st.findings)
 	}
 	s.edge.want(s.topic, slices.Concat(numbered("old", 1000), numbered("new", 1500))...)
@@ -225,7 +225,7 @@ func copyStamped(t *testing.T, s *scene, stamps ...time.Time) []*kgo.Record {
 		records = append(records, &kgo.Record{Value: []byte(strconv.Itoa(i)), Timestamp: stamp})
 	}
 	s.edge.write(s.topic, records...)
-	s.start(nil, nil).await(func(st status) bool { return st.Sent == int64(len(stamps)) && st.says("check the clocks") })
+	s.start(nil, nil).await(func(st status) bool { return st.Sent == int64(len(stamps)) && st.reports("check the clocks") })
 	s.center.want(s.target, numbered("", len(stamps))...)
 	return s.center.read(s.target)
 }
@@ -233,7 +233,7 @@ func copyStamped(t *testing.T, s *scene, stamps ...time.Time) []*kgo.Record {
 func wantStamp(t *testing.T, r *kgo.Record, original time.Time, replaced bool) {
 	t.Helper()
 	if !replaced && (r.Timestamp.UnixMilli() != original.UnixMilli() || header(r, "cairn.timestamp") != "") ||
-		replaced && (time.Since(r.Timestamp).Abs() > 3*connecttest.Patience || header(r, "cairn.timestamp") != strconv.FormatInt(original.UnixMilli(), 10)) {
+		replaced && (time.Since(r.Timestamp).Abs() > 3*connecttest.Timeout || header(r, "cairn.timestamp") != strconv.FormatInt(original.UnixMilli(), 10)) {
 		t.Errorf("record %s from %v has the timestamp %v and the headers %q", r.Value, original, r.Timestamp, r.Headers)
 	}
 }

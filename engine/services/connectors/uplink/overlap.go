@@ -151,7 +151,7 @@ func (r *runner) compare(ctx context.Context, s *stream) error {
 
 // cannotRead reports whether a failed fetch from the target is not worth a retry.
 func (s *stream) cannotRead(err error) bool {
-	return delivery.Withheld(err) || (delivery.Unanswered(err) && s.failures > 2*failuresShown)
+	return delivery.Withheld(err) || (delivery.NoResponse(err) && s.failures > 2*failuresShown)
 }
 
 // sharesTarget reports whether the link copies another source topic to the same target topic.

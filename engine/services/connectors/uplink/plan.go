@@ -21,22 +21,22 @@ import (
 // lessonTime is how long the limits that a target's refusals have shown are applied.
 const lessonTime = time.Hour
 
-// room is what is left of a round.
-type room struct {
+// roundSpace is what is left of a round.
+type roundSpace struct {
 	bytes, batches int
 	// batchBytes is the size of a full batch, and so of a request.
 	batchBytes int
 }
 
-func (m *room) take(bytes int) { m.bytes, m.batches = m.bytes-bytes, m.batches-1 }
+func (m *roundSpace) take(bytes int) { m.bytes, m.batches = m.bytes-bytes, m.batches-1 }
 
-func (m *room) left() bool { return m.bytes > m.batchBytes/2 && m.batches > 0 }
+func (m *roundSpace) left() bool { return m.bytes > m.batchBytes/2 && m.batches > 0 }
 
-// newRoom divides a round among the connections that the streams can use.
-func (r *runner) newRoom(streams int) room {
+// newRoundSpace divides a round among the connections that the streams can use.
+func (r *runner) newRoundSpace(streams int) roundSpace {
 	connections := min(max(streams, 1), r.target.Connections)
 	bytes := min(r.ceiling.limit(r.requestBytes)*connections, r.source.budget.limit(limits.UplinkInFlightBytes(r.env.MemoryBytes)), r.allowance())
-	return room{bytes, limits.UplinkRoundBatchesMax, max(bytes/connections, min(bytes, requestBytesMin))}
+	return roundSpace{bytes, limits.UplinkRoundBatchesMax, max(bytes/connections, min(bytes, requestBytesMin))}
 }
 
 // byUrgency returns the streams that qualify, by priority, and then those first that have waited longest.
@@ -66,7 +66,7 @@ func (r *runner) transfer(ctx context.Context) (progress bool, err error) {
 	if len(due) == 0 {
 		return false, nil
 	}
-	turn, m := r.turn, r.newRoom(contenders(due))
+	turn, m := r.turn, r.newRoundSpace(contenders(due))
 	sending, err := r.recoverFlights(ctx, &m)
 	if err == nil && r.link.up {
 		r.realignTargets(ctx)
@@ -89,7 +89,7 @@ func (r *runner) serve(s *stream) {
 }
 
 // recoverFlights settles the batches of earlier rounds, and returns those that must be sent again.
-func (r *runner) recoverFlights(ctx context.Context, m *room) (sending []*stream, err error) {
+func (r *runner) recoverFlights(ctx context.Context, m *roundSpace) (sending []*stream, err error) {
 	due := r.byUrgency(func(s *stream) bool { return s.flight != nil && !s.waiting() })
 	r.describeTargets(ctx, due)
 	for _, s := range due {
@@ -167,7 +167,7 @@ func (r *runner) restore(ctx context.Context, s *stream) bool {
 }
 
 // plan builds and plans new batches.
-func (r *runner) plan(ctx context.Context, m *room) (planned []*stream, err error) {
+func (r *runner) plan(ctx context.Context, m *roundSpace) (planned []*stream, err error) {
 	var picked []*stream
 	var destinations []delivery.Destination
 	taken := map[kafkaclient.Partition]bool{}
@@ -226,7 +226,7 @@ func (r *runner) forgetIdleTargets(built []*stream) {
 
 // gather gives the most urgent streams a next piece, while the round has room, and returns them. It
 // trims the pieces of all other streams, so that memory is bounded. It does not use the target.
-func (r *runner) gather(ctx context.Context, candidates []*stream, m *room, taken map[kafkaclient.Partition]bool) (built []*stream) {
+func (r *runner) gather(ctx context.Context, candidates []*stream, m *roundSpace, taken map[kafkaclient.Partition]bool) (built []*stream) {
 	claimed, kept, lowest := map[kafkaclient.Partition]bool{}, map[*stream]bool{}, math.MaxInt
 	r.source.preferFetched(candidates)
 	for _, s := range candidates {
@@ -319,7 +319,7 @@ func (r *runner) send(ctx context.Context, streams []*stream, requestBytes int) 
 		inRound[s] = true
 	}
 	ahead := r.byUrgency(func(s *stream) bool { return s.readable() && s.behind() && (s.flight == nil || inRound[s]) })
-	if m := r.newRoom(contenders(ahead)); r.allowance() > bytes+m.bytes && !r.source.budget.lean() {
+	if m := r.newRoundSpace(contenders(ahead)); r.allowance() > bytes+m.bytes && !r.source.budget.lean() {
 		r.gather(ctx, ahead, &m, nil)
 	}
 	sending.Wait()

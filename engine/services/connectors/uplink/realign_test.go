@@ -53,7 +53,7 @@ func (c refill) run(t *testing.T, s *scene) {
 	st := l.await(sent(41 + 40 - from))
 	s.center.want(s.target, slices.Concat(values[:c.kept], others, values[from:])...)
 	l.wantIncident("link-target-gap", int64(from-c.kept))
-	if st.says("the connector refills it") != (from < 40) {
+	if st.reports("the connector refills it") != (from < 40) {
 		t.Errorf("the status is %+v", st)
 	}
 }
@@ -82,7 +82,7 @@ func testRefillOmitsExpiredRecords(_ *testing.T, s *scene) {
 	s.restoreCenter(0, "retention.ms", "3600000")
 	l = s.start(l.shutDown(), nil)
 	l.await(sent(3))
-	l.await(says("omits 1 record"))
+	l.await(reports("omits 1 record"))
 	s.center.want(s.target, "new")
 	l.wantIncident("link-target-gap", 0)
 }

@@ -30,9 +30,9 @@ const (
 
 // retention is how long a target topic keeps a record after its timestamp.
 type retention struct {
-	milli   int64
-	known   bool
-	askedAt time.Time
+	milli       int64
+	known       bool
+	requestedAt time.Time
 }
 
 func retentionOf(settings map[string]string) (milli int64, known bool) {
@@ -121,7 +121,7 @@ func (c *retentionChecker) checkAge(ctx context.Context, t *topic, f *delivery.F
 	if f.MaxTimestamp <= 0 || ageMilli < backlogAge.Milliseconds() {
 		return
 	}
-	if since := time.Since(t.retention.askedAt); since > lessonTime || (since > retentionRecheck && t.retention.expired(ageMilli)) {
+	if since := time.Since(t.retention.requestedAt); since > lessonTime || (since > retentionRecheck && t.retention.expired(ageMilli)) {
 		c.describe(ctx, t)
 	}
 	if !t.retention.expired(ageMilli) {
@@ -134,7 +134,7 @@ func (c *retentionChecker) checkAge(ctx context.Context, t *topic, f *delivery.F
 // cutoff returns the timestamp below which a target topic is known to delete records, or 0.
 func (c *retentionChecker) cutoff(ctx context.Context, t *topic) int64 {
 	c.updateSkew(ctx)
-	if t.retention.askedAt.IsZero() {
+	if t.retention.requestedAt.IsZero() {
 		c.describe(ctx, t)
 	}
 	now := c.clock.Now()
@@ -153,7 +153,7 @@ func (c *retentionChecker) describe(ctx context.Context, t *topic) {
 	if err == nil {
 		milli, known := retentionOf(settings)
 		t.retention = retention{milli, known, time.Now()}
-	} else if c.direction == up && delivery.Unanswered(err) {
+	} else if c.direction == up && delivery.NoResponse(err) {
 		c.link.up = false // one timeout stands for the round's other topics
 	}
 }

@@ -65,11 +65,11 @@ func TestWrongSiteTime(t *testing.T) {
 		return func(t *testing.T, s *scene) {
 			s.edge.create(s.topic, 1, "retention.ms", "-1", "message.timestamp.after.max.ms", "9000000000000")
 			s.center.create(s.target, 1, settings...)
-			var asked atomic.Int64
+			var requested atomic.Int64
 			s.proxy.set(func() {
 				s.proxy.alter = func(resp kmsg.Response) {
 					if r, ok := resp.(*quorum); ok {
-						asked.Add(1)
+						requested.Add(1)
 						respond(r)
 					}
 				}
@@ -81,7 +81,7 @@ func TestWrongSiteTime(t *testing.T) {
 				s.edge.write(s.topic, &kgo.Record{Timestamp: at})
 				l.await(sent(i + 1))
 			}
-			if n := asked.Load(); n != 1 {
+			if n := requested.Load(); n != 1 {
 				t.Errorf("the link asked for the time %d times", n)
 			}
 			if code == "" {
@@ -89,7 +89,7 @@ func TestWrongSiteTime(t *testing.T) {
 				return
 			}
 			l.wantIncident(code, 2)
-			if st := l.status(); !st.says(text) || !st.says(s.target) || !st.says("set-time") {
+			if st := l.status(); !st.reports(text) || !st.reports(s.target) || !st.reports("set-time") {
 				t.Errorf("the findings are %v", st.findings)
 			}
 		}

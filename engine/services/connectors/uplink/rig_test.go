@@ -183,7 +183,7 @@ type status struct {
 	findings       []task.Finding
 }
 
-func (s status) says(text string) bool {
+func (s status) reports(text string) bool {
 	return slices.ContainsFunc(s.findings, func(f task.Finding) bool { return strings.Contains(f.Text, text) })
 }
 
@@ -192,7 +192,7 @@ func await(t *testing.T, get func() status, done func(status) bool) status {
 	for began := time.Now(); ; time.Sleep(10 * time.Millisecond) {
 		if s := get(); done(s) {
 			return s
-		} else if time.Since(began) > connecttest.Patience {
+		} else if time.Since(began) > connecttest.Timeout {
 			t.Fatalf("timed out with the status %+v", s)
 		}
 	}
@@ -200,7 +200,7 @@ func await(t *testing.T, get func() status, done func(status) bool) status {
 
 func sent(n int) func(status) bool { return func(s status) bool { return s.Sent >= int64(n) } }
 
-func says(text string) func(status) bool { return func(s status) bool { return s.says(text) } }
+func reports(text string) func(status) bool { return func(s status) bool { return s.reports(text) } }
 
 // statusOf returns the status of a connector that the node's runtime runs.
 func statusOf(t *testing.T, c *connecttest.Cluster, name string) func() status {

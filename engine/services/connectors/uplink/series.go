@@ -68,7 +68,7 @@ func (g *gapDetector) verifySeries(ctx context.Context, streams []*stream, last 
 				if g.target.Topic(e.Plan.Topic) == nil || !maySearch() {
 					return 0, false
 				}
-				g.target.Ask(ctx, delivery.AskLog, []*delivery.Evidence{e})
+				g.target.Query(ctx, delivery.QueryLog, []*delivery.Evidence{e})
 			}
 			switch {
 			case e.Err != nil:

@@ -47,7 +47,7 @@ func (r *runner) settle(ctx context.Context, s *stream) error {
 	switch refusal := delivery.RefusalOf(f.Err); {
 	case f.Err == nil:
 		s.acquit()
-	case delivery.Unanswered(f.Err):
+	case delivery.NoResponse(f.Err):
 		verdict := s.trial.verdict
 		s.trial.next()
 		return r.reject(ctx, s, f, p, verdict)

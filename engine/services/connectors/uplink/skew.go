@@ -20,22 +20,22 @@ type skew struct {
 	// behindMilli is how far this site is behind the target. It is 0 unless known.
 	behindMilli int64
 	known       bool
-	askedAt     clock.Now
+	requestedAt clock.Now
 }
 
 // newSkew takes the time that the target has just reported, or 0 if it has reported none.
 func newSkew(now clock.Now, targetMilli int64) skew {
 	if targetMilli < year1971 || targetMilli >= noBound {
-		return skew{askedAt: now}
+		return skew{requestedAt: now}
 	}
 	return skew{targetMilli - now.UnixMilli(), true, now}
 }
 
 // stale reports whether to ask the target again, also after a step of the local time.
 func (k skew) stale(now clock.Now) bool {
-	elapsed := now.Mono - k.askedAt.Mono
-	stepped := now.Wall.Sub(k.askedAt.Wall.Add(elapsed)).Abs() > skewTolerance
-	return k.askedAt.Mono == 0 || elapsed > lessonTime || stepped
+	elapsed := now.Mono - k.requestedAt.Mono
+	stepped := now.Wall.Sub(k.requestedAt.Wall.Add(elapsed)).Abs() > skewTolerance
+	return k.requestedAt.Mono == 0 || elapsed > lessonTime || stepped
 }
 
 // targetMilli returns the target's time, or the local time if the skew is unknown.

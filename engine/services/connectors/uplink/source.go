@@ -64,22 +64,22 @@ func (s *stream) Unread() int64 {
 func (src *source) poll(ctx context.Context, streams []*stream) {
 	for src.Metered && src.finishEnded() {
 	}
-	var asking []*stream
+	var pending []*stream
 	for _, s := range streams {
 		if s.end = s.Latest; s.stash == nil && (!src.Metered || !s.behind() && !src.Watched(s)) {
-			asking = append(asking, s)
+			pending = append(pending, s)
 		}
 	}
-	for _, group := range reader.ByLeader(asking) {
-		room := min(src.fetchBytes, src.budget.roundBytes()-src.stashed)
-		if src.Metered && room <= 0 && src.Measure(ctx, group) == nil {
+	for _, group := range reader.ByLeader(pending) {
+		space := min(src.fetchBytes, src.budget.roundBytes()-src.stashed)
+		if src.Metered && space <= 0 && src.Measure(ctx, group) == nil {
 			for _, s := range group {
 				s.end = s.Latest
 			}
 			continue
 		}
-		src.makeRoom()
-		for _, res := range src.Fetch(ctx, group, reader.Request{Bytes: max(room, 1)}) {
+		src.makeSpace()
+		for _, res := range src.Fetch(ctx, group, reader.Request{Bytes: max(space, 1)}) {
 			src.absorb(&res)
 		}
 	}
@@ -131,7 +131,7 @@ func committed(data []byte, aborted []kafkaread.Transaction) ([]byte, error) {
 }
 
 // keep copies batches for the next read of the stream. A local source can fetch them again if there is
-// no room. A remote one keeps batches of any size, and calls makeRoom before each response.
+// no room. A remote one keeps batches of any size, and calls makeSpace before each response.
 func (src *source) keep(s *stream, offset int64, data []byte) {
 	src.drop(s)
 	if len(data) == 0 || !src.Metered && src.stashed+len(data) > src.budget.roundBytes() {
@@ -157,12 +157,12 @@ func (src *source) forget(s *stream) {
 // trim discards the pieces that were built ahead for streams that are not kept. Of those that have
 // crossed a metered link, a round's worth waits for its turn.
 func (src *source) trim(streams []*stream, kept map[*stream]bool) {
-	room := src.budget.roundBytes()
+	space := src.budget.roundBytes()
 	for _, s := range streams {
 		switch {
 		case s.next == nil || kept[s]:
-		case src.Metered && room > 0 && s.next.data != nil && s.next.from == s.cursor():
-			room -= len(s.next.data)
+		case src.Metered && space > 0 && s.next.data != nil && s.next.from == s.cursor():
+			space -= len(s.next.data)
 		default:
 			s.next = nil
 		}
@@ -172,8 +172,8 @@ func (src *source) trim(streams []*stream, kept map[*stream]bool) {
 // full reports whether another fetch would displace batches that have crossed a metered link.
 func (src *source) full() bool { return src.Metered && src.stashed > src.budget.roundBytes() }
 
-// makeRoom discards stashes until they are within their limit.
-func (src *source) makeRoom() {
+// makeSpace discards stashes until they are within their limit.
+func (src *source) makeSpace() {
 	for s := range src.stashes {
 		if !src.full() {
 			return
@@ -210,7 +210,7 @@ func (src *source) batches(ctx context.Context, s *stream, offset int64) ([]byte
 	if src.drop(s); src.lent != nil && s.stashFrom == offset {
 		return src.lent, nil
 	}
-	src.makeRoom()
+	src.makeSpace()
 	return batchesOf(src.FetchAt(ctx, s, offset, reader.Request{Bytes: src.budget.limit(src.fetchBytes)}))
 }
 
@@ -239,7 +239,7 @@ func (src *source) finishEnded() bool {
 
 // finishWatch takes the results of a long poll, and reports whether it has ended before its time.
 func (src *source) finishWatch(w *reader.Watch[*stream]) (early bool) {
-	src.makeRoom()
+	src.makeSpace()
 	for _, res := range src.Finish(w) {
 		switch s := res.Partition; {
 		case errors.Is(res.Err, kafkaclient.ErrUnreadable):

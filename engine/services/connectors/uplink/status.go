@@ -94,7 +94,7 @@ type status struct {
 }
 
 func newStatus(env *task.Env) *status {
-	return &status{env: env, wake: make(chan struct{}, 1), backlog: hold.Backlog{RoomBytes: -1}}
+	return &status{env: env, wake: make(chan struct{}, 1), backlog: hold.Backlog{AvailableBytes: -1}}
 }
 
 func (st *status) kept(passed int64) {
@@ -190,7 +190,7 @@ func (st *status) measure() details {
 			d.BacklogRecords, d.BacklogBytes = v.BacklogRecords, v.BacklogBytes
 		}
 	}
-	d.DrainSeconds, d.DiskSeconds = secondsFor(d.BacklogBytes, v.rate-inflow), secondsFor(st.backlog.RoomBytes, inflow)
+	d.DrainSeconds, d.DiskSeconds = secondsFor(d.BacklogBytes, v.rate-inflow), secondsFor(st.backlog.AvailableBytes, inflow)
 	if d.BacklogRecords == 0 {
 		d.DrainSeconds = new(int64(0))
 	}

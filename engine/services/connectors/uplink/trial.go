@@ -27,8 +27,8 @@ type trial struct {
 	classifier peer.Classifier
 	// verdict is applied once the target has been asked whether the batch has arrived after all.
 	verdict peer.Verdict
-	// unanswered counts the requests in a row without a response, and cause is the last one's error.
-	unanswered int
+	// noResponse counts the requests in a row without a response, and cause is the last one's error.
+	noResponse int
 	cause      error
 	// splitEnd is the end offset of the batch that was split.
 	splitEnd int64
@@ -40,7 +40,7 @@ func signalOf(err error) peer.Signal {
 		return peer.Oversized
 	case refusal == delivery.Invalid, refusal == delivery.BadTimestamp:
 		return peer.Invalid
-	case delivery.Unanswered(err):
+	case delivery.NoResponse(err):
 		return peer.Unexplained
 	}
 	return peer.Unavailable
@@ -71,17 +71,17 @@ func (r *runner) weigh(ctx context.Context, streams []*stream, took time.Duratio
 			s.acquit()
 			continue
 		}
-		t.unanswered, t.cause, t.classifier.ExtraProbes = t.unanswered+1, f.Err, extraProbes
+		t.noResponse, t.cause, t.classifier.ExtraProbes = t.noResponse+1, f.Err, extraProbes
 		if errors.Is(f.Err, kafkaclient.ErrStalled) {
 			f.ExtraTime = min(2*f.ExtraTime+extraTimeStep, extraTimeFor(f.RequestBytes))
 		}
-		if t.unanswered > 1 && f.RequestBytes > len(f.Data) {
+		if t.noResponse > 1 && f.RequestBytes > len(f.Data) {
 			r.ceiling.lower(f.RequestBytes)
 		}
-		f.Alone = t.unanswered > 2
+		f.Alone = t.noResponse > 2
 		signal, alone := peer.Unexplained, f.RequestBytes == len(f.Data)
 		// Attempts on a slow link take minutes, so one probe is enough for a split, which blames nothing.
-		if alone && took > 2*requestTime && t.unanswered == 1 && f.Count > 1 && len(f.Data) > requestBytesMin {
+		if alone && took > 2*requestTime && t.noResponse == 1 && f.Count > 1 && len(f.Data) > requestBytesMin {
 			if probing = probing && r.target.Probe(ctx, f); probing {
 				signal = peer.Oversized
 			}
@@ -103,10 +103,10 @@ func (t *trial) condemned() bool { return t.verdict != peer.Retry && t.verdict !
 
 // reject acts on the verdict against a batch that will not be sent again.
 func (r *runner) reject(ctx context.Context, s *stream, f *delivery.Flight, p *piece, verdict peer.Verdict) error {
-	unanswered := delivery.Unanswered(f.Err)
+	noResponse := delivery.NoResponse(f.Err)
 	if verdict == peer.Split {
 		s.countMax, s.trial.splitEnd = p.count/2, max(s.trial.splitEnd, p.to.Offset)
-		if unanswered {
+		if noResponse {
 			r.ceiling.lower(len(f.Data))
 		} else if signalOf(f.Err) == peer.Oversized {
 			s.topic.learn()
@@ -115,12 +115,12 @@ func (r *runner) reject(ctx context.Context, s *stream, f *delivery.Flight, p *p
 		return nil
 	}
 	reason := fmt.Errorf("topic %s refuses the record: %w", s.topic.target, f.Err)
-	if unanswered {
+	if noResponse {
 		reason = fmt.Errorf("requests with this record fail repeatedly, while other requests succeed: %w", f.Err)
 	}
-	if unanswered && verdict == peer.BadRecord {
+	if noResponse && verdict == peer.BadRecord {
 		r.ceiling = ceiling{} // the size was not the cause
-	} else if unanswered {
+	} else if noResponse {
 		reason = fmt.Errorf("%d bytes are too large for the link or the target; lower max.record.bytes to save the attempts: %w", len(f.Data), reason)
 	}
 	if r.schemas.translator != nil {

@@ -141,7 +141,7 @@ func refusedSetting(value, want string, code task.Code) func(*testing.T, *scene)
 		for _, c := range must(s.center.admin.DescribeTopicConfigs(t.Context(), s.target))(t)[0].Configs {
 			got[c.Key] = c.MaybeValue()
 		}
-		if got["cleanup.policy"]+" "+got["max.message.bytes"] != want || !st.says(value) || st.findings[0].Code != code {
+		if got["cleanup.policy"]+" "+got["max.message.bytes"] != want || !st.reports(value) || st.findings[0].Code != code {
 			t.Errorf("the findings are %v, and the settings %v", st.findings, got)
 		}
 	}
@@ -162,5 +162,5 @@ func testOldKafka(t *testing.T, s *scene) {
 			}
 		}
 	})
-	s.start(nil, nil).await(func(st status) bool { return st.Sent == 1 && st.says("replication factor 1") })
+	s.start(nil, nil).await(func(st status) bool { return st.Sent == 1 && st.reports("replication factor 1") })
 }

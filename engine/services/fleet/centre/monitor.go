@@ -46,7 +46,7 @@ type Monitor struct {
 	cancel  context.CancelFunc
 	running sync.WaitGroup
 	latest  atomic.Pointer[reading] // never nil
-	turn    chan struct{}           // holds a value during a reading
+	reading chan struct{}           // holds a value during a reading
 
 	mu      sync.Mutex // protects the fields below; nothing blocks while it is held
 	polling bool
@@ -66,7 +66,7 @@ type reading struct {
 
 // New returns a monitor that is idle until Wake.
 func New(deps Deps) *Monitor {
-	m := &Monitor{deps: deps, turn: make(chan struct{}, 1)}
+	m := &Monitor{deps: deps, reading: make(chan struct{}, 1)}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	m.latest.Store(&reading{})
 	return m
@@ -131,8 +131,8 @@ func (r *reading) pollInterval() time.Duration {
 // refresh returns a reading that is younger than pollIntervalMin.
 func (m *Monitor) refresh(ctx context.Context) *reading {
 	select {
-	case m.turn <- struct{}{}:
-		defer func() { <-m.turn }()
+	case m.reading <- struct{}{}:
+		defer func() { <-m.reading }()
 	case <-ctx.Done():
 		return &reading{err: ctx.Err()}
 	}

@@ -75,8 +75,8 @@ func checkReleases(ctx context.Context, env *service.Env) error {
 			online = append(online, int32(m.Server))
 		}
 	}
-	nodes := feature.Nodes{env.Features.Nodes().Node(int32(env.Ensemble.Status().Box))}
-	for _, r := range host.AskOthers[any](ctx, env.Host, online, StatusQuery, 0) {
+	nodes := feature.Nodes{env.Features.Nodes().Node(int32(env.Ensemble.Status().NodeID))}
+	for _, r := range host.QueryOthers[any](ctx, env.Host, online, StatusQuery, 0) {
 		node := env.Features.Nodes().Node(r.Node)
 		node.Online = true
 		nodes = append(nodes, node.Probed(feature.Fleet, !errors.Is(r.Err, errors.ErrUnsupported)))

@@ -87,8 +87,8 @@ func (s *site) RestoreAccess(ctx context.Context, user string, a trial.Access) e
 	if err != nil {
 		return err
 	}
-	return s.env.Accounts.Users.Alter(ctx, user, func(now access.User) (access.User, error) {
-		old := now.WithRole(cmp.Or(access.Role(a.Role), now.Role()))
+	return s.env.Accounts.Users.Alter(ctx, user, func(now auth.User) (auth.User, error) {
+		old := now.WithRole(cmp.Or(auth.Role(a.Role), now.Role()))
 		if a.Hashes != nil {
 			old = old.WithPasswordHashes(a.Hashes)
 		}

@@ -58,7 +58,7 @@ func (s *site) submit(ctx context.Context, dryRun, withLosses bool) (v1.SitePlan
 
 func (s *site) applySite(ctx context.Context, job service.SiteJob) (v1.SitePlan, []*resource.Change, error) {
 	plan, changes, err := offer.Find[service.ApplySite](s.env.Offers)(ctx, job)
-	if err != nil && api.ProblemOf(err).Status == http.StatusConflict {
+	if err != nil && route.ProblemOf(err).Status == http.StatusConflict {
 		err = trial.Refuse("%v", err)
 	}
 	return plan, changes, err

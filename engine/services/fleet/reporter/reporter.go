@@ -82,9 +82,9 @@ func Open(cfg service.Config, env *service.Env, store *table.Settings) (_ *Repor
 	if r.orders, err = orders.Open(cfg, env, store, r); err != nil {
 		return nil, err
 	}
-	env.Host.Answer(link.StatusQuery, host.Decoded(func(zxid int64) (any, error) { return r.localStatus(zxid), nil }))
+	env.Host.Handle(link.StatusQuery, host.Decoded(func(zxid int64) (any, error) { return r.localStatus(zxid), nil }))
 	r.centreID.Store(new(""))
-	env.Host.Answer(centreIDQuery, host.Decoded(func(struct{}) (any, error) { return r.centreID.Load(), nil }))
+	env.Host.Handle(centreIDQuery, host.Decoded(func(struct{}) (any, error) { return r.centreID.Load(), nil }))
 	r.unsubscribe, err = store.Follow(r.follow)
 	return r, err
 }
@@ -178,7 +178,7 @@ func roleOf(s *ensemble.Status) role {
 	switch {
 	case !s.Serving:
 		return leaderless
-	case s.Leader == s.Box:
+	case s.Leader == s.NodeID:
 		return leader
 	}
 	return follower

@@ -39,7 +39,7 @@ func (r *Reporter) CentreID(ctx context.Context) (id string) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, link.StatusTimeout)
 	defer cancel()
-	_ = r.env.Host.Ask(ctx, int32(ensemble.Leader), centreIDQuery, struct{}{}, &id) // the ID is then unknown
+	_ = r.env.Host.Query(ctx, int32(ensemble.Leader), centreIDQuery, struct{}{}, &id) // the ID is then unknown
 	return id
 }
 
@@ -59,7 +59,7 @@ func (r *Reporter) status(ctx context.Context, s *session) (status *api.FleetLin
 	}
 	ctx, cancel := context.WithTimeout(ctx, link.StatusTimeout)
 	defer cancel()
-	if err := r.env.Host.Ask(ctx, int32(ensemble.Leader), link.StatusQuery, s.zxid, &status); errors.Is(err, errors.ErrUnsupported) {
+	if err := r.env.Host.Query(ctx, int32(ensemble.Leader), link.StatusQuery, s.zxid, &status); errors.Is(err, errors.ErrUnsupported) {
 		return &api.FleetLinkStatus{Node: int32(ensemble.Leader), Error: olderLeader}
 	} else if err != nil {
 		return &api.FleetLinkStatus{Node: int32(ensemble.Leader), Error: fmt.Sprintf("node %d must report, and its status is unknown: %v", ensemble.Leader, err)}

@@ -27,24 +27,24 @@ const (
 
 const backupType = "application/octet-stream"
 
-func (n routes) addBackupRoutes(t *api.Table) {
+func (n routes) addBackupRoutes(t *route.Table) {
 	const adminOnly = "It needs an admin or the Unix socket, even in a cluster without users."
-	api.HandleDownload(t, api.Route{
-		ID: "downloadBackup", Method: http.MethodPost, Path: "/backup", Tag: "Nodes", Access: api.Admins, Summary: "Download a full backup",
+	route.HandleDownload(t, route.Route{
+		ID: "downloadBackup", Method: http.MethodPost, Path: "/backup", Tag: "Nodes", Access: route.Admins, Summary: "Download a full backup",
 		Description: "The backup holds the CA's private key, and is not encrypted. " + adminOnly,
 	}, []string{backupType}, n.backUp)
-	api.Handle(t, api.Route{
-		ID: "restoreBackup", Method: http.MethodPost, Path: "/restore", Tag: "Nodes", Access: api.Admins, Summary: "Restore a full backup into a cluster without topics",
+	route.Handle(t, route.Route{
+		ID: "restoreBackup", Method: http.MethodPost, Path: "/restore", Tag: "Nodes", Access: route.Admins, Summary: "Restore a full backup into a cluster without topics",
 		Description:  "The backup must not be encrypted. After a failure, Kafka clients may be refused until the restore is repeated or canceled. " + adminOnly,
 		BodyBytesMax: math.MaxInt64, Timeout: restoreTimeout, Consumes: []string{backupType},
 	}, n.restore)
-	api.Handle(t, api.Route{
-		ID: "restoreTopic", Method: http.MethodPost, Path: "/restore/topic", Tag: "Nodes", Access: api.Admins, Summary: "Restore one topic of a full backup as a new topic",
+	route.Handle(t, route.Route{
+		ID: "restoreTopic", Method: http.MethodPost, Path: "/restore/topic", Tag: "Nodes", Access: route.Admins, Summary: "Restore one topic of a full backup as a new topic",
 		Description:  "The backup must not be encrypted. Records keep their offsets, and the new topic has no retention limit. " + adminOnly,
 		BodyBytesMax: math.MaxInt64, Timeout: restoreTimeout, Consumes: []string{backupType},
 	}, n.restoreTopic)
-	api.Handle(t, api.Route{
-		ID: "cancelRestore", Method: http.MethodDelete, Path: "/restore", Tag: "Nodes", Access: api.Admins, Summary: "Cancel an unfinished restore, and delete its topics",
+	route.Handle(t, route.Route{
+		ID: "cancelRestore", Method: http.MethodDelete, Path: "/restore", Tag: "Nodes", Access: route.Admins, Summary: "Cancel an unfinished restore, and delete its topics",
 		Description: adminOnly, Timeout: restoreTimeout,
 	}, n.cancelRestore)
 }
@@ -52,14 +52,14 @@ func (n routes) addBackupRoutes(t *api.Table) {
 // adminAddress returns the caller's address, or an error unless the caller has the admin role. A
 // backup holds the CA's private key and a restore replaces that key, so being local is not enough.
 func adminAddress(ctx context.Context) (string, error) {
-	caller := api.CallerOf(ctx)
-	if caller.Role != access.Admin {
-		return "", api.Errorf(http.StatusForbidden, "forbidden", "a full backup or restore requires an admin: create a user with the role admin, or use the Unix socket")
+	caller := route.CallerOf(ctx)
+	if caller.Role != auth.Admin {
+		return "", route.Errorf(http.StatusForbidden, "forbidden", "a full backup or restore requires an admin: create a user with the role admin, or use the Unix socket")
 	}
 	return caller.Address.String(), nil
 }
 
-func (n routes) backUp(ctx context.Context, _ *struct{}, out *api.Download) error {
+func (n routes) backUp(ctx context.Context, _ *struct{}, out *route.Download) error {
 	remote, err := adminAddress(ctx)
 	if err != nil {
 		return err
@@ -97,7 +97,7 @@ func (n routes) restoreTopic(ctx context.Context, in *restoreTopicInput) (out v1
 		return out, err
 	}
 	if err := settings.CheckTopic(in.As); err != nil {
-		return out, api.Invalid("%.400s", err.Error())
+		return out, route.Invalid("%.400s", err.Error())
 	}
 	out.Notes, err = n.Backups.RestoreTopic(ctx, in.RawBody, in.Topic, in.As, archive.Totals{Bytes: in.Bytes, BatchBytesMax: in.BatchBytesMax}, remote)
 	return out, problemOf(err)
@@ -111,10 +111,10 @@ func (n routes) unfinishedTopics() (findings []doctor.Finding) {
 	return findings
 }
 
-func (n routes) cancelRestore(ctx context.Context, _ *struct{}) (api.None, error) {
+func (n routes) cancelRestore(ctx context.Context, _ *struct{}) (route.None, error) {
 	remote, err := adminAddress(ctx)
 	if err == nil {
 		err = n.Backups.CancelRestore(ctx, remote)
 	}
-	return api.None{}, problemOf(err)
+	return route.None{}, problemOf(err)
 }

@@ -25,7 +25,7 @@ func Open(_ service.Config, env *service.Env) (service.Service, error) {
 	return service.Service{Routes: routes{env}.add, Findings: routes{env}.unfinishedTopics}, nil
 }
 
-func (n routes) add(t *api.Table) {
+func (n routes) add(t *route.Table) {
 	n.addSecurityRoutes(t)
 	n.addScrubRoutes(t)
 	n.addTimeRoutes(t)
@@ -36,11 +36,11 @@ func (n routes) add(t *api.Table) {
 func problemOf(err error) error {
 	switch {
 	case errors.Is(err, security.ErrNoQuorum), errors.Is(err, accounts.ErrNoQuorum), errors.Is(err, accounts.ErrUnknownOutcome):
-		return api.WithStatus(http.StatusServiceUnavailable, err)
+		return route.WithStatus(http.StatusServiceUnavailable, err)
 	case errors.Is(err, scrub.ErrInvalid), errors.Is(err, archive.ErrDamaged), errors.Is(err, archive.ErrEncrypted):
-		return api.WithStatus(http.StatusBadRequest, err)
+		return route.WithStatus(http.StatusBadRequest, err)
 	case errors.Is(err, backup.ErrDisabled):
-		return api.WithStatus(http.StatusForbidden, err)
+		return route.WithStatus(http.StatusForbidden, err)
 	}
-	return api.ChangeProblem(err)
+	return route.ChangeProblem(err)
 }

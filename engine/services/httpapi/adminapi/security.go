@@ -15,15 +15,15 @@ import (
 // changeTimeout exceeds the timeouts of package security, whose errors say more.
 const changeTimeout = 2 * metastore.RequestTimeout
 
-func (n routes) addSecurityRoutes(t *api.Table) {
-	route := api.Route{Tag: "Security", Access: api.Admins, Timeout: changeTimeout}.With
-	r := route("getSecurity", http.MethodGet, "/security", "Get the security policy, and what each node's listeners require", "Without a quorum, only this node is described.")
-	r.Access = api.Viewers
-	api.Handle(t, r, n.describeSecurity)
-	api.Handle(t, route("enableSecurity", http.MethodPut, "/security/policy", "Require authentication, TLS and ACLs on all nodes",
+func (n routes) addSecurityRoutes(t *route.Table) {
+	newRoute := route.Route{Tag: "Security", Access: route.Admins, Timeout: changeTimeout}.With
+	r := newRoute("getSecurity", http.MethodGet, "/security", "Get the security policy, and what each node's listeners require", "Without a quorum, only this node is described.")
+	r.Access = route.Viewers
+	route.Handle(t, r, n.describeSecurity)
+	route.Handle(t, newRoute("enableSecurity", http.MethodPut, "/security/policy", "Require authentication, TLS and ACLs on all nodes",
 		"A policy that would refuse known clients is applied only with transition or force: check applied in the response."), n.enable)
-	api.Handle(t, route("disableSecurity", http.MethodDelete, "/security/policy", "Turn off all requirements of the security policy", ""), n.disable)
-	api.Handle(t, route("rotateCA", http.MethodPost, "/ca/rotation", "Replace the cluster's CA, at once or with an overlap",
+	route.Handle(t, newRoute("disableSecurity", http.MethodDelete, "/security/policy", "Turn off all requirements of the security policy", ""), n.disable)
+	route.Handle(t, newRoute("rotateCA", http.MethodPost, "/ca/rotation", "Replace the cluster's CA, at once or with an overlap",
 		"Repeating a step other than replace changes nothing."), n.rotateCA)
 }
 
@@ -64,11 +64,11 @@ type ListenerSecurity struct {
 
 func (n routes) describeSecurity(ctx context.Context, _ *struct{}) (SecurityStatus, error) {
 	s := n.Security.Status(ctx)
-	nodes := api.Convert(s.Nodes, func(n security.Node) NodeSecurity {
-		listeners := api.Convert(n.Listeners, func(l policy.Listener) ListenerSecurity { return ListenerSecurity(l) })
+	nodes := route.Convert(s.Nodes, func(n security.Node) NodeSecurity {
+		listeners := route.Convert(n.Listeners, func(l policy.Listener) ListenerSecurity { return ListenerSecurity(l) })
 		return NodeSecurity{int32(n.ID), string(n.State), listeners, n.ACLs, n.AllowEveryone, n.SkipsZnodeACLs}
 	})
-	return SecurityStatus{(*SecurityPolicy)(s.Policy), s.NodePort, nodes, api.Convert(s.Findings, api.FindingOf)}, nil
+	return SecurityStatus{(*SecurityPolicy)(s.Policy), s.NodePort, nodes, route.Convert(s.Findings, route.FindingOf)}, nil
 }
 
 // SecurityEnabling is the body of a request to set the policy.
@@ -114,7 +114,7 @@ func (n routes) disable(ctx context.Context, _ *struct{}) (SecurityChange, error
 }
 
 func changeOf(c security.Change, err error) (SecurityChange, error) {
-	refused := api.Convert(c.Refused, func(r security.Refused) RefusedClient {
+	refused := route.Convert(c.Refused, func(r security.Refused) RefusedClient {
 		return RefusedClient{int32(r.Node), r.Service, r.Address, r.ID, r.User, int32(r.Connections), int32(r.IdleSeconds), r.Reason}
 	})
 	return SecurityChange{SecurityPolicy(c.Policy), c.Applied, refused, int32(c.Omitted), nodeIDs(c.Offline), nodeIDs(c.Unconfirmed), c.SecuredNodePort}, problemOf(err)
@@ -144,5 +144,5 @@ func (n routes) rotateCA(ctx context.Context, in *struct{ Body CARotationRequest
 }
 
 func nodeIDs(ids []uint64) []int32 {
-	return api.Convert(ids, func(id uint64) int32 { return int32(id) })
+	return route.Convert(ids, func(id uint64) int32 { return int32(id) })
 }

@@ -37,7 +37,7 @@ func (a KafkaACL) binding() (c kmsg.CreateACLsRequestCreation, err error) {
 		c.ResourceName = cmp.Or(c.ResourceName, acl.ClusterName)
 	}
 	if c.ResourceName == "" {
-		err = api.Invalid("an ACL on a %s needs a resource_name; * matches all names", a.ResourceType)
+		err = route.Invalid("an ACL on a %s needs a resource_name; * matches all names", a.ResourceType)
 	}
 	return c, err
 }
@@ -50,23 +50,23 @@ func principalOf(name string) string {
 }
 
 type listACLsInput struct {
-	api.PageRequest
+	route.PageRequest
 	Principal    string `query:"principal" maxLength:"1000" doc:"Only the ACLs of this principal."`
 	ResourceType string `query:"resource_type" enum:"topic,group,cluster,transactional_id,delegation_token,user"`
 	ResourceName string `query:"resource_name" maxLength:"1000" doc:"Only the ACLs that apply to this name, including those with a wildcard or a prefix."`
 }
 
-func listACLs(ctx context.Context, client *kgo.Client, in *listACLsInput) (api.Page[KafkaACL], error) {
+func listACLs(ctx context.Context, client *kgo.Client, in *listACLsInput) (route.Page[KafkaACL], error) {
 	req := kmsg.NewPtrDescribeACLsRequest()
 	req.Principal, req.ResourceName = unlessEmpty(principalOf(in.Principal)), unlessEmpty(in.ResourceName)
 	req.ResourceType, _ = kmsg.ParseACLResourceType(cmp.Or(in.ResourceType, "any"))
 	req.ResourcePatternType, req.Operation, req.PermissionType = kmsg.ACLResourcePatternTypeMatch, kmsg.ACLOperationAny, kmsg.ACLPermissionTypeAny
 	resp, err := req.RequestWith(ctx, client)
 	if err != nil {
-		return api.Page[KafkaACL]{}, fmt.Errorf("list ACLs: %w", err)
+		return route.Page[KafkaACL]{}, fmt.Errorf("list ACLs: %w", err)
 	}
 	if err := failure(resp.ErrorCode, resp.ErrorMessage, "list ACLs"); err != nil {
-		return api.Page[KafkaACL]{}, err
+		return route.Page[KafkaACL]{}, err
 	}
 	var all []KafkaACL
 	for _, r := range resp.Resources {
@@ -74,7 +74,7 @@ func listACLs(ctx context.Context, client *kgo.Client, in *listACLsInput) (api.P
 			all = append(all, KafkaACL{a.Principal, wordOf(a.Operation), wordOf(r.ResourceType), r.ResourceName, wordOf(r.ResourcePatternType), wordOf(a.PermissionType), a.Host})
 		}
 	}
-	return api.Paginate(in.PageRequest, all, func(a KafkaACL) string {
+	return route.Paginate(in.PageRequest, all, func(a KafkaACL) string {
 		return strings.Join([]string{a.Principal, a.ResourceType, a.ResourceName, a.Pattern, a.Operation, a.Permission, a.Host}, "\x00")
 	})
 }
@@ -84,35 +84,35 @@ type KafkaACLs struct {
 	ACLs []KafkaACL `json:"acls" minItems:"1" maxItems:"1000"`
 }
 
-func createACLs(ctx context.Context, client *kgo.Client, in *struct{ Body KafkaACLs }) (api.None, error) {
+func createACLs(ctx context.Context, client *kgo.Client, in *struct{ Body KafkaACLs }) (route.None, error) {
 	req := kmsg.NewPtrCreateACLsRequest()
 	for _, a := range in.Body.ACLs {
 		c, err := a.binding()
 		if err != nil {
-			return api.None{}, err
+			return route.None{}, err
 		}
 		req.Creations = append(req.Creations, c)
 	}
 	resp, err := req.RequestWith(ctx, client)
 	if err != nil {
-		return api.None{}, fmt.Errorf("create ACLs: %w", err)
+		return route.None{}, fmt.Errorf("create ACLs: %w", err)
 	}
 	var first error
-	var details []api.ProblemDetail
+	var details []route.ProblemDetail
 	for i, r := range resp.Results {
 		if err := failure(r.ErrorCode, r.ErrorMessage, "create ACL"); err != nil {
-			first, details = cmp.Or(first, err), append(details, api.ProblemDetail{Location: fmt.Sprintf("body.acls[%d]", i), Message: err.Error()})
+			first, details = cmp.Or(first, err), append(details, route.ProblemDetail{Location: fmt.Sprintf("body.acls[%d]", i), Message: err.Error()})
 		}
 	}
 	if first == nil {
-		return api.None{}, nil
+		return route.None{}, nil
 	}
-	p := *api.ProblemOf(first)
+	p := *route.ProblemOf(first)
 	p.Details = details
 	if created := len(resp.Results) - len(details); created > 0 {
 		p.Message = fmt.Sprintf("created %d of %d ACLs; details lists the others: %s", created, len(resp.Results), p.Message)
 	}
-	return api.None{}, &p
+	return route.None{}, &p
 }
 
 // deleteACLInput names exactly one ACL. A filter would let a forgotten parameter delete all of them.
@@ -126,14 +126,14 @@ type deleteACLInput struct {
 	Host         string `query:"host" maxLength:"255" default:"*"`
 }
 
-func deleteACL(ctx context.Context, client *kgo.Client, in *deleteACLInput) (api.None, error) {
+func deleteACL(ctx context.Context, client *kgo.Client, in *deleteACLInput) (route.None, error) {
 	b, err := KafkaACL(*in).binding()
 	if err != nil {
-		return api.None{}, err
+		return route.None{}, err
 	}
 	existed, err := kafkaadmin.DeleteACL(ctx, client, b)
 	if err == nil && !existed {
-		return api.None{}, api.Errorf(http.StatusNotFound, "acl_not_found", "no ACL has exactly these fields; check pattern, permission and host")
+		return route.None{}, route.Errorf(http.StatusNotFound, "acl_not_found", "no ACL has exactly these fields; check pattern, permission and host")
 	}
-	return api.None{}, failed(err, "delete ACL")
+	return route.None{}, failed(err, "delete ACL")
 }

@@ -22,7 +22,7 @@ type AssumedSchema struct {
 func (in *AssumedSchema) assume(ctx context.Context, schemas records.Schemas) (*schemafmt.Assumption, error) {
 	if in.Schema == "" {
 		if *in != (AssumedSchema{}) {
-			return nil, api.Invalid("schema_version and schema_message need the parameter schema")
+			return nil, route.Invalid("schema_version and schema_message need the parameter schema")
 		}
 		return nil, nil
 	}
@@ -34,16 +34,16 @@ func (in *AssumedSchema) assume(ctx context.Context, schemas records.Schemas) (*
 	source, version, err := records.FindSchema(ctx, schemas, schemafmt.Ref{}, in.Schema, number)
 	switch {
 	case errors.Is(err, schemafmt.ErrUnknownSchema):
-		return nil, api.Errorf(http.StatusNotFound, "schema_not_found", "subject %.300q, or that version of it, is not in the schema registry", in.Schema)
+		return nil, route.Errorf(http.StatusNotFound, "schema_not_found", "subject %.300q, or that version of it, is not in the schema registry", in.Schema)
 	case errors.Is(err, records.ErrSchemaRefused):
-		return nil, api.WithStatus(http.StatusForbidden, err)
+		return nil, route.WithStatus(http.StatusForbidden, err)
 	case err != nil:
-		return nil, api.WithStatus(http.StatusServiceUnavailable, err)
+		return nil, route.WithStatus(http.StatusServiceUnavailable, err)
 	}
 	choice.Source, choice.ID, choice.Version = source, version.ID, version.Version
 	assumption, err := schemafmt.Assume(choice)
 	if err != nil {
-		return nil, api.Invalid("subject %.300q: %v", in.Schema, err)
+		return nil, route.Invalid("subject %.300q: %v", in.Schema, err)
 	}
 	return assumption, nil
 }

@@ -35,18 +35,18 @@ func (in *exportInput) csvOptions() (o recordfmt.CSVOptions, err error) {
 	o.DecimalComma = in.Decimal == "comma"
 	switch {
 	case in.Format != "csv" && len(in.Fields) > 0:
-		return o, api.Invalid("fields needs format=csv")
+		return o, route.Invalid("fields needs format=csv")
 	case in.Format != "csv" && (in.AllFields || in.HeaderOnly || o.DecimalComma):
-		return o, api.Invalid("all_fields, header_only and decimal need format=csv")
+		return o, route.Invalid("all_fields, header_only and decimal need format=csv")
 	case in.AllFields && len(in.Fields) > 0:
-		return o, api.Invalid("all_fields cannot be combined with fields")
+		return o, route.Invalid("all_fields cannot be combined with fields")
 	case in.AllFields:
 		o.All = &recordfmt.FieldSet{}
 	}
 	for _, name := range in.Fields {
 		field, err := recordfmt.ParseField(name)
 		if err != nil {
-			return o, api.Invalid("fields has %q; %v", name, err)
+			return o, route.Invalid("fields has %q; %v", name, err)
 		}
 		o.Fields = append(o.Fields, field)
 	}
@@ -56,7 +56,7 @@ func (in *exportInput) csvOptions() (o recordfmt.CSVOptions, err error) {
 	return o, err
 }
 
-func (s *shared) exportRecords(ctx context.Context, in *exportInput, out *api.Download) error {
+func (s *shared) exportRecords(ctx context.Context, in *exportInput, out *route.Download) error {
 	options, err := in.csvOptions()
 	if err != nil {
 		return err
@@ -65,7 +65,7 @@ func (s *shared) exportRecords(ctx context.Context, in *exportInput, out *api.Do
 	if err != nil {
 		return err
 	}
-	client, err := api.KafkaClient(ctx)
+	client, err := route.KafkaClient(ctx)
 	if err != nil {
 		return err
 	}
@@ -86,12 +86,12 @@ func (s *shared) exportRecords(ctx context.Context, in *exportInput, out *api.Do
 }
 
 // write sends the file, with a warning for each kind of record that it lacks.
-func (in *exportInput) write(ctx context.Context, export *records.Export, options recordfmt.CSVOptions, out *api.Download) error {
+func (in *exportInput) write(ctx context.Context, export *records.Export, options recordfmt.CSVOptions, out *route.Download) error {
 	var sent []string
 	report := func(notes ...string) error {
 		notes = slices.DeleteFunc(notes, func(note string) bool { return note == "" || slices.Contains(sent, note) })
 		if in.Strict && len(notes) > 0 {
-			return api.Errorf(http.StatusConflict, "values_skipped", "the export would be incomplete: %s", strings.Join(notes, "; "))
+			return route.Errorf(http.StatusConflict, "values_skipped", "the export would be incomplete: %s", strings.Join(notes, "; "))
 		}
 		warn(ctx, notes)
 		sent = append(sent, notes...)
@@ -101,7 +101,7 @@ func (in *exportInput) write(ctx context.Context, export *records.Export, option
 		omitted, err := export.Run(ctx, e)
 		switch {
 		case errors.Is(err, recordfmt.ErrTooManyFields):
-			return api.Errorf(http.StatusUnprocessableEntity, "too_many_fields", "%v; name the fields that you need, select fewer records, or export JSON Lines", err)
+			return route.Errorf(http.StatusUnprocessableEntity, "too_many_fields", "%v; name the fields that you need, select fewer records, or export JSON Lines", err)
 		case err != nil:
 			return err
 		}
@@ -123,7 +123,7 @@ func (in *exportInput) write(ctx context.Context, export *records.Export, option
 		export.Ranges = nil
 	}
 	name := export.Topic.Name
-	w := &heldDownload{out: out, contentType: api.LinesType, name: name + ".jsonl", since: time.Now()}
+	w := &heldDownload{out: out, contentType: route.LinesType, name: name + ".jsonl", since: time.Now()}
 	exporter := records.NewJSONLines(w, name)
 	if in.Format == "csv" {
 		w.contentType, w.name, exporter = csvType+"; charset=utf-8", name+".csv", records.NewCSV(w, options)
@@ -158,7 +158,7 @@ const (
 // heldDownload holds back the beginning of a download. Until then, a failure still gets an error
 // response, and a warning is still a header.
 type heldDownload struct {
-	out               *api.Download
+	out               *route.Download
 	contentType, name string
 	since             time.Time
 	held              []byte

@@ -25,14 +25,14 @@ type GroupPath struct {
 
 // Group summarizes a consumer group or a share group.
 type Group struct {
-	Name          string     `json:"name"`
-	State         string     `json:"state" doc:"Kafka's name of the state, such as Stable, Empty or PreparingRebalance."`
-	Type          string     `json:"type" doc:"The group protocol: classic, consumer for KIP-848, or share for KIP-932."`
-	ProtocolType  string     `json:"protocol_type" doc:"consumer for consumers, and share for share consumers; other applications, such as Kafka Connect, have their own."`
-	MemberCount   int32      `json:"member_count"`
-	Topics        []string   `json:"topics" doc:"The topics that the group subscribes to, is assigned, or has offsets for."`
-	Lag           *api.Int64 `json:"lag,omitempty" doc:"The sum of the partitions' lag. Absent if any of them is unknown."`
-	DeletedUnread *api.Int64 `json:"deleted_unread,omitempty" doc:"The sum of the partitions' deleted_unread. Absent if any of them is unknown."`
+	Name          string       `json:"name"`
+	State         string       `json:"state" doc:"Kafka's name of the state, such as Stable, Empty or PreparingRebalance."`
+	Type          string       `json:"type" doc:"The group protocol: classic, consumer for KIP-848, or share for KIP-932."`
+	ProtocolType  string       `json:"protocol_type" doc:"consumer for consumers, and share for share consumers; other applications, such as Kafka Connect, have their own."`
+	MemberCount   int32        `json:"member_count"`
+	Topics        []string     `json:"topics" doc:"The topics that the group subscribes to, is assigned, or has offsets for."`
+	Lag           *route.Int64 `json:"lag,omitempty" doc:"The sum of the partitions' lag. Absent if any of them is unknown."`
+	DeletedUnread *route.Int64 `json:"deleted_unread,omitempty" doc:"The sum of the partitions' deleted_unread. Absent if any of them is unknown."`
 }
 
 // GroupDetail is a group with its members and offsets.
@@ -60,45 +60,45 @@ type TopicPartitions struct {
 
 // GroupPartition is a group's position in a partition.
 type GroupPartition struct {
-	Topic           string     `json:"topic"`
-	Partition       int32      `json:"partition"`
-	CommittedOffset *api.Int64 `json:"committed_offset,omitempty" doc:"In a share group, the offset before which all records are finished."`
-	StartOffset     *api.Int64 `json:"start_offset,omitempty"`
-	EndOffset       *api.Int64 `json:"end_offset,omitempty" doc:"Absent if the partition has no reachable leader."`
-	Lag             *api.Int64 `json:"lag,omitempty" doc:"The end offset minus the committed offset, or minus the start offset if nothing is committed. In a share group, finished and deleted records do not count."`
-	DeletedUnread   *api.Int64 `json:"deleted_unread,omitempty" doc:"The offsets from the committed offset to the start offset, which were deleted before the group had passed them."`
-	Member          string     `json:"member,omitempty" doc:"The ID of the member that is assigned the partition."`
-	Members         []string   `json:"members,omitempty" doc:"Replaces member in a share group, whose members share partitions."`
+	Topic           string       `json:"topic"`
+	Partition       int32        `json:"partition"`
+	CommittedOffset *route.Int64 `json:"committed_offset,omitempty" doc:"In a share group, the offset before which all records are finished."`
+	StartOffset     *route.Int64 `json:"start_offset,omitempty"`
+	EndOffset       *route.Int64 `json:"end_offset,omitempty" doc:"Absent if the partition has no reachable leader."`
+	Lag             *route.Int64 `json:"lag,omitempty" doc:"The end offset minus the committed offset, or minus the start offset if nothing is committed. In a share group, finished and deleted records do not count."`
+	DeletedUnread   *route.Int64 `json:"deleted_unread,omitempty" doc:"The offsets from the committed offset to the start offset, which were deleted before the group had passed them."`
+	Member          string       `json:"member,omitempty" doc:"The ID of the member that is assigned the partition."`
+	Members         []string     `json:"members,omitempty" doc:"Replaces member in a share group, whose members share partitions."`
 }
 
 type listGroupsInput struct {
-	api.PageRequest
+	route.PageRequest
 	Filter string `query:"filter" doc:"Only groups whose names contain this text, in any case."`
 	Topic  string `query:"topic" maxLength:"249" doc:"Only groups that read this topic. Their topics and lag then cover only this topic."`
 	Idle   *int32 `query:"idle_seconds" minimum:"0" doc:"Only groups that have had no members and no commits for this long."`
 }
 
-func listGroups(ctx context.Context, client *kgo.Client, in *listGroupsInput) (api.Page[Group], error) {
+func listGroups(ctx context.Context, client *kgo.Client, in *listGroupsInput) (route.Page[Group], error) {
 	var states []string
 	if in.Idle != nil {
 		states = []string{coordinator.IdleFilter(time.Duration(*in.Idle) * time.Second)}
 	}
 	listed, err := listedGroups(ctx, client, in.Filter, states...)
 	if err != nil {
-		return api.Page[Group]{}, fmt.Errorf("list groups: %w", err)
+		return route.Page[Group]{}, fmt.Errorf("list groups: %w", err)
 	}
 	if in.Topic != "" {
 		readers, err := groupsOfTopic(ctx, client, slices.Collect(maps.Keys(listed)), in.Topic)
 		if err != nil {
-			return api.Page[Group]{}, err
+			return route.Page[Group]{}, err
 		}
-		return api.Paginate(in.PageRequest, readers, func(g Group) string { return g.Name })
+		return route.Paginate(in.PageRequest, readers, func(g Group) string { return g.Name })
 	}
-	page, err := api.Paginate(in.PageRequest, slices.Collect(maps.Keys(listed)), func(name string) string { return name })
+	page, err := route.Paginate(in.PageRequest, slices.Collect(maps.Keys(listed)), func(name string) string { return name })
 	if err != nil {
-		return api.Page[Group]{}, err
+		return route.Page[Group]{}, err
 	}
-	out := api.Page[Group]{Items: []Group{}, Next: page.Next, Total: page.Total}
+	out := route.Page[Group]{Items: []Group{}, Next: page.Next, Total: page.Total}
 	for names := range slices.Chunk(page.Items, groupsPerRequest) {
 		groups := kafkaadmin.LoadGroups(ctx, client, names...)
 		addLag(ctx, client, groups)
@@ -160,9 +160,9 @@ func describeGroup(ctx context.Context, client *kgo.Client, in *GroupPath) (Grou
 	return detailOf(groups[in.Group]), groupError(groups[in.Group])
 }
 
-func acknowledgeGroup(ctx context.Context, client *kgo.Client, in *GroupPath) (api.None, error) {
+func acknowledgeGroup(ctx context.Context, client *kgo.Client, in *GroupPath) (route.None, error) {
 	err := kafkaadmin.AcknowledgeShareLosses(ctx, client, in.Group)
-	return api.None{}, failed(err, "acknowledge the losses of group %q", in.Group)
+	return route.None{}, failed(err, "acknowledge the losses of group %q", in.Group)
 }
 
 func addLag(ctx context.Context, client *kgo.Client, groups map[string]*kafkaadmin.Group) {

@@ -20,13 +20,13 @@ type OpenTransactions struct {
 
 // OpenTransaction is an undecided transaction in a partition.
 type OpenTransaction struct {
-	Partition     int32     `json:"partition"`
-	StartOffset   api.Int64 `json:"start_offset"`
-	ProducerID    api.Int64 `json:"producer_id"`
-	ProducerEpoch int32     `json:"producer_epoch"`
-	LastWriteMs   api.Int64 `json:"last_write_ms"`
-	ID            string    `json:"id,omitempty" doc:"The transactional ID. Absent if the transaction is hanging, or the caller may not describe the ID."`
-	Hanging       bool      `json:"hanging" doc:"No coordinator knows the transaction, so it never ends by itself."`
+	Partition     int32       `json:"partition"`
+	StartOffset   route.Int64 `json:"start_offset"`
+	ProducerID    route.Int64 `json:"producer_id"`
+	ProducerEpoch int32       `json:"producer_epoch"`
+	LastWriteMs   route.Int64 `json:"last_write_ms"`
+	ID            string      `json:"id,omitempty" doc:"The transactional ID. Absent if the transaction is hanging, or the caller may not describe the ID."`
+	Hanging       bool        `json:"hanging" doc:"No coordinator knows the transaction, so it never ends by itself."`
 }
 
 func topicTransactions(ctx context.Context, client *kgo.Client, in *TopicPath) (OpenTransactions, error) {
@@ -39,23 +39,23 @@ func topicTransactions(ctx context.Context, client *kgo.Client, in *TopicPath) (
 		partitions = append(partitions, p.Partition)
 	}
 	open, err := openTransactions(ctx, client, in.Topic, partitions)
-	return OpenTransactions{api.Convert(open, func(t kafkaadmin.OpenTransaction) OpenTransaction {
+	return OpenTransactions{route.Convert(open, func(t kafkaadmin.OpenTransaction) OpenTransaction {
 		p := t.Producer
-		return OpenTransaction{t.Partition, api.Int64(p.CurrentTxnStartOffset), api.Int64(p.ProducerID), p.ProducerEpoch, api.Int64(p.LastTimestamp), t.ID, t.Hanging}
+		return OpenTransaction{t.Partition, route.Int64(p.CurrentTxnStartOffset), route.Int64(p.ProducerID), p.ProducerEpoch, route.Int64(p.LastTimestamp), t.ID, t.Hanging}
 	})}, err
 }
 
 // openTransactions returns the partitions' open transactions, each with the transactional ID whose
 // coordinator will end it.
 func openTransactions(ctx context.Context, client *kgo.Client, topic string, partitions []int32) ([]kafkaadmin.OpenTransaction, error) {
-	owner := func() (kmsg.Requestor, error) { return api.OwnerKafkaClient(ctx) }
+	owner := func() (kmsg.Requestor, error) { return route.OwnerKafkaClient(ctx) }
 	return kafkaadmin.OpenTransactions(ctx, client, map[string][]int32{topic: partitions}, owner)
 }
 
 // HangingTransaction identifies a hanging transaction of a topic.
 type HangingTransaction struct {
-	Partition   int32     `json:"partition" minimum:"0"`
-	StartOffset api.Int64 `json:"start_offset"`
+	Partition   int32       `json:"partition" minimum:"0"`
+	StartOffset route.Int64 `json:"start_offset"`
 }
 
 type abortHangingInput struct {
@@ -65,26 +65,26 @@ type abortHangingInput struct {
 
 // abortHanging writes an abort marker to one partition (KIP-664). It refuses a transaction that a
 // coordinator knows, because that one could still commit in its other partitions.
-func abortHanging(ctx context.Context, client *kgo.Client, in *abortHangingInput) (api.None, error) {
+func abortHanging(ctx context.Context, client *kgo.Client, in *abortHangingInput) (route.None, error) {
 	open, err := openTransactions(ctx, client, in.Topic, []int32{in.Body.Partition})
 	if err != nil {
-		return api.None{}, err
+		return route.None{}, err
 	}
 	i := slices.IndexFunc(open, func(t kafkaadmin.OpenTransaction) bool {
 		return t.Producer.CurrentTxnStartOffset == int64(in.Body.StartOffset)
 	})
 	if i < 0 {
-		return api.None{}, api.Errorf(http.StatusConflict, "no_open_transaction", "no open transaction of %s-%d starts at offset %d", in.Topic, in.Body.Partition, in.Body.StartOffset)
+		return route.None{}, route.Errorf(http.StatusConflict, "no_open_transaction", "no open transaction of %s-%d starts at offset %d", in.Topic, in.Body.Partition, in.Body.StartOffset)
 	}
 	t := open[i]
 	if t.ID != "" {
-		return api.None{}, api.Errorf(http.StatusConflict, "transaction_not_hanging", "the transaction is not hanging: abort it by its transactional ID, %q", t.ID)
+		return route.None{}, route.Errorf(http.StatusConflict, "transaction_not_hanging", "the transaction is not hanging: abort it by its transactional ID, %q", t.ID)
 	}
 	if !t.Hanging {
-		return api.None{}, api.Errorf(http.StatusConflict, "transaction_not_hanging", "the transaction is not hanging: its transactional ID is hidden by your ACLs")
+		return route.None{}, route.Errorf(http.StatusConflict, "transaction_not_hanging", "the transaction is not hanging: its transactional ID is hidden by your ACLs")
 	}
 	if err := kafkaadmin.AbortHanging(ctx, client, t); err != nil {
-		return api.None{}, fmt.Errorf("abort the transaction: %w", err)
+		return route.None{}, fmt.Errorf("abort the transaction: %w", err)
 	}
-	return api.None{}, nil
+	return route.None{}, nil
 }

@@ -15,11 +15,11 @@ import (
 	"cairn/engine/servicekit/route"
 )
 
-func keyRoutes(t *api.Table, s *shared) {
-	route := api.Route{Path: "/topics/{topic}", Tag: "Records", Timeout: recordsTimeout}.With
+func keyRoutes(t *route.Table, s *shared) {
+	newRoute := route.Route{Path: "/topics/{topic}", Tag: "Records", Timeout: recordsTimeout}.With
 	const common = "Needs cairn.key.index=true on the topic. Reads committed records from the leaders. "
-	handle(t, route("getKey", "GET", "/key", "Get a key's last record", common+"If the key has none, the error has the code key_not_found."), s.getKey)
-	handle(t, route("getKeyHistory", "GET", "/key/history", "List a key's records", common+"A page can be short and still have a next one."), s.keyHistory)
+	handle(t, newRoute("getKey", "GET", "/key", "Get a key's last record", common+"If the key has none, the error has the code key_not_found."), s.getKey)
+	handle(t, newRoute("getKeyHistory", "GET", "/key/history", "List a key's records", common+"A page can be short and still have a next one."), s.keyHistory)
 }
 
 // KeySelection holds the parameters that select the records of a key.
@@ -48,7 +48,7 @@ func (s *shared) withKey(ctx context.Context, client *kgo.Client, in *KeySelecti
 		// A space is what an unescaped + in a URL becomes.
 		text := strings.NewReplacer("+", "-", " ", "-", "/", "_").Replace(strings.TrimRight(string(key), "="))
 		if key, err = base64.RawURLEncoding.DecodeString(text); err != nil {
-			return api.Invalid("key is not base64: %v", err)
+			return route.Invalid("key is not base64: %v", err)
 		}
 	}
 	topic, err := s.open(ctx, client, &RecordFilter{TopicPath: in.TopicPath, Decode: in.Decode, AssumedSchema: in.AssumedSchema})
@@ -61,9 +61,9 @@ func (s *shared) withKey(ctx context.Context, client *kgo.Client, in *KeySelecti
 	}
 	switch {
 	case errors.Is(err, records.ErrNoKeyIndex):
-		return api.Errorf(http.StatusConflict, "key_index_off", "topic %s has no key index; set cairn.key.index=true on it", in.Topic)
+		return route.Errorf(http.StatusConflict, "key_index_off", "topic %s has no key index; set cairn.key.index=true on it", in.Topic)
 	case errors.Is(err, records.ErrKeyIndexBuilding):
-		return api.Errorf(http.StatusServiceUnavailable, "key_index_building", "%v; retry later", err)
+		return route.Errorf(http.StatusServiceUnavailable, "key_index_building", "%v; retry later", err)
 	}
 	return recordsProblem(err)
 }
@@ -75,9 +75,9 @@ func (s *shared) getKey(ctx context.Context, client *kgo.Client, in *KeySelectio
 		case err != nil:
 			return err
 		case last == nil && in.At != "":
-			return api.Errorf(http.StatusNotFound, "key_not_found", "topic %s has no record with the key %.100q at or before that time", in.Topic, valueOf(in.Key))
+			return route.Errorf(http.StatusNotFound, "key_not_found", "topic %s has no record with the key %.100q at or before that time", in.Topic, valueOf(in.Key))
 		case last == nil:
-			return api.Errorf(http.StatusNotFound, "key_not_found", "topic %s has no record with the key %.100q", in.Topic, valueOf(in.Key))
+			return route.Errorf(http.StatusNotFound, "key_not_found", "topic %s has no record with the key %.100q", in.Topic, valueOf(in.Key))
 		}
 		out = v1.KeyRecord{Record: recordsOf([]records.Record{*last})[0], OtherPartitions: orEmpty(others)}
 		return nil

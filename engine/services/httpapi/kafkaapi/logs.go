@@ -19,19 +19,19 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-func logRoutes(t *api.Table, s *shared) {
-	route := routesOf("Logs")
-	read := route("readLogs", "GET", "/topics/{topic}/logs", "Read or search log entries",
+func logRoutes(t *route.Table, s *shared) {
+	newRoute := routesOf("Logs")
+	read := newRoute("readLogs", "GET", "/topics/{topic}/logs", "Read or search log entries",
 		"Reads the records of any topic as log entries. One request reads for less than a second. Follow the cursor to continue.")
 	read.Timeout = recordsTimeout
 	handle(t, read, s.readLogs)
-	api.HandleStream(t, route("tailLogs", "GET", "/topics/{topic}/logs/tail", "Follow new log entries", "Streams until the client disconnects."), s.tailLogs)
+	route.HandleStream(t, newRoute("tailLogs", "GET", "/topics/{topic}/logs/tail", "Follow new log entries", "Streams until the client disconnects."), s.tailLogs)
 }
 
 func logEntriesOf(list []records.Record) []v1.LogEntry {
 	out := make([]v1.LogEntry, len(list))
 	for i, r := range list {
-		e := v1.LogEntry{Partition: r.Partition, Offset: api.Int64(r.Offset), TimestampMs: api.Int64(r.Timestamp), Truncated: r.Truncated, Unreadable: r.Unreadable}
+		e := v1.LogEntry{Partition: r.Partition, Offset: route.Int64(r.Offset), TimestampMs: route.Int64(r.Timestamp), Truncated: r.Truncated, Unreadable: r.Unreadable}
 		start := 0
 		for _, h := range r.Headers {
 			switch value := string(h.Value); h.Key {
@@ -89,7 +89,7 @@ func (f *LogFilter) open(ctx context.Context, client *kgo.Client, toTime string,
 	if f.Severity != "" {
 		level, err := logline.ParseLevel(f.Severity)
 		if err != nil {
-			return s, api.Invalid("severity: %v", err)
+			return s, route.Invalid("severity: %v", err)
 		}
 		byHeaders.Level = &level
 	}
@@ -138,7 +138,7 @@ func (s *shared) readLogs(ctx context.Context, client *kgo.Client, in *readLogsI
 	}
 	page, warnings, err := s.page(ctx, search.topic, predicate, q)
 	out.Warnings = filterNotes(warnings)
-	out.Items, out.Remaining, out.ScannedRecords = logEntriesOf(page.Records), api.Int64(records.Count(page.Rest)), api.Int64(page.ScannedRecords)
+	out.Items, out.Remaining, out.ScannedRecords = logEntriesOf(page.Records), route.Int64(records.Count(page.Rest)), route.Int64(page.ScannedRecords)
 	out.Incomplete = cmp.Or(search.topic.Incomplete(), failureNote(page.Failures))
 	if len(page.Rest) > 0 {
 		out.Next = times.cursor(search.topic, page.Rest)
@@ -168,8 +168,8 @@ type tailLogsInput struct {
 	After string `query:"after" doc:"Resume from the cursor of an earlier tail, or from a page's tail cursor; repeat the other parameters."`
 }
 
-func (s *shared) tailLogs(ctx context.Context, in *tailLogsInput, out *api.Stream[v1.LogTailEvent]) error {
-	client, err := api.KafkaClient(ctx)
+func (s *shared) tailLogs(ctx context.Context, in *tailLogsInput, out *route.Stream[v1.LogTailEvent]) error {
+	client, err := route.KafkaClient(ctx)
 	if err != nil {
 		return err
 	}

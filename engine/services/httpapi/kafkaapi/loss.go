@@ -26,10 +26,10 @@ type LossPreview struct {
 
 // TopicLoss is what a change would cost a topic.
 type TopicLoss struct {
-	Topic   string     `json:"topic"`
-	Loses   bool       `json:"loses" doc:"Existing records would be deleted, now or sooner than before."`
-	Records *api.Int64 `json:"records,omitempty" doc:"About how many would be deleted at once. Absent if they cannot be counted."`
-	Text    string     `json:"text"`
+	Topic   string       `json:"topic"`
+	Loses   bool         `json:"loses" doc:"Existing records would be deleted, now or sooner than before."`
+	Records *route.Int64 `json:"records,omitempty" doc:"About how many would be deleted at once. Absent if they cannot be counted."`
+	Text    string       `json:"text"`
 }
 
 func (s *shared) previewLoss(ctx context.Context, client *kgo.Client, in *struct{ Body PlannedChange }) (LossPreview, error) {
@@ -37,7 +37,7 @@ func (s *shared) previewLoss(ctx context.Context, client *kgo.Client, in *struct
 	kind, name := kmsg.ConfigResourceTypeTopic, b.Topic
 	switch {
 	case b.Delete && (b.Topic == "" || len(b.Set)+len(b.Unset) > 0), b.Topic != "" && b.Node != nil:
-		return LossPreview{}, api.Invalid("give a topic with either delete or settings, or else only broker settings")
+		return LossPreview{}, route.Invalid("give a topic with either delete or settings, or else only broker settings")
 	case b.Delete:
 		return previewOf(ctx, client, loss.OfDeletion(ctx, client, b.Topic)), nil
 	case b.Topic == "":
@@ -57,5 +57,5 @@ func (s *shared) previewLoss(ctx context.Context, client *kgo.Client, in *struct
 
 func previewOf(ctx context.Context, client *kgo.Client, all []loss.Loss) LossPreview {
 	loss.AddGroups(ctx, client, all)
-	return LossPreview{orEmpty(api.Convert(all, func(l loss.Loss) TopicLoss { return TopicLoss{l.Name, l.Loses(), known(l.Records), l.String()} }))}
+	return LossPreview{orEmpty(route.Convert(all, func(l loss.Loss) TopicLoss { return TopicLoss{l.Name, l.Loses(), known(l.Records), l.String()} }))}
 }

@@ -21,9 +21,9 @@ import (
 // OffsetReset says where a group resumes reading.
 type OffsetReset struct {
 	To          string            `json:"to" enum:"earliest,latest,offset,time,shift"`
-	Offset      *api.Int64        `json:"offset,omitempty" doc:"With to=offset. An offset outside a partition becomes its start or end."`
-	TimestampMs *api.Int64        `json:"timestamp_ms,omitempty" doc:"With to=time: the first record that is not older, or the end."`
-	Shift       *api.Int64        `json:"shift,omitempty" doc:"With to=shift: how far to move each committed offset; negative to read again."`
+	Offset      *route.Int64      `json:"offset,omitempty" doc:"With to=offset. An offset outside a partition becomes its start or end."`
+	TimestampMs *route.Int64      `json:"timestamp_ms,omitempty" doc:"With to=time: the first record that is not older, or the end."`
+	Shift       *route.Int64      `json:"shift,omitempty" doc:"With to=shift: how far to move each committed offset; negative to read again."`
 	Topics      []TopicPartitions `json:"topics,omitempty" minItems:"1" maxItems:"1000" doc:"Default: all partitions of every topic for which the group has an offset."`
 	Share       bool              `json:"share,omitempty" doc:"If the group does not exist, create a share group instead of a consumer group."`
 	DryRun      bool              `json:"dry_run,omitempty" doc:"Only preview the reset. This also works while the group has members."`
@@ -38,11 +38,11 @@ type OffsetResetResult struct {
 
 // OffsetChange is the reset of one partition.
 type OffsetChange struct {
-	Topic     string     `json:"topic"`
-	Partition int32      `json:"partition"`
-	From      *api.Int64 `json:"from,omitempty" doc:"The committed offset before the reset, if there is one."`
-	To        api.Int64  `json:"to"`
-	Lag       api.Int64  `json:"lag" doc:"The lag after the reset."`
+	Topic     string       `json:"topic"`
+	Partition int32        `json:"partition"`
+	From      *route.Int64 `json:"from,omitempty" doc:"The committed offset before the reset, if there is one."`
+	To        route.Int64  `json:"to"`
+	Lag       route.Int64  `json:"lag" doc:"The lag after the reset."`
 }
 
 type resetInput struct {
@@ -75,14 +75,14 @@ func resetOffsets(ctx context.Context, client *kgo.Client, in *resetInput) (Offs
 		for _, r := range ranges {
 			from := optional(g.Committed, kafkaadmin.TopicPartition{Topic: name, Partition: r.Partition})
 			if to, ok := reset.target(r, (*int64)(from)); ok {
-				out.Partitions = append(out.Partitions, OffsetChange{name, r.Partition, from, api.Int64(to), api.Int64(r.End - to)})
+				out.Partitions = append(out.Partitions, OffsetChange{name, r.Partition, from, route.Int64(to), route.Int64(r.End - to)})
 				targets[r.Partition], offsets[name] = to, targets
 			}
 		}
 	}
 	switch {
 	case len(out.Partitions) == 0:
-		return out, api.Errorf(http.StatusConflict, "no_committed_offsets", "group %q has no committed offsets to reset; name the topics, and reset to something other than a shift", in.Group)
+		return out, route.Errorf(http.StatusConflict, "no_committed_offsets", "group %q has no committed offsets to reset; name the topics, and reset to something other than a shift", in.Group)
 	case reset.DryRun:
 		return out, nil
 	}
@@ -98,15 +98,15 @@ func resetOffsets(ctx context.Context, client *kgo.Client, in *resetInput) (Offs
 func (r *OffsetReset) check() error {
 	for _, argument := range []struct {
 		to, name string
-		value    *api.Int64
+		value    *route.Int64
 	}{{"offset", "offset", r.Offset}, {"time", "timestamp_ms", r.TimestampMs}, {"shift", "shift", r.Shift}} {
 		switch {
 		case r.To == argument.to && argument.value == nil:
-			return api.Invalid("to=%s needs %s", r.To, argument.name)
+			return route.Invalid("to=%s needs %s", r.To, argument.name)
 		case r.To != argument.to && argument.value != nil:
-			return api.Invalid("%s needs to=%s", argument.name, argument.to)
+			return route.Invalid("%s needs to=%s", argument.name, argument.to)
 		case r.To != "shift" && valueOf(argument.value) < 0:
-			return api.Invalid("%s %d is negative", argument.name, *argument.value)
+			return route.Invalid("%s %d is negative", argument.name, *argument.value)
 		}
 	}
 	for _, t := range r.Topics {
@@ -160,13 +160,13 @@ func activeMembers(group, action string) error {
 	return kafkaadmin.Errorf(kerr.NonEmptyGroup, "group %q has active members: stop them before you %s", group, action)
 }
 
-func deleteGroup(ctx context.Context, client *kgo.Client, in *GroupPath) (api.None, error) {
+func deleteGroup(ctx context.Context, client *kgo.Client, in *GroupPath) (route.None, error) {
 	resp, err := (&kmsg.DeleteGroupsRequest{Groups: []string{in.Group}}).RequestWith(ctx, client)
 	g, err := kafkaadmin.Only(valueOf(resp).Groups, err)
 	if g.ErrorCode == kerr.NonEmptyGroup.Code {
-		return api.None{}, activeMembers(in.Group, "delete it")
+		return route.None{}, activeMembers(in.Group, "delete it")
 	}
-	return api.None{}, failed(cmp.Or(err, kerr.ErrorForCode(g.ErrorCode)), "delete group %q", in.Group)
+	return route.None{}, failed(cmp.Or(err, kerr.ErrorForCode(g.ErrorCode)), "delete group %q", in.Group)
 }
 
 type deleteOffsetsInput struct {
@@ -175,21 +175,21 @@ type deleteOffsetsInput struct {
 	Partitions []int32 `query:"partition" doc:"Partitions, separated by commas. Default: all."`
 }
 
-func deleteOffsets(ctx context.Context, client *kgo.Client, in *deleteOffsetsInput) (api.None, error) {
+func deleteOffsets(ctx context.Context, client *kgo.Client, in *deleteOffsetsInput) (route.None, error) {
 	if err := checkPartitionList(in.Partitions); err != nil {
-		return api.None{}, err
+		return route.None{}, err
 	}
 	topic, err := lookUpTopic(ctx, client, in.Topic)
 	if err != nil {
-		return api.None{}, err
+		return route.None{}, err
 	}
 	for _, p := range in.Partitions {
 		if n := int32(len(topic.Partitions)); p < 0 || p >= n {
-			return api.None{}, recordsProblem(&records.PartitionError{Topic: in.Topic, Partition: p, Partitions: n})
+			return route.None{}, recordsProblem(&records.PartitionError{Topic: in.Topic, Partition: p, Partitions: n})
 		}
 	}
 	if kafkaadmin.LoadGroups(ctx, client, in.Group)[in.Group].Type == kafkaadmin.ShareType {
-		return api.None{}, deleteShareOffsets(ctx, client, in)
+		return route.None{}, deleteShareOffsets(ctx, client, in)
 	}
 	wanted := kmsg.OffsetDeleteRequestTopic{Topic: in.Topic}
 	for _, p := range topic.Partitions {
@@ -199,7 +199,7 @@ func deleteOffsets(ctx context.Context, client *kgo.Client, in *deleteOffsetsInp
 	}
 	resp, err := (&kmsg.OffsetDeleteRequest{Group: in.Group, Topics: []kmsg.OffsetDeleteRequestTopic{wanted}}).RequestWith(ctx, client)
 	if err != nil {
-		return api.None{}, fmt.Errorf("delete the offsets of group %q: %w", in.Group, err)
+		return route.None{}, fmt.Errorf("delete the offsets of group %q: %w", in.Group, err)
 	}
 	code := resp.ErrorCode
 	for _, t := range resp.Topics {
@@ -207,12 +207,12 @@ func deleteOffsets(ctx context.Context, client *kgo.Client, in *deleteOffsetsInp
 			code = cmp.Or(code, p.ErrorCode)
 		}
 	}
-	return api.None{}, failure(code, nil, "delete the offsets of group %q for topic %s", in.Group, in.Topic)
+	return route.None{}, failure(code, nil, "delete the offsets of group %q for topic %s", in.Group, in.Topic)
 }
 
 func deleteShareOffsets(ctx context.Context, client *kgo.Client, in *deleteOffsetsInput) error {
 	if len(in.Partitions) > 0 {
-		return api.Invalid("the offsets of share group %q can be deleted only for a whole topic: leave out partition", in.Group)
+		return route.Invalid("the offsets of share group %q can be deleted only for a whole topic: leave out partition", in.Group)
 	}
 	req := &kmsg.DeleteShareGroupOffsetsRequest{GroupID: in.Group, Topics: []kmsg.DeleteShareGroupOffsetsRequestTopic{{Topic: in.Topic}}}
 	resp, err := req.RequestWith(ctx, client)

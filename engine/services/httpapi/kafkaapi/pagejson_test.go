@@ -31,7 +31,7 @@ func TestAPageEncodedInPiecesEqualsOneEncodedAtOnce(t *testing.T) {
 		var out bytes.Buffer
 		w := bufio.NewWriter(&out)
 		page.WriteJSON(w)
-		whole, err := api.Line(page)
+		whole, err := route.Line(page)
 		if err != nil || w.Flush() != nil {
 			t.Fatal(err)
 		}

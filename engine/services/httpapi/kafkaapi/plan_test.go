@@ -20,7 +20,7 @@ func TestShiftStaysWithinThePartition(t *testing.T) {
 		if sum := new(big.Int).Add(big.NewInt(committed), big.NewInt(shift)); sum.IsInt64() {
 			want = min(max(sum.Int64(), start), end)
 		}
-		reset := OffsetReset{To: "shift", Shift: new(api.Int64(shift))}
+		reset := OffsetReset{To: "shift", Shift: new(route.Int64(shift))}
 		if got, _ := reset.target(records.Range{Start: start, End: end}, &committed); got != want {
 			t.Fatalf("got %d, want %d", got, want)
 		}

@@ -28,9 +28,9 @@ type RecordBatch struct {
 // NewRecord is a record to produce.
 type NewRecord struct {
 	Partition   *int32            `json:"partition,omitempty" minimum:"0" doc:"Default: chosen by the key, as Kafka's Java client does. Records without a key share a random partition."`
-	TimestampMs *api.Int64        `json:"timestamp_ms,omitempty" doc:"Default: the cluster's time."`
-	Key         *api.Bytes        `json:"key,omitempty"`
-	Value       *api.Bytes        `json:"value,omitempty" doc:"Required, unless tombstone is true."`
+	TimestampMs *route.Int64      `json:"timestamp_ms,omitempty" doc:"Default: the cluster's time."`
+	Key         *route.Bytes      `json:"key,omitempty"`
+	Value       *route.Bytes      `json:"value,omitempty" doc:"Required, unless tombstone is true."`
 	Tombstone   bool              `json:"tombstone,omitempty" doc:"Produce a null value, which deletes the key from a compacted topic."`
 	Headers     []v1.RecordHeader `json:"headers,omitempty" maxItems:"10000"`
 }
@@ -42,9 +42,9 @@ type Produced struct {
 
 // ProducedRecord says where a record is stored.
 type ProducedRecord struct {
-	Partition   int32     `json:"partition"`
-	Offset      api.Int64 `json:"offset"`
-	TimestampMs api.Int64 `json:"timestamp_ms"`
+	Partition   int32       `json:"partition"`
+	Offset      route.Int64 `json:"offset"`
+	TimestampMs route.Int64 `json:"timestamp_ms"`
 }
 
 type produceInput struct {
@@ -57,7 +57,7 @@ func (s *shared) produceRecords(ctx context.Context, client *kgo.Client, in *pro
 	for i := range in.Body.Records {
 		var err error
 		if list[i], err = in.Body.Records[i].decode(now); err != nil {
-			return Produced{}, api.Invalid("records[%d]: %v; nothing was produced", i, err)
+			return Produced{}, route.Invalid("records[%d]: %v; nothing was produced", i, err)
 		}
 	}
 	return s.produce(ctx, client, in.Topic, list)
@@ -77,7 +77,7 @@ func (n *NewRecord) decode(now int64) (r records.Record, err error) {
 	case r.Timestamp < 0:
 		return r, fmt.Errorf("timestamp_ms %d is negative", r.Timestamp)
 	}
-	decode := func(b *api.Bytes) []byte {
+	decode := func(b *route.Bytes) []byte {
 		decoded, decodeErr := b.Decode()
 		err = cmp.Or(err, decodeErr)
 		return decoded
@@ -112,7 +112,7 @@ func (s *shared) produceValue(ctx context.Context, client *kgo.Client, in *produ
 		r.Timestamp = *at
 	}
 	if len(r.Value) == 0 {
-		err = api.Invalid("the body is empty; send the record's value as the body")
+		err = route.Invalid("the body is empty; send the record's value as the body")
 	}
 	if kind, _, _ := mime.ParseMediaType(in.ContentType); err == nil && (kind == "application/json" || strings.HasSuffix(kind, "+json")) {
 		r.Value, err = checkJSON(r.Value)
@@ -130,10 +130,10 @@ func (s *shared) produceValue(ctx context.Context, client *kgo.Client, in *produ
 // checkJSON returns a JSON document as UTF-8 without a byte order mark, and otherwise byte for byte.
 func checkJSON(body []byte) ([]byte, error) {
 	const advice = "to store the bytes as they are, send them as application/octet-stream"
-	body, err := api.Text(body)
+	body, err := route.Text(body)
 	switch {
 	case err != nil:
-		return nil, api.Invalid("the body is not valid UTF-8, which JSON must be; %s", advice)
+		return nil, route.Invalid("the body is not valid UTF-8, which JSON must be; %s", advice)
 	case json.Valid(body):
 		return body, nil
 	}
@@ -142,7 +142,7 @@ func checkJSON(body []byte) ([]byte, error) {
 	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
 		line += bytes.Count(body[:max(syntax.Offset-1, 0)], []byte("\n"))
 	}
-	return nil, api.Invalid("the body is not one JSON document: line %d: %v; %s", line, err, advice)
+	return nil, route.Invalid("the body is not one JSON document: line %d: %v; %s", line, err, advice)
 }
 
 func (s *shared) produce(ctx context.Context, client *kgo.Client, name string, list []records.Record) (Produced, error) {
@@ -159,7 +159,7 @@ func (s *shared) produce(ctx context.Context, client *kgo.Client, name string, l
 		if o.Err != nil {
 			return Produced{}, produceProblem(outcomes, o.Err)
 		}
-		out.Records[i] = ProducedRecord{o.Partition, api.Int64(o.Offset), api.Int64(o.Timestamp)}
+		out.Records[i] = ProducedRecord{o.Partition, route.Int64(o.Offset), route.Int64(o.Timestamp)}
 	}
 	return out, nil
 }
@@ -167,7 +167,7 @@ func (s *shared) produce(ctx context.Context, client *kgo.Client, name string, l
 // produceProblem reports which records failed. The status is that of the first failure even if other
 // records are stored, because a script that only checks the status would overlook a 207.
 func produceProblem(outcomes []records.Outcome, first error) error {
-	p := *api.ProblemOf(first)
+	p := *route.ProblemOf(first)
 	if errors.Is(first, kerr.PolicyViolation) {
 		p.Status = http.StatusConflict
 		// The retry of a stored batch conflicts with that batch. After a 409, a writer would make the
@@ -187,7 +187,7 @@ func produceProblem(outcomes []records.Outcome, first error) error {
 			fate = "possibly stored: "
 			uncertain++
 		}
-		p.Details = append(p.Details, api.ProblemDetail{Location: fmt.Sprintf("body.records[%d]", i), Message: fate + o.Err.Error()})
+		p.Details = append(p.Details, route.ProblemDetail{Location: fmt.Sprintf("body.records[%d]", i), Message: fate + o.Err.Error()})
 	}
 	switch stored := len(outcomes) - len(p.Details); {
 	case stored > 0:

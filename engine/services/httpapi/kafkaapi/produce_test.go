@@ -24,7 +24,7 @@ func TestAConflictIsReportedOnlyIfNoFailedRecordMayBeStored(t *testing.T) {
 		{[]records.Outcome{rejected, {Err: kerr.RequestTimedOut, Uncertain: true}}, 503, "possibly_stored"},
 		{[]records.Outcome{retried, stored}, 503, "partially_produced"},
 	} {
-		if p := api.ProblemOf(produceProblem(c.outcomes, c.outcomes[0].Err)); p.Status != c.status || p.Code != c.code {
+		if p := route.ProblemOf(produceProblem(c.outcomes, c.outcomes[0].Err)); p.Status != c.status || p.Code != c.code {
 			t.Errorf("%+v: %+v", c, p)
 		}
 	}

@@ -31,12 +31,12 @@ type Quota struct {
 	Limits map[string]float64 `json:"limits" doc:"By name, such as producer_byte_rate."`
 }
 
-func listQuotas(ctx context.Context, client *kgo.Client, in *struct{ api.PageRequest }) (api.Page[Quota], error) {
+func listQuotas(ctx context.Context, client *kgo.Client, in *struct{ route.PageRequest }) (route.Page[Quota], error) {
 	all, err := describeQuotas(ctx, client)
 	if err != nil {
-		return api.Page[Quota]{}, err
+		return route.Page[Quota]{}, err
 	}
-	return api.Paginate(in.PageRequest, all, func(q Quota) string { return q.IP + "\x00" + q.User + "\x00" + q.ClientID })
+	return route.Paginate(in.PageRequest, all, func(q Quota) string { return q.IP + "\x00" + q.User + "\x00" + q.ClientID })
 }
 
 func describeQuotas(ctx context.Context, client *kgo.Client) ([]Quota, error) {
@@ -68,11 +68,11 @@ type QuotaChange struct {
 	Unset []string           `json:"unset,omitempty"`
 }
 
-func changeQuota(ctx context.Context, client *kgo.Client, in *struct{ Body QuotaChange }) (api.None, error) {
+func changeQuota(ctx context.Context, client *kgo.Client, in *struct{ Body QuotaChange }) (route.None, error) {
 	change := in.Body
 	entry, err := change.entry()
 	if err != nil {
-		return api.None{}, err
+		return route.None{}, err
 	}
 	for _, name := range slices.Sorted(maps.Keys(change.Set)) {
 		entry.Ops = append(entry.Ops, kmsg.AlterClientQuotasRequestEntryOp{Key: name, Value: change.Set[name]})
@@ -81,14 +81,14 @@ func changeQuota(ctx context.Context, client *kgo.Client, in *struct{ Body Quota
 		entry.Ops = append(entry.Ops, kmsg.AlterClientQuotasRequestEntryOp{Key: name, Remove: true})
 	}
 	if len(entry.Ops) == 0 {
-		return api.None{}, api.Invalid("nothing to change: give set or unset")
+		return route.None{}, route.Invalid("nothing to change: give set or unset")
 	}
 	for _, op := range entry.Ops {
 		if _, known := quota.KindOf(op.Key); !known {
-			return api.None{}, api.Invalid("unknown quota %q; the quotas are %v", op.Key, quota.Names)
+			return route.None{}, route.Invalid("unknown quota %q; the quotas are %v", op.Key, quota.Names)
 		}
 	}
-	return api.None{}, failed(kafkaadmin.AlterQuota(ctx, client, entry), "change quotas")
+	return route.None{}, failed(kafkaadmin.AlterQuota(ctx, client, entry), "change quotas")
 }
 
 func (e QuotaEntity) entry() (entry kmsg.AlterClientQuotasRequestEntry, err error) {
@@ -102,22 +102,22 @@ func (e QuotaEntity) entry() (entry kmsg.AlterClientQuotasRequestEntry, err erro
 		}
 	}
 	if len(entry.Entity) == 0 {
-		err = api.Invalid("give a user, a client_id, both, or an ip")
+		err = route.Invalid("give a user, a client_id, both, or an ip")
 	}
 	return entry, err
 }
 
-func deleteQuota(ctx context.Context, client *kgo.Client, in *QuotaEntity) (api.None, error) {
+func deleteQuota(ctx context.Context, client *kgo.Client, in *QuotaEntity) (route.None, error) {
 	if _, err := in.entry(); err != nil {
-		return api.None{}, err
+		return route.None{}, err
 	}
 	all, err := describeQuotas(ctx, client)
 	if err != nil {
-		return api.None{}, err
+		return route.None{}, err
 	}
 	i := slices.IndexFunc(all, func(q Quota) bool { return q.QuotaEntity == *in })
 	if i < 0 {
-		return api.None{}, api.Errorf(http.StatusNotFound, "quota_not_found", "no quota is set for exactly this user, client ID and IP address")
+		return route.None{}, route.Errorf(http.StatusNotFound, "quota_not_found", "no quota is set for exactly this user, client ID and IP address")
 	}
 	return changeQuota(ctx, client, &struct{ Body QuotaChange }{QuotaChange{QuotaEntity: *in, Unset: slices.Collect(maps.Keys(all[i].Limits))}})
 }

@@ -15,7 +15,7 @@ func recordsOf(list []records.Record) []v1.Record {
 	out := make([]v1.Record, len(list))
 	for i, r := range list {
 		out[i] = v1.Record{
-			Partition: r.Partition, Offset: api.Int64(r.Offset), TimestampMs: api.Int64(r.Timestamp), Key: bytesOf(r.Key), Value: bytesOf(r.Value),
+			Partition: r.Partition, Offset: route.Int64(r.Offset), TimestampMs: route.Int64(r.Timestamp), Key: bytesOf(r.Key), Value: bytesOf(r.Value),
 			SizeBytes: int32(r.Size), Truncated: r.Truncated, Unreadable: r.Unreadable,
 		}
 		if d := r.Decoded; d != nil {
@@ -30,7 +30,7 @@ func recordsOf(list []records.Record) []v1.Record {
 
 // bytesOf is like api.NewBytes, but also uses base64 for valid UTF-8 that is dense with control
 // characters. JSON takes six bytes for each of them.
-func bytesOf(b []byte) *api.Bytes {
+func bytesOf(b []byte) *route.Bytes {
 	controls := 0
 	for i, c := range b {
 		if c < ' ' && c != '\t' && c != '\n' && c != '\r' || c == 0x7f || c >= 0x80 && c < 0xa0 && i > 0 && b[i-1] == 0xc2 {
@@ -38,18 +38,18 @@ func bytesOf(b []byte) *api.Bytes {
 		}
 	}
 	if controls > 16+len(b)/8 {
-		return &api.Bytes{Base64: new(base64.StdEncoding.EncodeToString(b))}
+		return &route.Bytes{Base64: new(base64.StdEncoding.EncodeToString(b))}
 	}
-	return api.NewBytes(b)
+	return route.NewBytes(b)
 }
 
 // RecordPage is a page of records.
 type RecordPage struct {
 	Items          []v1.Record     `json:"items" doc:"In offset order within each partition. Partitions are merged by timestamp."`
 	Next           string          `json:"next,omitempty" doc:"The cursor of the next page. Absent on the last page. A page of a search can be empty and still have a next one."`
-	Remaining      api.Int64       `json:"remaining" doc:"The number of offsets that later pages cover."`
-	ScannedRecords api.Int64       `json:"scanned_records" doc:"The records read for this page, whether they matched or not."`
-	ScannedBytes   api.Int64       `json:"scanned_bytes"`
+	Remaining      route.Int64     `json:"remaining" doc:"The number of offsets that later pages cover."`
+	ScannedRecords route.Int64     `json:"scanned_records" doc:"The records read for this page, whether they matched or not."`
+	ScannedBytes   route.Int64     `json:"scanned_bytes"`
 	JQFailures     *FilterFailures `json:"jq_failures,omitempty"`
 	JQWarnings     *FilterWarnings `json:"jq_warnings,omitempty"`
 	Incomplete     string          `json:"incomplete,omitempty" doc:"Why selected records may be missing, apart from those of later pages."`
@@ -86,8 +86,8 @@ func (s *shared) readRecords(ctx context.Context, client *kgo.Client, in *readIn
 	q.Filter = times.narrow(in.filter())
 	page, warnings, err := s.page(ctx, topic, predicate, q)
 	out := RecordPage{
-		Items: recordsOf(page.Records), Remaining: api.Int64(records.Count(page.Rest)),
-		ScannedRecords: api.Int64(page.ScannedRecords), ScannedBytes: api.Int64(page.ScannedBytes), JQFailures: failuresOf(page.Failures),
+		Items: recordsOf(page.Records), Remaining: route.Int64(records.Count(page.Rest)),
+		ScannedRecords: route.Int64(page.ScannedRecords), ScannedBytes: route.Int64(page.ScannedBytes), JQFailures: failuresOf(page.Failures),
 		JQWarnings: (*FilterWarnings)(warnings), Incomplete: topic.Incomplete(),
 	}
 	if len(page.Rest) > 0 {

@@ -34,7 +34,7 @@ type PartitionRecovery struct {
 	Empty      bool     `json:"empty,omitempty" doc:"Also recreate the partitions that have no online replica, empty and on other nodes."`
 }
 
-func recoveryRoutes(t *api.Table) {
+func recoveryRoutes(t *route.Table) {
 	route := routesOf("Topics")
 	handle(t, route("listLeaderlessPartitions", "GET", "/leaderless-partitions", "List the partitions that have no leader", "Includes internal topics."), listLeaderless)
 	r := route("recoverPartitions", "POST", "/leaderless-partitions/recovery", "Force an unclean leader election for leaderless partitions",
@@ -53,7 +53,7 @@ func listLeaderless(ctx context.Context, client *kgo.Client, _ *struct{}) (Leade
 
 func recoverPartitions(ctx context.Context, client *kgo.Client, in *struct{ Body PartitionRecovery }) (none LeaderlessPartitions, _ error) {
 	if !in.Body.AcceptLoss {
-		return none, api.Invalid("accept_loss must be true, because a recovery may lose acknowledged records")
+		return none, route.Invalid("accept_loss must be true, because a recovery may lose acknowledged records")
 	}
 	cluster, err := kafkaadmin.Metadata(ctx, client, in.Body.Topics...)
 	if err != nil {
@@ -69,7 +69,7 @@ func recoverPartitions(ctx context.Context, client *kgo.Client, in *struct{ Body
 }
 
 func describeLeaderless(list []kafkaadmin.Leaderless) LeaderlessPartitions {
-	return LeaderlessPartitions{api.Convert(list, func(p kafkaadmin.Leaderless) LeaderlessPartition {
+	return LeaderlessPartitions{route.Convert(list, func(p kafkaadmin.Leaderless) LeaderlessPartition {
 		return LeaderlessPartition{p.Topic, p.Partition, orEmpty(p.Replicas), p.Lost, !p.Recoverable(true)}
 	})}
 }

@@ -54,7 +54,7 @@ func setReplicationFactor(ctx context.Context, client *kgo.Client, in *replicati
 		return ReplicationPlan{}, fmt.Errorf("list topics: %w", err)
 	}
 	planned, err := kafkaadmin.PlanReplicas(cluster, topic.Partitions, int(in.Body.ReplicationFactor))
-	changes := api.Convert(planned, func(c kafkaadmin.ReplicaChange) ReplicaChange { return ReplicaChange(c) })
+	changes := route.Convert(planned, func(c kafkaadmin.ReplicaChange) ReplicaChange { return ReplicaChange(c) })
 	if err != nil || in.Body.DryRun {
 		return ReplicationPlan{changes}, err
 	}

@@ -31,14 +31,14 @@ const (
 )
 
 // handle registers a route whose handler gets a Kafka client that runs as the caller.
-func handle[In, Out any](t *api.Table, r api.Route, handler func(context.Context, *kgo.Client, *In) (Out, error)) {
-	r.Access = api.Kafka
+func handle[In, Out any](t *route.Table, r route.Route, handler func(context.Context, *kgo.Client, *In) (Out, error)) {
+	r.Access = route.Kafka
 	if r.BodyBytesMax == 0 {
 		r.BodyBytesMax = adminBodyBytesMax
 	}
-	api.Handle(t, r, func(ctx context.Context, in *In) (out Out, err error) {
+	route.Handle(t, r, func(ctx context.Context, in *In) (out Out, err error) {
 		// The client overrides the acks of a Produce request with its own.
-		client, err := api.KafkaClient(ctx, kgo.RequiredAcks(kgo.AllISRAcks()))
+		client, err := route.KafkaClient(ctx, kgo.RequiredAcks(kgo.AllISRAcks()))
 		if err != nil {
 			return out, err
 		}
@@ -59,7 +59,7 @@ func handle[In, Out any](t *api.Table, r api.Route, handler func(context.Context
 // idempotent reports whether a route's handler may run again after an election has made it fail. The
 // handlers that create, grow and delete topics retry by themselves. Reads of records have their own
 // deadlines.
-func idempotent(r api.Route) bool {
+func idempotent(r route.Route) bool {
 	switch r.Method {
 	case http.MethodGet:
 		return r.Timeout == 0
@@ -108,17 +108,17 @@ func gather[R kmsg.Response](ctx context.Context, client *kgo.Client, req kmsg.R
 }
 
 // known returns a pointer to an offset or a count, or nil if it is unknown.
-func known(n int64) *api.Int64 {
+func known(n int64) *route.Int64 {
 	if n < 0 {
 		return nil
 	}
-	return new(api.Int64(n))
+	return new(route.Int64(n))
 }
 
 // optional returns a pointer to the map's value, or nil if it has none.
-func optional[K comparable](m map[K]int64, key K) *api.Int64 {
+func optional[K comparable](m map[K]int64, key K) *route.Int64 {
 	if v, ok := m[key]; ok {
-		return new(api.Int64(v))
+		return new(route.Int64(v))
 	}
 	return nil
 }

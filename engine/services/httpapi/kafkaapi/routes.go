@@ -49,7 +49,7 @@ func open(cfg service.Config, env *service.Env) (service.Service, error) {
 	if cfg.History && env.Broker != nil {
 		s.lag.Start()
 	}
-	routes := func(t *api.Table) {
+	routes := func(t *route.Table) {
 		s.jq = offer.Find[records.JQ](env.Offers)
 		s.addRoutes(t)
 		strayRoutes{env.Scrubber.Strays}.add(t)
@@ -57,7 +57,7 @@ func open(cfg service.Config, env *service.Env) (service.Service, error) {
 	return service.Service{Routes: routes, Close: s.lag.Close}, nil
 }
 
-func (s *shared) addRoutes(t *api.Table) {
+func (s *shared) addRoutes(t *route.Table) {
 	topicRoutes(t, s)
 	recoveryRoutes(t)
 	recordRoutes(t, s)
@@ -67,11 +67,11 @@ func (s *shared) addRoutes(t *api.Table) {
 }
 
 // routesOf returns a function that makes the routes of one tag.
-func routesOf(tag string) func(id, method, path, summary, description string) api.Route {
-	return api.Route{Tag: tag, Access: api.Kafka}.With
+func routesOf(tag string) func(id, method, path, summary, description string) route.Route {
+	return route.Route{Tag: tag, Access: route.Kafka}.With
 }
 
-func topicRoutes(t *api.Table, s *shared) {
+func topicRoutes(t *route.Table, s *shared) {
 	route := routesOf("Topics")
 	handle(t, route("listTopics", "GET", "/topics", "List topics", "Lists the topics that the caller may describe, by name."), listTopics)
 	create := route("createTopic", "POST", "/topics", "Create a topic", "")
@@ -89,30 +89,30 @@ func topicRoutes(t *api.Table, s *shared) {
 	handle(t, route("previewLoss", "POST", "/loss-previews", "Count the records that a deletion or a change of settings would lose", "Changes nothing."), s.previewLoss)
 }
 
-func recordRoutes(t *api.Table, s *shared) {
-	route := api.Route{Path: "/topics/{topic}", Tag: "Records", Timeout: recordsTimeout, BodyBytesMax: limits.ProduceBodyBytesMax}.With
-	value := route("produceValue", "POST", "/value", "Produce the request body as one record",
+func recordRoutes(t *route.Table, s *shared) {
+	newRoute := route.Route{Path: "/topics/{topic}", Tag: "Records", Timeout: recordsTimeout, BodyBytesMax: limits.ProduceBodyBytesMax}.With
+	value := newRoute("produceValue", "POST", "/value", "Produce the request body as one record",
 		"A JSON body is validated, and stored as UTF-8. Any other body is stored byte for byte. Responds once every in-sync replica has the record.")
 	value.Consumes = []string{"application/json", "text/plain", "application/octet-stream"}
-	batch := route("produceRecords", "POST", "/records", "Produce records",
+	batch := newRoute("produceRecords", "POST", "/records", "Produce records",
 		"Responds once every in-sync replica has the records. If only some are stored, the error has the code partially_produced, and its details list the others.")
 	value.Produces, batch.Produces = true, true
 	handle(t, value, s.produceValue)
 	handle(t, batch, s.produceRecords)
-	handle(t, route("readRecords", "GET", "/records", "Read or search records",
+	handle(t, newRoute("readRecords", "GET", "/records", "Read or search records",
 		"One request of a search reads for less than a second. Follow the cursor to continue, and stop following it to cancel."), s.readRecords)
-	handle(t, route("readSeries", "GET", "/series", "Read a numeric JSON field over time", "Reduces the values to points for a plot, by the records' timestamps."), s.readSeries)
+	handle(t, newRoute("readSeries", "GET", "/series", "Read a numeric JSON field over time", "Reduces the values to points for a plot, by the records' timestamps."), s.readSeries)
 	keyRoutes(t, s)
 	logRoutes(t, s)
 	summaryRoutes(t, s)
 	stream := routesOf("Records")
-	api.HandleStream(t, stream("tailRecords", "GET", "/topics/{topic}/tail", "Follow new records", "Streams until the client disconnects."), s.tailRecords)
-	api.HandleDownload(t, stream("exportRecords", "GET", "/topics/{topic}/export", "Export records as JSON Lines or CSV",
+	route.HandleStream(t, stream("tailRecords", "GET", "/topics/{topic}/tail", "Follow new records", "Streams until the client disconnects."), s.tailRecords)
+	route.HandleDownload(t, stream("exportRecords", "GET", "/topics/{topic}/export", "Export records as JSON Lines or CSV",
 		"Writes the partitions one after another, up to their end offsets at the time of the request. "+
-			"Warning headers count the records that are left out. They are trailers if the file has begun by then."), []string{api.LinesType, csvType}, s.exportRecords)
+			"Warning headers count the records that are left out. They are trailers if the file has begun by then."), []string{route.LinesType, csvType}, s.exportRecords)
 }
 
-func groupRoutes(t *api.Table, s *shared) {
+func groupRoutes(t *route.Table, s *shared) {
 	route := routesOf("Groups")
 	handle(t, route("listGroups", "GET", "/groups", "List consumer groups and share groups with their lag", ""), listGroups)
 	handle(t, route("describeGroup", "GET", "/groups/{group}", "Describe a group's members, offsets and lag", ""), describeGroup)
@@ -127,7 +127,7 @@ func groupRoutes(t *api.Table, s *shared) {
 	handle(t, route("deleteOffsets", "DELETE", "/groups/{group}/offsets/{topic}", "Delete a group's offsets for a topic", "No member may be subscribed to the topic. A share group must have no members."), deleteOffsets)
 }
 
-func transactionRoutes(t *api.Table) {
+func transactionRoutes(t *route.Table) {
 	route := routesOf("Transactions")
 	handle(t, route("listTransactions", "GET", "/transactions", "List transactional IDs", ""), listTransactions)
 	handle(t, route("describeTransaction", "GET", "/transactions/{id}", "Describe a transactional ID", ""), describeTransaction)
@@ -137,7 +137,7 @@ func transactionRoutes(t *api.Table) {
 		"A transaction hangs if no coordinator knows it. Any other transaction is refused."), abortHanging)
 }
 
-func clusterRoutes(t *api.Table) {
+func clusterRoutes(t *route.Table) {
 	route := routesOf("Broker settings")
 	handle(t, route("getBrokerSettings", "GET", "/settings", "List a node's broker settings", ""), brokerSettings)
 	handle(t, route("changeBrokerSettings", "PATCH", "/settings", "Change broker settings of the cluster or of a node", ""), changeBrokerSettings)

@@ -49,7 +49,7 @@ func (s *shared) predicate(ctx context.Context, f *RecordFilter) (records.Predic
 		return nil, nil
 	}
 	if s.jq == nil {
-		return nil, api.Invalid("this build has no transforms, and so cannot run jq")
+		return nil, route.Invalid("this build has no transforms, and so cannot run jq")
 	}
 	p, err := s.jq(ctx, f.Topic, f.JQ)
 	if err != nil || expectsQuotedKey().MatchString(f.JQ) {
@@ -64,17 +64,17 @@ var expectsQuotedKey = lazy.Regexp(`\$key\s*(\|\s*fromjson|([=!]=|\|\s*\w+\()\s*
 
 // FilterFailures describes the records on which a jq filter has failed.
 type FilterFailures struct {
-	Count     api.Int64 `json:"count" doc:"Among the records that were read."`
-	Partition int32     `json:"partition" doc:"Of the first such record."`
-	Offset    api.Int64 `json:"offset"`
-	Reason    string    `json:"reason"`
+	Count     route.Int64 `json:"count" doc:"Among the records that were read."`
+	Partition int32       `json:"partition" doc:"Of the first such record."`
+	Offset    route.Int64 `json:"offset"`
+	Reason    string      `json:"reason"`
 }
 
 func failuresOf(f records.Failures) *FilterFailures {
 	if f.Count == 0 {
 		return nil
 	}
-	return &FilterFailures{api.Int64(f.Count), f.Partition, api.Int64(f.Offset), f.Reason}
+	return &FilterFailures{route.Int64(f.Count), f.Partition, route.Int64(f.Offset), f.Reason}
 }
 
 // FilterWarnings describes the likely mistakes in a jq filter. It is absent if the filter has seen no
@@ -101,7 +101,7 @@ func (f *RecordFilter) open(ctx context.Context, client *kgo.Client) (*records.T
 func (s *shared) open(ctx context.Context, client *kgo.Client, f *RecordFilter) (*records.Topic, error) {
 	topic, err := f.open(ctx, client)
 	if err == nil && (f.Decode || f.AssumedSchema != AssumedSchema{}) {
-		topic.Schemas = s.schemas.ReaderFor(api.CallerOf(ctx).Principal)
+		topic.Schemas = s.schemas.ReaderFor(route.CallerOf(ctx).Principal)
 		topic.Assumption, err = f.assume(ctx, topic.Schemas)
 	}
 	return topic, err
@@ -127,7 +127,7 @@ func (b *RecordBounds) parse(ctx context.Context, partitions []int32, now time.T
 		s.ToTime, err = parseBound("to_time", b.ToTime, now.In(zone))
 	}
 	if s.FromTime != nil && s.ToTime != nil && *s.ToTime <= *s.FromTime {
-		api.Warn(ctx, "to_time is not after from_time, so no record is selected")
+		route.Warn(ctx, "to_time is not after from_time, so no record is selected")
 	}
 	warn(ctx, numberNotes(now, b.FromTime, b.ToTime))
 	return s, err
@@ -198,7 +198,7 @@ func parseTime(name, text string, now time.Time) (*int64, error) {
 			return new(max(t.UnixMilli(), 0)), nil
 		}
 	}
-	return nil, api.Invalid("%s is %q; want milliseconds since the epoch, a time with a zone such as 2026-01-31T12:00:00Z, or a duration before now such as -15m or -7d", name, text)
+	return nil, route.Invalid("%s is %q; want milliseconds since the epoch, a time with a zone such as 2026-01-31T12:00:00Z, or a duration before now such as -15m or -7d", name, text)
 }
 
 func openTopic(ctx context.Context, client *kgo.Client, name string) (*records.Topic, error) {
@@ -215,11 +215,11 @@ func recordsProblem(err error) error {
 	case errors.As(err, new(*records.PartitionError)):
 		return kafkaadmin.Errorf(kerr.UnknownTopicOrPartition, "%v", err)
 	case errors.As(err, new(*records.UnreadableError)):
-		return api.Errorf(http.StatusConflict, "unreadable_record", "%v; add skip_unreadable=true to export the other records", err)
+		return route.Errorf(http.StatusConflict, "unreadable_record", "%v; add skip_unreadable=true to export the other records", err)
 	case errors.As(err, new(*records.DeletedError)):
-		return api.Errorf(http.StatusConflict, "records_deleted", "%v", err)
+		return route.Errorf(http.StatusConflict, "records_deleted", "%v", err)
 	case errors.Is(err, records.ErrCursor):
-		return api.Invalid("%v", err)
+		return route.Invalid("%v", err)
 	}
 	return err
 }

@@ -23,7 +23,7 @@ type Series struct {
 	FieldSeries
 	MoreFields     []FieldSeries   `json:"more_fields,omitempty" doc:"In the order of the parameter."`
 	Sampled        bool            `json:"sampled" doc:"There were too many records to read all, so the points summarize evenly spread samples. Narrow the range or set exact for exact figures."`
-	ScannedRecords api.Int64       `json:"scanned_records"`
+	ScannedRecords route.Int64     `json:"scanned_records"`
 	JQFailures     *FilterFailures `json:"jq_failures,omitempty"`
 	Incomplete     string          `json:"incomplete,omitempty" doc:"Why selected records may be missing, apart from sampling."`
 }
@@ -31,27 +31,27 @@ type Series struct {
 // FieldSeries is the part of a series that is about one field.
 type FieldSeries struct {
 	Points         []SeriesPoint `json:"points" doc:"Ordered by time. Intervals without values have no point."`
-	IntervalMs     api.Int64     `json:"interval_ms" doc:"The length of the interval that each point summarizes."`
-	SkippedRecords api.Int64     `json:"skipped_records" doc:"The selected records in which the field is missing or is not a number, or time_field has no time."`
+	IntervalMs     route.Int64   `json:"interval_ms" doc:"The length of the interval that each point summarizes."`
+	SkippedRecords route.Int64   `json:"skipped_records" doc:"The selected records in which the field is missing or is not a number, or time_field has no time."`
 	Lines          []SeriesLine  `json:"lines,omitempty" doc:"The lines of the lowest keys, in the order of their bytes. A key above 256 bytes gets none."`
-	OmittedValues  api.Int64     `json:"omitted_values,omitempty" doc:"The number of values whose key has no line, if lines were requested."`
-	OmittedKeys    []api.Bytes   `json:"omitted_keys,omitempty" doc:"The lowest 100 keys that have no line."`
+	OmittedValues  route.Int64   `json:"omitted_values,omitempty" doc:"The number of values whose key has no line, if lines were requested."`
+	OmittedKeys    []route.Bytes `json:"omitted_keys,omitempty" doc:"The lowest 100 keys that have no line."`
 }
 
 // SeriesLine is the part of a series that has one key.
 type SeriesLine struct {
-	Key        *api.Bytes    `json:"key,omitempty" doc:"Absent for the records without a key."`
+	Key        *route.Bytes  `json:"key,omitempty" doc:"Absent for the records without a key."`
 	Points     []SeriesPoint `json:"points"`
-	IntervalMs api.Int64     `json:"interval_ms"`
+	IntervalMs route.Int64   `json:"interval_ms"`
 }
 
 // SeriesPoint summarizes the values in one interval.
 type SeriesPoint struct {
-	TimestampMs api.Int64 `json:"timestamp_ms" doc:"The time of the interval's first value."`
-	Count       api.Int64 `json:"count"`
-	Min         float64   `json:"min"`
-	Mean        float64   `json:"mean"`
-	Max         float64   `json:"max"`
+	TimestampMs route.Int64 `json:"timestamp_ms" doc:"The time of the interval's first value."`
+	Count       route.Int64 `json:"count"`
+	Min         float64     `json:"min"`
+	Mean        float64     `json:"mean"`
+	Max         float64     `json:"max"`
 }
 
 type seriesInput struct {
@@ -70,14 +70,14 @@ type seriesInput struct {
 func (s *shared) readSeries(ctx context.Context, client *kgo.Client, in *seriesInput) (Series, error) {
 	field, err := records.ParseField(in.Field)
 	if err != nil {
-		return Series{}, api.Invalid("field is %q; %v", in.Field, err)
+		return Series{}, route.Invalid("field is %q; %v", in.Field, err)
 	}
 	more, err := records.ParseFields(in.MoreFields)
 	if err != nil {
-		return Series{}, api.Invalid("more_fields is %q; %v", in.MoreFields, err)
+		return Series{}, route.Invalid("more_fields is %q; %v", in.MoreFields, err)
 	}
 	if len(more) > moreFieldsMax {
-		return Series{}, api.Invalid("more_fields has %d fields, and at most %d are allowed", len(more), moreFieldsMax)
+		return Series{}, route.Invalid("more_fields has %d fields, and at most %d are allowed", len(more), moreFieldsMax)
 	}
 	selection, err := in.parse(ctx, in.Partitions, s.clock.Now().Wall)
 	if err != nil {
@@ -120,7 +120,7 @@ func timeFieldOf(path string, selection records.Selection) (*records.TimeField, 
 	}
 	field, err := records.ParseField(path)
 	if err != nil {
-		return nil, api.Invalid("time_field is %q; %v", path, err)
+		return nil, route.Invalid("time_field is %q; %v", path, err)
 	}
 	parser, err := timefield.New(timefield.Options{})
 	return &records.TimeField{Field: field, Parser: parser, Period: selection.Period()}, err
@@ -130,14 +130,14 @@ func seriesOf(series *records.Series, lines bool, incomplete string) Series {
 	if incomplete == "" && series.Unreadable != "" {
 		incomplete = "the result is incomplete: it lacks unreadable records, such as " + series.Unreadable
 	}
-	fields := api.Convert(series.Fields, func(f records.FieldSeries) FieldSeries {
-		out := FieldSeries{Points: pointsOf(f.Points), IntervalMs: api.Int64(f.IntervalMillis), SkippedRecords: api.Int64(f.SkippedRecords)}
+	fields := route.Convert(series.Fields, func(f records.FieldSeries) FieldSeries {
+		out := FieldSeries{Points: pointsOf(f.Points), IntervalMs: route.Int64(f.IntervalMillis), SkippedRecords: route.Int64(f.SkippedRecords)}
 		if lines {
 			out.addLines(&f)
 		}
 		return out
 	})
-	return Series{fields[0], fields[1:], series.Sampled, api.Int64(series.ScannedRecords), failuresOf(series.Failures), incomplete}
+	return Series{fields[0], fields[1:], series.Sampled, route.Int64(series.ScannedRecords), failuresOf(series.Failures), incomplete}
 }
 
 // seriesScan reads one series.
@@ -168,7 +168,7 @@ func (c *seriesScan) run(ctx context.Context) (series records.Series, err error)
 		}
 	}
 	if c.exactOnly {
-		return series, api.Errorf(http.StatusUnprocessableEntity, "too_many_records",
+		return series, route.Errorf(http.StatusUnprocessableEntity, "too_many_records",
 			"an exact series of about %d records takes longer than %v; select a shorter period, or use a summary", records.Count(c.query.Ranges), c.exactTime)
 	}
 	if !indexed {
@@ -206,7 +206,7 @@ func (c *seriesScan) selectRanges(ctx context.Context) (indexed bool, err error)
 func (s *FieldSeries) addLines(series *records.FieldSeries) {
 	s.OmittedValues = valueCount(series.Points)
 	for _, l := range series.Lines {
-		s.Lines = append(s.Lines, SeriesLine{bytesOf(l.Key), pointsOf(l.Points), api.Int64(l.IntervalMillis)})
+		s.Lines = append(s.Lines, SeriesLine{bytesOf(l.Key), pointsOf(l.Points), route.Int64(l.IntervalMillis)})
 		s.OmittedValues -= valueCount(l.Points)
 	}
 	for _, key := range series.OmittedKeys { // the null key is the lowest, so it is not among them
@@ -215,14 +215,14 @@ func (s *FieldSeries) addLines(series *records.FieldSeries) {
 }
 
 func pointsOf(points []records.Point) []SeriesPoint {
-	return api.Convert(points, func(p records.Point) SeriesPoint {
-		return SeriesPoint{api.Int64(p.Timestamp), api.Int64(p.Count), p.Min, p.Mean, p.Max}
+	return route.Convert(points, func(p records.Point) SeriesPoint {
+		return SeriesPoint{route.Int64(p.Timestamp), route.Int64(p.Count), p.Min, p.Mean, p.Max}
 	})
 }
 
-func valueCount(points []records.Point) (n api.Int64) {
+func valueCount(points []records.Point) (n route.Int64) {
 	for _, p := range points {
-		n += api.Int64(p.Count)
+		n += route.Int64(p.Count)
 	}
 	return n
 }

@@ -52,8 +52,8 @@ type changeTopicSettingsInput struct {
 	Body SettingsChange
 }
 
-func changeTopicSettings(ctx context.Context, client *kgo.Client, in *changeTopicSettingsInput) (api.None, error) {
-	return api.None{}, alterSettings(ctx, client, kmsg.ConfigResourceTypeTopic, in.Topic, in.Body)
+func changeTopicSettings(ctx context.Context, client *kgo.Client, in *changeTopicSettingsInput) (route.None, error) {
+	return route.None{}, alterSettings(ctx, client, kmsg.ConfigResourceTypeTopic, in.Topic, in.Body)
 }
 
 func groupSettings(ctx context.Context, client *kgo.Client, in *GroupPath) (Settings, error) {
@@ -67,8 +67,8 @@ type changeGroupSettingsInput struct {
 	Body SettingsChange
 }
 
-func changeGroupSettings(ctx context.Context, client *kgo.Client, in *changeGroupSettingsInput) (api.None, error) {
-	return api.None{}, alterSettings(ctx, client, kmsg.ConfigResourceTypeGroupConfig, in.Group, in.Body)
+func changeGroupSettings(ctx context.Context, client *kgo.Client, in *changeGroupSettingsInput) (route.None, error) {
+	return route.None{}, alterSettings(ctx, client, kmsg.ConfigResourceTypeGroupConfig, in.Group, in.Body)
 }
 
 type brokerSettingsInput struct {
@@ -89,12 +89,12 @@ type changeBrokerSettingsInput struct {
 	Body SettingsChange
 }
 
-func changeBrokerSettings(ctx context.Context, client *kgo.Client, in *changeBrokerSettingsInput) (api.None, error) {
+func changeBrokerSettings(ctx context.Context, client *kgo.Client, in *changeBrokerSettingsInput) (route.None, error) {
 	name, err := brokerResource(ctx, client, in.Node)
 	if err != nil {
-		return api.None{}, err
+		return route.None{}, err
 	}
-	return api.None{}, alterSettings(ctx, client, kmsg.ConfigResourceTypeBroker, name, in.Body)
+	return route.None{}, alterSettings(ctx, client, kmsg.ConfigResourceTypeBroker, name, in.Body)
 }
 
 // brokerResource returns the resource name of a live broker's settings, or of the cluster's for nil.
@@ -120,11 +120,11 @@ func liveBroker(ctx context.Context, client *kgo.Client, node *int32) (int32, er
 	}
 	switch slices.Sort(live); {
 	case len(live) == 0:
-		return 0, api.Errorf(http.StatusServiceUnavailable, "unavailable", "no broker is ready")
+		return 0, route.Errorf(http.StatusServiceUnavailable, "unavailable", "no broker is ready")
 	case node == nil:
 		return live[0], nil
 	case !slices.Contains(live, *node):
-		return 0, api.Errorf(http.StatusNotFound, "node_not_found", "node %d is not a live broker; the live brokers are %v", *node, live)
+		return 0, route.Errorf(http.StatusNotFound, "node_not_found", "node %d is not a live broker; the live brokers are %v", *node, live)
 	}
 	return *node, nil
 }
@@ -180,12 +180,12 @@ func (c SettingsChange) values() (map[string]*string, error) {
 	}
 	for _, key := range c.Unset {
 		if _, twice := changes[key]; twice {
-			return nil, api.Invalid("the request changes the setting %.100q twice", key)
+			return nil, route.Invalid("the request changes the setting %.100q twice", key)
 		}
 		changes[key] = nil
 	}
 	if len(changes) == 0 {
-		return nil, api.Invalid("nothing to change: give set or unset")
+		return nil, route.Invalid("nothing to change: give set or unset")
 	}
 	return changes, nil
 }

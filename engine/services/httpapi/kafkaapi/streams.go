@@ -25,8 +25,8 @@ type tailInput struct {
 	Truncate int32  `query:"truncate" minimum:"0" doc:"Cut keys, values and header values to this many bytes. Default: do not cut."`
 }
 
-func (s *shared) tailRecords(ctx context.Context, in *tailInput, out *api.Stream[TailEvent]) error {
-	client, err := api.KafkaClient(ctx)
+func (s *shared) tailRecords(ctx context.Context, in *tailInput, out *route.Stream[TailEvent]) error {
+	client, err := route.KafkaClient(ctx)
 	if err != nil {
 		return err
 	}
@@ -52,7 +52,7 @@ func (s *shared) tailRecords(ctx context.Context, in *tailInput, out *api.Stream
 // follow streams a tail, which resumes after the cursor if there is one. Otherwise its first event
 // has up to count of the last records in the ranges.
 func follow[E any](ctx context.Context, s *shared, tail *records.Tail, ranges []records.Range, cursor string, count int32,
-	out *api.Stream[E], event func([]records.Record) E,
+	out *route.Stream[E], event func([]records.Record) E,
 ) (err error) {
 	var last records.Page
 	switch {

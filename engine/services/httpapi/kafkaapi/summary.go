@@ -29,13 +29,13 @@ const (
 	warningBytesMax = 300
 )
 
-func summaryRoutes(t *api.Table, s *shared) {
-	route := routesOf("Records")
-	api.HandleDownload(t, route("getSummary", "GET", "/topics/{topic}/summary", "Summarize numeric fields as JSON or CSV",
+func summaryRoutes(t *route.Table, s *shared) {
+	newRoute := routesOf("Records")
+	route.HandleDownload(t, newRoute("getSummary", "GET", "/topics/{topic}/summary", "Summarize numeric fields as JSON or CSV",
 		"Gives the exact count, min, max, mean, sum, first and last value of committed records, in one row for each interval, group and field. "+
 			"Responds once every record is read. JSON has the members rows and report. Warning headers repeat the report's first notes."),
 		[]string{"application/json", csvType}, s.getSummary)
-	api.HandleStream(t, route("streamSummary", "GET", "/topics/{topic}/summary/stream", "Summarize numeric fields, with progress",
+	route.HandleStream(t, newRoute("streamSummary", "GET", "/topics/{topic}/summary/stream", "Summarize numeric fields, with progress",
 		"Sends the progress, the columns, the rows and a report. Disconnect to cancel."), s.streamSummary)
 }
 
@@ -44,7 +44,7 @@ type summaryInput struct {
 	Format string `query:"format" enum:"json,csv" default:"json"`
 }
 
-func (s *shared) getSummary(ctx context.Context, in *summaryInput, out *api.Download) error {
+func (s *shared) getSummary(ctx context.Context, in *summaryInput, out *route.Download) error {
 	return s.summarize(ctx, &in.SummaryParameters, in.Format, nil, func(result *summary.Result) error {
 		warn(ctx, result.Report.Notes)
 		if in.Format == "csv" {
@@ -60,11 +60,11 @@ func (s *shared) getSummary(ctx context.Context, in *summaryInput, out *api.Down
 func warn(ctx context.Context, notes []string) {
 	for i, note := range notes {
 		if i == warningsMax {
-			api.Warn(ctx, plural.Count(len(notes)-i, "further note")+"; format=json has all")
+			route.Warn(ctx, plural.Count(len(notes)-i, "further note")+"; format=json has all")
 			return
 		}
 		ascii := strconv.QuoteToASCII(strings.ReplaceAll(note, `"`, "'"))
-		api.Warn(ctx, ascii[1:min(len(ascii)-1, warningBytesMax)])
+		route.Warn(ctx, ascii[1:min(len(ascii)-1, warningBytesMax)])
 	}
 }
 
@@ -73,9 +73,9 @@ type summaryStreamInput struct {
 	Format string `query:"format" enum:"cells,csv,jsonl" default:"cells" doc:"cells sends arrays of cells. csv and jsonl send the text of a file."`
 }
 
-func (s *shared) streamSummary(ctx context.Context, in *summaryStreamInput, out *api.Stream[summaryfmt.SummaryEvent]) error {
+func (s *shared) streamSummary(ctx context.Context, in *summaryStreamInput, out *route.Stream[summaryfmt.SummaryEvent]) error {
 	progress := func(state records.ScanState) error {
-		p := summaryfmt.SummaryProgress{Records: api.Int64(state.Records), Bytes: api.Int64(state.Bytes), Done: state.Done}
+		p := summaryfmt.SummaryProgress{Records: route.Int64(state.Records), Bytes: route.Int64(state.Bytes), Done: state.Done}
 		if err := out.Send(summaryfmt.SummaryEvent{Progress: &p}); err != nil {
 			return err
 		}
@@ -105,7 +105,7 @@ func (s *shared) streamSummary(ctx context.Context, in *summaryStreamInput, out 
 
 // textEvents sends a file in pieces that end with a line, and so never within a character.
 type textEvents struct {
-	out     *api.Stream[summaryfmt.SummaryEvent]
+	out     *route.Stream[summaryfmt.SummaryEvent]
 	pending []byte
 }
 
@@ -159,7 +159,7 @@ func (s *shared) summarize(ctx context.Context, p *SummaryParameters, format str
 	report := &result.Report
 	omissions := slices.Concat(open, report.Notes[:len(report.Skipped)])
 	if p.Strict && len(omissions) > 0 {
-		return api.Errorf(http.StatusConflict, "values_skipped", "the summary would be incomplete: %s", strings.Join(omissions, "; "))
+		return route.Errorf(http.StatusConflict, "values_skipped", "the summary would be incomplete: %s", strings.Join(omissions, "; "))
 	}
 	report.Notes = append([]string{}, slices.Concat(open, report.Notes, filterNotes(state.Warnings), numberNotes(s.clock.Now().Wall, p.FromTime, p.ToTime))...) // never null in JSON
 	return respond(result)
@@ -167,7 +167,7 @@ func (s *shared) summarize(ctx context.Context, p *SummaryParameters, format str
 
 // planSummary returns the scan of a summary, and a note if open transactions hold back records.
 func (s *shared) planSummary(ctx context.Context, f *RecordFilter, q *summary.Query) (scan records.FullScan, notes []string, _ error) {
-	client, err := api.KafkaClient(ctx)
+	client, err := route.KafkaClient(ctx)
 	if err != nil {
 		return scan, nil, err
 	}
@@ -208,11 +208,11 @@ func filterNotes(w *records.Warnings) (notes []string) {
 func summaryProblem(err error) error {
 	switch {
 	case errors.Is(err, summary.ErrTooLarge):
-		return api.Errorf(http.StatusBadRequest, "summary_too_large", "%v", err)
+		return route.Errorf(http.StatusBadRequest, "summary_too_large", "%v", err)
 	case errors.Is(err, summary.ErrBusy):
-		return api.Errorf(http.StatusServiceUnavailable, "busy", "%v", err)
+		return route.Errorf(http.StatusServiceUnavailable, "busy", "%v", err)
 	case errors.As(err, new(*summary.NoValuesError)):
-		return api.Errorf(http.StatusBadRequest, "no_values", "%v", err)
+		return route.Errorf(http.StatusBadRequest, "no_values", "%v", err)
 	}
 	return recordsProblem(err)
 }

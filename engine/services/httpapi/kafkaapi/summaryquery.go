@@ -70,8 +70,8 @@ func (p *SummaryParameters) query(format string, now time.Time) (q summary.Query
 // have the name too, so that `cairn summarize` can name its flag instead.
 func invalidParameter(name, format string, args ...any) error {
 	message := fmt.Sprintf(format, args...)
-	p := api.Invalid("%s %s", name, message)
-	p.Details = []api.ProblemDetail{{Location: "query." + name, Message: message}}
+	p := route.Invalid("%s %s", name, message)
+	p.Details = []route.ProblemDetail{{Location: "query." + name, Message: message}}
 	return p
 }
 

@@ -74,20 +74,20 @@ func awaitTopic(ctx context.Context, client *kgo.Client, name string, changed fu
 	}
 }
 
-func deleteTopic(ctx context.Context, client *kgo.Client, in *TopicPath) (api.None, error) {
+func deleteTopic(ctx context.Context, client *kgo.Client, in *TopicPath) (route.None, error) {
 	if catalog.IsInternal(in.Topic) {
-		return api.None{}, api.Errorf(http.StatusConflict, "internal_topic", "topic %s holds the state of all consumer groups or transactions, "+
+		return route.None{}, route.Errorf(http.StatusConflict, "internal_topic", "topic %s holds the state of all consumer groups or transactions, "+
 			"so this API does not delete it; if you mean to discard that state, use `cairn topic delete`", in.Topic)
 	}
 	outcomes, err := retry.DeleteTopics(ctx, client, in.Topic)
 	_, err = outcomeOf(outcomes, err, "delete topic %s", in.Topic)
 	if errors.Is(err, kerr.InvalidTopicException) && catalog.IsProtected(in.Topic) {
-		return api.None{}, api.Errorf(http.StatusConflict, "internal_topic", "%v", err)
+		return route.None{}, route.Errorf(http.StatusConflict, "internal_topic", "%v", err)
 	}
 	if err == nil {
 		awaitTopic(ctx, client, in.Topic, func(found *kmsg.MetadataResponseTopic) bool { return found == nil })
 	}
-	return api.None{}, err
+	return route.None{}, err
 }
 
 // PartitionCountChange asks for more partitions.
@@ -102,25 +102,25 @@ type addPartitionsInput struct {
 
 const keysMove = "Existing records stay where they are, but new records with the same key may go to another partition."
 
-func addPartitions(ctx context.Context, client *kgo.Client, in *addPartitionsInput) (api.None, error) {
+func addPartitions(ctx context.Context, client *kgo.Client, in *addPartitionsInput) (route.None, error) {
 	outcomes, err := retry.CreatePartitions(ctx, client, in.Topic, in.Body.PartitionCount)
 	_, err = outcomeOf(outcomes, err, "add partitions to %s", in.Topic)
 	if err == nil {
-		api.Warn(ctx, keysMove)
+		route.Warn(ctx, keysMove)
 		awaitTopic(ctx, client, in.Topic, func(found *kmsg.MetadataResponseTopic) bool {
 			return found == nil || len(found.Partitions) >= int(in.Body.PartitionCount)
 		})
 	}
-	return api.None{}, err
+	return route.None{}, err
 }
 
 // Trim says which records to delete.
 type Trim struct {
-	Partitions        []int32    `json:"partitions,omitempty" doc:"Default: all partitions."`
-	BeforeOffset      *api.Int64 `json:"before_offset,omitempty" doc:"Delete the records before this offset."`
-	BeforeTimestampMs *api.Int64 `json:"before_timestamp_ms,omitempty" doc:"Delete the records before the first one that is not older than this time."`
-	All               bool       `json:"all,omitempty" doc:"Delete all records."`
-	DryRun            bool       `json:"dry_run,omitempty" doc:"Only report what would be deleted."`
+	Partitions        []int32      `json:"partitions,omitempty" doc:"Default: all partitions."`
+	BeforeOffset      *route.Int64 `json:"before_offset,omitempty" doc:"Delete the records before this offset."`
+	BeforeTimestampMs *route.Int64 `json:"before_timestamp_ms,omitempty" doc:"Delete the records before the first one that is not older than this time."`
+	All               bool         `json:"all,omitempty" doc:"Delete all records."`
+	DryRun            bool         `json:"dry_run,omitempty" doc:"Only report what would be deleted."`
 }
 
 // TrimResult lists the new start offsets.
@@ -130,9 +130,9 @@ type TrimResult struct {
 
 // TrimmedPartition is a partition after a trim.
 type TrimmedPartition struct {
-	Partition   int32     `json:"partition"`
-	StartOffset api.Int64 `json:"start_offset"`
-	Deleted     api.Int64 `json:"deleted" doc:"How far the start offset moved."`
+	Partition   int32       `json:"partition"`
+	StartOffset route.Int64 `json:"start_offset"`
+	Deleted     route.Int64 `json:"deleted" doc:"How far the start offset moved."`
 }
 
 type trimInput struct {
@@ -143,10 +143,10 @@ type trimInput struct {
 func trimTopic(ctx context.Context, client *kgo.Client, in *trimInput) (TrimResult, error) {
 	b := in.Body
 	if countTrue(b.BeforeOffset != nil, b.BeforeTimestampMs != nil, b.All) != 1 {
-		return TrimResult{}, api.Invalid("give exactly one of before_offset, before_timestamp_ms and all")
+		return TrimResult{}, route.Invalid("give exactly one of before_offset, before_timestamp_ms and all")
 	}
 	if valueOf(b.BeforeOffset) < 0 || valueOf(b.BeforeTimestampMs) < 0 {
-		return TrimResult{}, api.Invalid("before_offset and before_timestamp_ms must not be negative")
+		return TrimResult{}, route.Invalid("before_offset and before_timestamp_ms must not be negative")
 	}
 	if err := checkPartitionList(b.Partitions); err != nil {
 		return TrimResult{}, err
@@ -163,11 +163,11 @@ func trimTopic(ctx context.Context, client *kgo.Client, in *trimInput) (TrimResu
 	for _, r := range doomed {
 		if before := (*int64)(b.BeforeOffset); before != nil && *before > r.End {
 			// Clamping would turn a mistyped offset into the deletion of everything.
-			return TrimResult{}, api.Invalid("before_offset %d is past the end offset %d of partition %d; nothing was deleted", *before, r.End, r.Partition)
+			return TrimResult{}, route.Invalid("before_offset %d is past the end offset %d of partition %d; nothing was deleted", *before, r.End, r.Partition)
 		} else if before != nil {
 			r.End = max(*before, r.Start)
 		}
-		out.Partitions = append(out.Partitions, TrimmedPartition{r.Partition, api.Int64(r.End), api.Int64(r.End - r.Start)})
+		out.Partitions = append(out.Partitions, TrimmedPartition{r.Partition, route.Int64(r.End), route.Int64(r.End - r.Start)})
 		wanted.Partitions = append(wanted.Partitions, kmsg.DeleteRecordsRequestTopicPartition{Partition: r.Partition, Offset: r.End})
 	}
 	if b.DryRun {
@@ -204,7 +204,7 @@ func deleteRecords(ctx context.Context, client *kgo.Client, wanted kmsg.DeleteRe
 // change all of them.
 func checkPartitionList(partitions []int32) error {
 	if partitions != nil && len(partitions) == 0 {
-		return api.Invalid("the list of partitions is empty; leave it out to select all partitions")
+		return route.Invalid("the list of partitions is empty; leave it out to select all partitions")
 	}
 	return nil
 }

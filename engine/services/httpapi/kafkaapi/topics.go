@@ -25,16 +25,16 @@ type TopicPath struct {
 
 // Topic summarizes a topic.
 type Topic struct {
-	Name              string     `json:"name"`
-	ID                string     `json:"id"`
-	Internal          bool       `json:"internal"`
-	PartitionCount    int32      `json:"partition_count"`
-	ReplicationFactor int32      `json:"replication_factor" doc:"The lowest number of replicas of any partition."`
-	UnderReplicated   int32      `json:"under_replicated_partitions" doc:"The number of partitions with a replica that is not in sync."`
-	Offline           int32      `json:"offline_partitions" doc:"The number of partitions without a leader."`
-	Records           *api.Int64 `json:"records,omitempty" doc:"End offsets minus start offsets. Compaction and transactions make the true number lower. Absent if a leader is unreachable."`
-	SizeBytes         *api.Int64 `json:"size_bytes,omitempty" doc:"The size of one copy of the topic. Absent if the caller may not describe the cluster, or a partition has no reachable replica."`
-	Retention         string     `json:"retention,omitempty" doc:"How long the topic keeps records, in words. Absent if the caller may not read its settings."`
+	Name              string       `json:"name"`
+	ID                string       `json:"id"`
+	Internal          bool         `json:"internal"`
+	PartitionCount    int32        `json:"partition_count"`
+	ReplicationFactor int32        `json:"replication_factor" doc:"The lowest number of replicas of any partition."`
+	UnderReplicated   int32        `json:"under_replicated_partitions" doc:"The number of partitions with a replica that is not in sync."`
+	Offline           int32        `json:"offline_partitions" doc:"The number of partitions without a leader."`
+	Records           *route.Int64 `json:"records,omitempty" doc:"End offsets minus start offsets. Compaction and transactions make the true number lower. Absent if a leader is unreachable."`
+	SizeBytes         *route.Int64 `json:"size_bytes,omitempty" doc:"The size of one copy of the topic. Absent if the caller may not describe the cluster, or a partition has no reachable replica."`
+	Retention         string       `json:"retention,omitempty" doc:"How long the topic keeps records, in words. Absent if the caller may not read its settings."`
 }
 
 // TopicDetail is a topic with its partitions.
@@ -48,40 +48,40 @@ type TopicPartition struct {
 	Partition   int32          `json:"partition"`
 	Leader      *int32         `json:"leader,omitempty" doc:"The leader's node ID. Absent if the partition is offline."`
 	LeaderEpoch int32          `json:"leader_epoch"`
-	StartOffset *api.Int64     `json:"start_offset,omitempty"`
-	EndOffset   *api.Int64     `json:"end_offset,omitempty" doc:"The high watermark."`
-	SizeBytes   *api.Int64     `json:"size_bytes,omitempty" doc:"The size of the largest replica."`
+	StartOffset *route.Int64   `json:"start_offset,omitempty"`
+	EndOffset   *route.Int64   `json:"end_offset,omitempty" doc:"The high watermark."`
+	SizeBytes   *route.Int64   `json:"size_bytes,omitempty" doc:"The size of the largest replica."`
 	Replicas    []TopicReplica `json:"replicas"`
 }
 
 // TopicReplica describes a replica of a partition.
 type TopicReplica struct {
-	Node      int32      `json:"node"`
-	InSync    bool       `json:"in_sync"`
-	Offline   bool       `json:"offline"`
-	Move      string     `json:"move,omitempty" enum:"adding,removing" doc:"Set while a reassignment adds or removes the replica."`
-	SizeBytes *api.Int64 `json:"size_bytes,omitempty"`
+	Node      int32        `json:"node"`
+	InSync    bool         `json:"in_sync"`
+	Offline   bool         `json:"offline"`
+	Move      string       `json:"move,omitempty" enum:"adding,removing" doc:"Set while a reassignment adds or removes the replica."`
+	SizeBytes *route.Int64 `json:"size_bytes,omitempty"`
 }
 
 type listTopicsInput struct {
-	api.PageRequest
+	route.PageRequest
 	Filter   string `query:"filter" doc:"Only topics whose names contain this text, in any case."`
 	Internal bool   `query:"internal" doc:"Include internal topics."`
 }
 
-func listTopics(ctx context.Context, client *kgo.Client, in *listTopicsInput) (api.Page[Topic], error) {
+func listTopics(ctx context.Context, client *kgo.Client, in *listTopicsInput) (route.Page[Topic], error) {
 	resp, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, client)
 	if err != nil {
-		return api.Page[Topic]{}, fmt.Errorf("list topics: %w", err)
+		return route.Page[Topic]{}, fmt.Errorf("list topics: %w", err)
 	}
 	all := slices.DeleteFunc(slices.Clone(resp.Topics), func(t kmsg.MetadataResponseTopic) bool {
 		return t.Topic == nil || t.IsInternal && !in.Internal || !containsFold(*t.Topic, in.Filter)
 	})
-	page, err := api.Paginate(in.PageRequest, all, func(t kmsg.MetadataResponseTopic) string { return *t.Topic })
+	page, err := route.Paginate(in.PageRequest, all, func(t kmsg.MetadataResponseTopic) string { return *t.Topic })
 	if err != nil {
-		return api.Page[Topic]{}, err
+		return route.Page[Topic]{}, err
 	}
-	out := api.Page[Topic]{Items: []Topic{}, Next: page.Next, Total: page.Total}
+	out := route.Page[Topic]{Items: []Topic{}, Next: page.Next, Total: page.Total}
 	figures := measure(ctx, client, page.Items)
 	for i := range page.Items {
 		out.Items = append(out.Items, figures.describe(&page.Items[i]).Topic)
@@ -165,7 +165,7 @@ func measure(ctx context.Context, client *kgo.Client, topics []kmsg.MetadataResp
 	var mu sync.Mutex // protects f.sizes
 	f.sizes = map[replicaKey]int64{}
 	wg.Go(func() { f.starts, f.ends, _ = kafkaadmin.Bounds(ctx, client, led) })
-	names := api.Convert(topics, func(t kmsg.MetadataResponseTopic) string { return *t.Topic })
+	names := route.Convert(topics, func(t kmsg.MetadataResponseTopic) string { return *t.Topic })
 	wg.Go(func() { f.retention = loss.RetentionOf(ctx, client, names...) })
 	for node, req := range onNode {
 		wg.Go(func() {
@@ -196,7 +196,7 @@ func (f *figures) addSizes(node int32, resp *kmsg.DescribeLogDirsResponse) {
 func (f figures) describe(t *kmsg.MetadataResponseTopic) TopicDetail {
 	out := TopicDetail{Partitions: []TopicPartition{}, Topic: Topic{
 		Name: *t.Topic, ID: topicID(t.TopicID), Internal: t.IsInternal, PartitionCount: int32(len(t.Partitions)),
-		Records: new(api.Int64(0)), SizeBytes: new(api.Int64(0)), Retention: f.retention[*t.Topic],
+		Records: new(route.Int64(0)), SizeBytes: new(route.Int64(0)), Retention: f.retention[*t.Topic],
 	}}
 	for i := range t.Partitions {
 		p := f.describePartition(*t.Topic, &t.Partitions[i])

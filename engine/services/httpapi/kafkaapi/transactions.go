@@ -27,10 +27,10 @@ type TransactionPath struct {
 type Transaction struct {
 	ID            string            `json:"id"`
 	State         string            `json:"state" doc:"Kafka's name of the state, such as Ongoing, CompleteCommit or Empty."`
-	ProducerID    api.Int64         `json:"producer_id"`
+	ProducerID    route.Int64       `json:"producer_id"`
 	ProducerEpoch int32             `json:"producer_epoch"`
-	TimeoutMs     api.Int64         `json:"timeout_ms"`
-	StartedMs     *api.Int64        `json:"started_ms,omitempty" doc:"When the latest transaction began."`
+	TimeoutMs     route.Int64       `json:"timeout_ms"`
+	StartedMs     *route.Int64      `json:"started_ms,omitempty" doc:"When the latest transaction began."`
 	Topics        []TopicPartitions `json:"topics" doc:"The partitions of the open transaction."`
 }
 
@@ -38,27 +38,27 @@ type Transaction struct {
 const ongoing = "Ongoing"
 
 type listTransactionsInput struct {
-	api.PageRequest
+	route.PageRequest
 	Filter string `query:"filter" doc:"Only IDs that contain this text, in any case."`
 	Open   bool   `query:"open" doc:"Only IDs with an open transaction."`
 }
 
-func listTransactions(ctx context.Context, client *kgo.Client, in *listTransactionsInput) (api.Page[Transaction], error) {
+func listTransactions(ctx context.Context, client *kgo.Client, in *listTransactionsInput) (route.Page[Transaction], error) {
 	req := kmsg.NewPtrListTransactionsRequest()
 	if in.Open {
 		req.StateFilters = []string{ongoing}
 	}
 	ids, err := transactionalIDs(ctx, client, req)
 	if err != nil {
-		return api.Page[Transaction]{}, err
+		return route.Page[Transaction]{}, err
 	}
 	ids = slices.DeleteFunc(ids, func(id string) bool { return !containsFold(id, in.Filter) })
-	page, err := api.Paginate(in.PageRequest, ids, func(id string) string { return id })
+	page, err := route.Paginate(in.PageRequest, ids, func(id string) string { return id })
 	if err != nil {
-		return api.Page[Transaction]{}, err
+		return route.Page[Transaction]{}, err
 	}
 	list, err := describeTransactions(ctx, client, page.Items)
-	return api.Page[Transaction]{Items: list, Next: page.Next, Total: page.Total}, err
+	return route.Page[Transaction]{Items: list, Next: page.Next, Total: page.Total}, err
 }
 
 func transactionalIDs(ctx context.Context, client *kgo.Client, req *kmsg.ListTransactionsRequest) ([]string, error) {
@@ -95,8 +95,8 @@ func describeTransactions(ctx context.Context, client *kgo.Client, ids []string)
 				return nil, err
 			}
 			t := Transaction{
-				ID: s.TransactionalID, State: s.State, ProducerID: api.Int64(s.ProducerID), ProducerEpoch: int32(s.ProducerEpoch),
-				TimeoutMs: api.Int64(s.TimeoutMillis), StartedMs: known(s.StartTimestamp), Topics: []TopicPartitions{},
+				ID: s.TransactionalID, State: s.State, ProducerID: route.Int64(s.ProducerID), ProducerEpoch: int32(s.ProducerEpoch),
+				TimeoutMs: route.Int64(s.TimeoutMillis), StartedMs: known(s.StartTimestamp), Topics: []TopicPartitions{},
 			}
 			for _, topic := range s.Topics {
 				t.Topics = append(t.Topics, TopicPartitions{topic.Topic, topic.Partitions})
@@ -121,16 +121,16 @@ func describeTransaction(ctx context.Context, client *kgo.Client, in *Transactio
 
 // abortTransaction starts a new producer with the ID, as Kafka's forceTerminateTransaction does. That
 // aborts the open transaction, and fences its producer.
-func abortTransaction(ctx context.Context, client *kgo.Client, in *TransactionPath) (api.None, error) {
+func abortTransaction(ctx context.Context, client *kgo.Client, in *TransactionPath) (route.None, error) {
 	t, err := describeTransaction(ctx, client, in)
 	if err != nil {
-		return api.None{}, err
+		return route.None{}, err
 	}
 	if t.State != ongoing {
-		return api.None{}, api.Errorf(http.StatusConflict, "no_open_transaction", "transactional ID %q has no open transaction: its state is %s", in.ID, t.State)
+		return route.None{}, route.Errorf(http.StatusConflict, "no_open_transaction", "transactional ID %q has no open transaction: its state is %s", in.ID, t.State)
 	}
 	if err := kafkaadmin.Fence(ctx, client, in.ID, time.Duration(t.TimeoutMs)*time.Millisecond); err != nil {
-		return api.None{}, fmt.Errorf("abort the transaction of %q: %w", in.ID, err)
+		return route.None{}, fmt.Errorf("abort the transaction of %q: %w", in.ID, err)
 	}
-	return api.None{}, nil
+	return route.None{}, nil
 }

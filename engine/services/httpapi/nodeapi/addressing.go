@@ -33,19 +33,19 @@ func (a *Appliance) network(_ context.Context, _ *struct{}) (ApplianceNetwork, e
 		return ApplianceNetwork{}, errNotAppliance
 	}
 	n := a.Network()
-	return ApplianceNetwork{n.TimeServers, api.Convert(n.Interfaces, func(i status.Interface) ApplianceInterface { return ApplianceInterface(i) })}, nil
+	return ApplianceNetwork{n.TimeServers, route.Convert(n.Interfaces, func(i status.Interface) ApplianceInterface { return ApplianceInterface(i) })}, nil
 }
 
-func (a *Appliance) tryNetwork(ctx context.Context, in *struct{ Body ApplianceNetwork }) (api.None, error) {
+func (a *Appliance) tryNetwork(ctx context.Context, in *struct{ Body ApplianceNetwork }) (route.None, error) {
 	now, err := a.network(ctx, nil)
 	if err != nil {
-		return api.None{}, err
+		return route.None{}, err
 	}
 	wanted := status.Network{TimeServers: in.Body.TimeServers}
 	for _, i := range in.Body.Interfaces {
 		at := slices.IndexFunc(now.Interfaces, func(have ApplianceInterface) bool { return have.Name == i.Name })
 		if at < 0 {
-			return api.None{}, api.Invalid("this machine has no network interface %q", i.Name)
+			return route.None{}, route.Invalid("this machine has no network interface %q", i.Name)
 		}
 		i.MAC = now.Interfaces[at].MAC
 		wanted.Interfaces = append(wanted.Interfaces, status.Interface(i))

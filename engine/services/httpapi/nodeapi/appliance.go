@@ -18,50 +18,50 @@ const updateTimeout = 30 * time.Minute
 // Appliance is the machine of a node that runs the cairn image.
 type Appliance status.Operations
 
-var errNotAppliance = api.Errorf(http.StatusNotFound, "not_appliance", "this node does not run the cairn image")
+var errNotAppliance = route.Errorf(http.StatusNotFound, "not_appliance", "this node does not run the cairn image")
 
 // change runs an operation that the machine may refuse. The receiver may be nil.
-func (a *Appliance) change(do func() error) (api.None, error) {
+func (a *Appliance) change(do func() error) (route.None, error) {
 	if a == nil {
-		return api.None{}, errNotAppliance
+		return route.None{}, errNotAppliance
 	}
 	if err := do(); err != nil {
-		return api.None{}, api.WithStatus(http.StatusConflict, err)
+		return route.None{}, route.WithStatus(http.StatusConflict, err)
 	}
-	return api.None{}, nil
+	return route.None{}, nil
 }
 
 // AddApplianceRoutes adds the routes that need no cluster. The machine may be nil.
-func AddApplianceRoutes(t *api.Table, machine *status.Operations, wall clock.Clock) {
+func AddApplianceRoutes(t *route.Table, machine *status.Operations, wall clock.Clock) {
 	a := (*Appliance)(machine)
-	route := api.Route{Path: "/appliance", Tag: "The image", Access: api.Admins}.With
-	command := func(do func() error) func(context.Context, *struct{}) (api.None, error) {
-		return func(context.Context, *struct{}) (api.None, error) { return a.change(do) }
+	newRoute := route.Route{Path: "/appliance", Tag: "The image", Access: route.Admins}.With
+	command := func(do func() error) func(context.Context, *struct{}) (route.None, error) {
+		return func(context.Context, *struct{}) (route.None, error) { return a.change(do) }
 	}
-	r := route("getAppliance", http.MethodGet, "", "Describe this machine's version, updates and network", "On other installations, these routes give status 404.")
-	r.Access = api.Viewers
-	api.Handle(t, r, a.describe)
-	api.HandleDownload(t, route("getApplianceLog", http.MethodGet, "/log", "Get the log of the kernel and cairn since boot", ""), []string{"text/plain"}, a.log)
+	r := newRoute("getAppliance", http.MethodGet, "", "Describe this machine's version, updates and network", "On other installations, these routes give status 404.")
+	r.Access = route.Viewers
+	route.Handle(t, r, a.describe)
+	route.HandleDownload(t, newRoute("getApplianceLog", http.MethodGet, "/log", "Get the log of the kernel and cairn since boot", ""), []string{"text/plain"}, a.log)
 
-	r = route("updateAppliance", http.MethodPost, "/update", "Install an update file", "The machine boots the new version, and rolls back unless it works.")
+	r = newRoute("updateAppliance", http.MethodPost, "/update", "Install an update file", "The machine boots the new version, and rolls back unless it works.")
 	r.BodyBytesMax, r.Timeout, r.Consumes = status.UpdateFileBytesMax, updateTimeout, []string{status.UpdateType}
-	api.Handle(t, r, a.update)
+	route.Handle(t, r, a.update)
 
-	api.Handle(t, route("getApplianceSettings", http.MethodGet, "/settings", "Get this machine's cairn.toml", "The file may hold the join secret."), a.settings)
-	r = route("setApplianceSettings", http.MethodPut, "/settings", "Try a new cairn.toml", "The node restarts, and rolls back unless the settings are confirmed.")
+	route.Handle(t, newRoute("getApplianceSettings", http.MethodGet, "/settings", "Get this machine's cairn.toml", "The file may hold the join secret."), a.settings)
+	r = newRoute("setApplianceSettings", http.MethodPut, "/settings", "Try a new cairn.toml", "The node restarts, and rolls back unless the settings are confirmed.")
 	r.BodyBytesMax = plaintext.BytesMax
-	api.Handle(t, r, a.trySettings)
-	api.Handle(t, route("getApplianceNetwork", http.MethodGet, "/network", "Get this machine's addresses and time servers", ""), a.network)
-	api.Handle(t, route("setApplianceNetwork", http.MethodPut, "/network", "Try new addresses and time servers",
+	route.Handle(t, r, a.trySettings)
+	route.Handle(t, newRoute("getApplianceNetwork", http.MethodGet, "/network", "Get this machine's addresses and time servers", ""), a.network)
+	route.Handle(t, newRoute("setApplianceNetwork", http.MethodPut, "/network", "Try new addresses and time servers",
 		"Tries a cairn.toml that keeps all other settings, but no comments. The node restarts, and rolls back unless the settings are confirmed."), a.tryNetwork)
-	api.Handle(t, route("confirmApplianceSettings", http.MethodPost, "/settings/confirmation", "Keep the new cairn.toml", ""), command(func() error { return a.Confirm() }))
+	route.Handle(t, newRoute("confirmApplianceSettings", http.MethodPost, "/settings/confirmation", "Keep the new cairn.toml", ""), command(func() error { return a.Confirm() }))
 
-	api.Handle(t, route("rebootAppliance", http.MethodPost, "/reboot", "Reboot this machine", ""), command(func() error { a.Restart(); return nil }))
-	api.Handle(t, route("powerOffAppliance", http.MethodPost, "/power-off", "Power this machine off", ""), command(func() error { a.Off(); return nil }))
-	api.Handle(t, route("resetAppliance", http.MethodPost, "/reset", "Erase this machine's data, and reboot", ""), a.reset)
-	api.Handle(t, route("setApplianceTime", http.MethodPut, "/time", "Set this machine's clock", "A running node then sets and confirms the cluster's time."), a.setTime)
-	api.Handle(t, route("listApplianceDisks", http.MethodGet, "/disks", "List this machine's disks", ""), a.disks)
-	api.Handle(t, route("moveAppliance", http.MethodPost, "/disks/move", "Move the system or the data to another disk", "The list of disks shows the progress."), a.move)
+	route.Handle(t, newRoute("rebootAppliance", http.MethodPost, "/reboot", "Reboot this machine", ""), command(func() error { a.Restart(); return nil }))
+	route.Handle(t, newRoute("powerOffAppliance", http.MethodPost, "/power-off", "Power this machine off", ""), command(func() error { a.Off(); return nil }))
+	route.Handle(t, newRoute("resetAppliance", http.MethodPost, "/reset", "Erase this machine's data, and reboot", ""), a.reset)
+	route.Handle(t, newRoute("setApplianceTime", http.MethodPut, "/time", "Set this machine's clock", "A running node then sets and confirms the cluster's time."), a.setTime)
+	route.Handle(t, newRoute("listApplianceDisks", http.MethodGet, "/disks", "List this machine's disks", ""), a.disks)
+	route.Handle(t, newRoute("moveAppliance", http.MethodPost, "/disks/move", "Move the system or the data to another disk", "The list of disks shows the progress."), a.move)
 	a.addNetworkRoutes(t, wall)
 }
 
@@ -76,9 +76,9 @@ type ApplianceStatus struct {
 	Network        string            `json:"network" doc:"One line for each network interface."`
 	Rollback       int32             `json:"settings_rollback_seconds,omitempty" doc:"The time until unconfirmed settings are rolled back."`
 	Up             int32             `json:"up_seconds"`
-	Time           api.Int64         `json:"time_ms"`
+	Time           route.Int64       `json:"time_ms"`
 	TimeSource     string            `json:"time_source,omitempty" doc:"What last set the clock: ntp, cluster or admin."`
-	UpdateBytesMax api.Int64         `json:"update_bytes_max"`
+	UpdateBytesMax route.Int64       `json:"update_bytes_max"`
 
 	NeedsRecoveryKey bool `json:"needs_recovery_key,omitempty" doc:"Whether only the recovery key would unlock the machine after a reboot."`
 }
@@ -96,7 +96,7 @@ func (a *Appliance) describe(_ context.Context, _ *struct{}) (ApplianceStatus, e
 	s := a.Status()
 	out := ApplianceStatus{
 		Version: s.Version, Board: s.Board, Slot: s.Slot, Kept: s.Kept, Trial: s.Trial, Network: s.Network, Rollback: int32(s.Undone), Up: int32(s.Up),
-		Time: api.Int64(s.Time.UnixMilli()), TimeSource: s.TimeSource, UpdateBytesMax: status.UpdateBytesMax,
+		Time: route.Int64(s.Time.UnixMilli()), TimeSource: s.TimeSource, UpdateBytesMax: status.UpdateBytesMax,
 		NeedsRecoveryKey: s.NeedsRecoveryKey,
 	}
 	if f := s.Failure; f != nil {
@@ -105,7 +105,7 @@ func (a *Appliance) describe(_ context.Context, _ *struct{}) (ApplianceStatus, e
 	return out, nil
 }
 
-func (a *Appliance) log(_ context.Context, _ *struct{}, out *api.Download) error {
+func (a *Appliance) log(_ context.Context, _ *struct{}, out *route.Download) error {
 	if a == nil {
 		return errNotAppliance
 	}
@@ -117,12 +117,12 @@ func (a *Appliance) log(_ context.Context, _ *struct{}, out *api.Download) error
 	return err
 }
 
-func (a *Appliance) update(_ context.Context, in *struct{ RawBody io.Reader }) (api.None, error) {
+func (a *Appliance) update(_ context.Context, in *struct{ RawBody io.Reader }) (route.None, error) {
 	_, err := a.change(func() error { return a.Update(in.RawBody) })
 	if err != nil && a != nil {
 		_, _ = io.Copy(io.Discard, in.RawBody) // a browser reads the response only after it has sent the file
 	}
-	return api.None{}, err
+	return route.None{}, err
 }
 
 // ApplianceSettings is a machine's cairn.toml.
@@ -136,12 +136,12 @@ func (a *Appliance) settings(_ context.Context, _ *struct{}) (ApplianceSettings,
 	}
 	file, err := a.Settings()
 	if err == nil {
-		file, err = api.Text(file) // an editor may have saved it as UTF-16
+		file, err = route.Text(file) // an editor may have saved it as UTF-16
 	}
 	return ApplianceSettings{string(file)}, err
 }
 
-func (a *Appliance) trySettings(_ context.Context, in *struct{ Body ApplianceSettings }) (api.None, error) {
+func (a *Appliance) trySettings(_ context.Context, in *struct{ Body ApplianceSettings }) (route.None, error) {
 	return a.change(func() error { return a.TrySettings([]byte(in.Body.Text)) })
 }
 
@@ -151,19 +151,19 @@ type ApplianceReset struct {
 	Force        bool `json:"force,omitempty" doc:"Erase the machine even if other nodes need its vote or its data."`
 }
 
-func (a *Appliance) reset(_ context.Context, in *struct{ Body ApplianceReset }) (api.None, error) {
+func (a *Appliance) reset(_ context.Context, in *struct{ Body ApplianceReset }) (route.None, error) {
 	return a.change(func() error { return a.Reset(status.Erasing(in.Body)) })
 }
 
 // ApplianceTime is the body of a request to set the clock.
 type ApplianceTime struct {
-	Time api.Int64 `json:"time_ms"`
+	Time route.Int64 `json:"time_ms"`
 }
 
-func (a *Appliance) setTime(_ context.Context, in *struct{ Body ApplianceTime }) (api.None, error) {
+func (a *Appliance) setTime(_ context.Context, in *struct{ Body ApplianceTime }) (route.None, error) {
 	const yearTenThousand = 253402300800000 // JSON cannot hold later times
 	if in.Body.Time < 0 || in.Body.Time >= yearTenThousand {
-		return api.None{}, api.Invalid("time_ms is %d, want the milliseconds since 1970", in.Body.Time)
+		return route.None{}, route.Invalid("time_ms is %d, want the milliseconds since 1970", in.Body.Time)
 	}
 	return a.change(func() error { return a.Time(status.TimeRequest{Time: time.UnixMilli(int64(in.Body.Time)).UTC()}) })
 }

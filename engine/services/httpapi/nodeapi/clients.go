@@ -11,13 +11,13 @@ import (
 	"cairn/engine/servicekit/route"
 )
 
-func (n *routes) addClientRoutes(t *api.Table) {
-	route := func(id, path, summary string, rule api.Access) api.Route {
-		return api.Route{ID: id, Method: http.MethodGet, Path: path, Summary: summary, Tag: "Clients", Access: rule}
+func (n *routes) addClientRoutes(t *route.Table) {
+	newRoute := func(id, path, summary string, rule route.Access) route.Route {
+		return route.Route{ID: id, Method: http.MethodGet, Path: path, Summary: summary, Tag: "Clients", Access: rule}
 	}
-	api.Handle(t, route("listClients", "/clients", "List the client libraries and listeners for which settings exist", api.Users), n.listClients)
-	api.Handle(t, route("getClientSettings", "/clients/{client}", "Get ready settings for a client library", api.Users), n.clientSettings)
-	api.Handle(t, route("getCA", "/ca", "Get the CA certificate with which clients verify the nodes", api.Public), n.getCA)
+	route.Handle(t, newRoute("listClients", "/clients", "List the client libraries and listeners for which settings exist", route.Users), n.listClients)
+	route.Handle(t, newRoute("getClientSettings", "/clients/{client}", "Get ready settings for a client library", route.Users), n.clientSettings)
+	route.Handle(t, newRoute("getCA", "/ca", "Get the CA certificate with which clients verify the nodes", route.Public), n.getCA)
 }
 
 // ClientChoices are the values that a request for settings accepts.
@@ -37,14 +37,14 @@ type ClientListener struct {
 
 func (n *routes) listClients(ctx context.Context, _ *struct{}) (ClientChoices, error) {
 	all := n.Endpoints.Listeners(ctx)
-	c := ClientChoices{Listeners: api.Convert(all.Kafka, func(l endpoints.KafkaListener) ClientListener { return ClientListener{l.Name, l.Protocol} })}
+	c := ClientChoices{Listeners: route.Convert(all.Kafka, func(l endpoints.KafkaListener) ClientListener { return ClientListener{l.Name, l.Protocol} })}
 	if c.Kafka, c.ZooKeeper = all.Clients(); len(all.Kafka) == 0 {
 		c.Kafka = []string{}
 	}
 	if all.ZooKeeper == nil {
 		c.ZooKeeper = []string{}
 	}
-	c.MQTTListeners = api.Convert(all.MQTT(), func(l endpoints.ServiceListener) string { return l.Name })
+	c.MQTTListeners = route.Convert(all.MQTT(), func(l endpoints.ServiceListener) string { return l.Name })
 	if c.MQTT = all.MQTTClients(); len(c.MQTTListeners) == 0 {
 		c.MQTT = []string{}
 	}
@@ -66,23 +66,23 @@ func (n *routes) clientSettings(ctx context.Context, in *struct {
 ) (ClientSettings, error) {
 	kafka, zookeeper := endpoints.Listeners{}.Clients()
 	if !slices.Contains(slices.Concat(kafka, zookeeper, endpoints.Listeners{}.MQTTClients()), in.Client) {
-		return ClientSettings{}, api.Errorf(http.StatusNotFound, "client_not_found", "there are no settings for the client %q", in.Client)
+		return ClientSettings{}, route.Errorf(http.StatusNotFound, "client_not_found", "there are no settings for the client %q", in.Client)
 	}
-	if err := access.CheckName(in.User); err != nil && in.User != "" { // a line break would add a setting
-		return ClientSettings{}, api.Invalid("%v", err)
+	if err := auth.CheckName(in.User); err != nil && in.User != "" { // a line break would add a setting
+		return ClientSettings{}, route.Invalid("%v", err)
 	}
 	s, err := n.Endpoints.Listeners(ctx).Settings(in.Client, in.User, in.Listener)
 	if _, invalid := errors.AsType[*endpoints.ParameterError](err); invalid {
-		return ClientSettings{}, api.Invalid("%v", err)
+		return ClientSettings{}, route.Invalid("%v", err)
 	} else if err != nil {
-		return ClientSettings{}, api.WithStatus(http.StatusNotImplemented, err)
+		return ClientSettings{}, route.WithStatus(http.StatusNotImplemented, err)
 	}
 	out := ClientSettings{Text: s.Text, NeedsCA: s.NeedsCA}
-	if caller := api.CallerOf(ctx); caller.Role == access.Admin || caller.User == nil || caller.Name() == in.User {
+	if caller := route.CallerOf(ctx); caller.Role == auth.Admin || caller.User == nil || caller.Name() == in.User {
 		user, exists := n.Accounts.Users.Find(in.User) // an anonymous caller knows that there are no users
 		mechanisms := user.Mechanisms()
 		if user.ZooKeeper() {
-			mechanisms = append(slices.Clip(mechanisms), access.DigestMD5)
+			mechanisms = append(slices.Clip(mechanisms), auth.DigestMD5)
 		}
 		out.Note = s.UserNote(exists, mechanisms)
 	}
@@ -97,7 +97,7 @@ type ClusterCA struct {
 func (n *routes) getCA(ctx context.Context, _ *struct{}) (ClusterCA, error) {
 	certificate, err := n.Accounts.CACertificate(ctx)
 	if err != nil {
-		return ClusterCA{}, api.WithStatus(http.StatusServiceUnavailable, err)
+		return ClusterCA{}, route.WithStatus(http.StatusServiceUnavailable, err)
 	}
 	return ClusterCA{string(certificate)}, nil
 }

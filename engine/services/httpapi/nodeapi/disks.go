@@ -15,15 +15,15 @@ type ApplianceDisks struct {
 
 // ApplianceDisk describes one disk.
 type ApplianceDisk struct {
-	Name      string    `json:"name" doc:"The device name, which can change at any boot."`
-	Model     string    `json:"model"`
-	Serial    string    `json:"serial"`
-	Bus       string    `json:"bus"`
-	Bytes     api.Int64 `json:"bytes"`
-	Holds     string    `json:"holds"`
-	System    bool      `json:"system" doc:"Whether the machine runs from this disk."`
-	Data      bool      `json:"data" doc:"Whether the node's data are on this disk."`
-	EraseCode string    `json:"erase_code,omitempty" doc:"Confirms that the disk may be erased. Absent if the disk is blank or in use."`
+	Name      string      `json:"name" doc:"The device name, which can change at any boot."`
+	Model     string      `json:"model"`
+	Serial    string      `json:"serial"`
+	Bus       string      `json:"bus"`
+	Bytes     route.Int64 `json:"bytes"`
+	Holds     string      `json:"holds"`
+	System    bool        `json:"system" doc:"Whether the machine runs from this disk."`
+	Data      bool        `json:"data" doc:"Whether the node's data are on this disk."`
+	EraseCode string      `json:"erase_code,omitempty" doc:"Confirms that the disk may be erased. Absent if the disk is blank or in use."`
 }
 
 // ApplianceMove describes a move to another disk.
@@ -49,11 +49,11 @@ func (a *Appliance) disks(_ context.Context, _ *struct{}) (ApplianceDisks, error
 	list, err := a.Disks()
 	out := ApplianceDisks{Disks: []ApplianceDisk{}, Move: (*ApplianceMove)(list.Move)}
 	for _, d := range list.Disks {
-		out.Disks = append(out.Disks, ApplianceDisk{d.Name, d.Model, d.Serial, d.Bus, api.Int64(d.Bytes), d.Holds, d.System, d.Data, d.EraseCode})
+		out.Disks = append(out.Disks, ApplianceDisk{d.Name, d.Model, d.Serial, d.Bus, route.Int64(d.Bytes), d.Holds, d.System, d.Data, d.EraseCode})
 	}
 	return out, err
 }
 
-func (a *Appliance) move(_ context.Context, in *struct{ Body ApplianceMoveRequest }) (api.None, error) {
+func (a *Appliance) move(_ context.Context, in *struct{ Body ApplianceMoveRequest }) (route.None, error) {
 	return a.change(func() error { return a.Move(status.MoveRequest(in.Body)) })
 }

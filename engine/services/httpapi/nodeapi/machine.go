@@ -13,10 +13,10 @@ import (
 // NodeMachine describes the machine of one node. Values that the machine does not report are missing.
 type NodeMachine struct {
 	Node            int32        `json:"node"`
-	MemoryTotal     api.Int64    `json:"memory_total_bytes,omitempty"`
-	MemoryAvailable api.Int64    `json:"memory_available_bytes,omitempty"`
-	MemoryOwn       api.Int64    `json:"memory_own_bytes,omitempty" doc:"The anonymous memory of cairn's process."`
-	MemoryLimit     api.Int64    `json:"memory_limit_bytes,omitempty" doc:"The limit of its cgroup."`
+	MemoryTotal     route.Int64  `json:"memory_total_bytes,omitempty"`
+	MemoryAvailable route.Int64  `json:"memory_available_bytes,omitempty"`
+	MemoryOwn       route.Int64  `json:"memory_own_bytes,omitempty" doc:"The anonymous memory of cairn's process."`
+	MemoryLimit     route.Int64  `json:"memory_limit_bytes,omitempty" doc:"The limit of its cgroup."`
 	Appliance       bool         `json:"appliance,omitempty" doc:"Whether the node runs the cairn image."`
 	UnderVoltage    bool         `json:"under_voltage"`
 	Disks           []NodeDisk   `json:"disks"`
@@ -26,20 +26,20 @@ type NodeMachine struct {
 
 // NodeDisk is a file system that holds data of the node.
 type NodeDisk struct {
-	Path         string    `json:"path"`
-	Total        api.Int64 `json:"total_bytes"`
-	Free         api.Int64 `json:"free_bytes"`
-	FlushSeconds float64   `json:"flush_seconds" doc:"The recent mean latency of fsync."`
+	Path         string      `json:"path"`
+	Total        route.Int64 `json:"total_bytes"`
+	Free         route.Int64 `json:"free_bytes"`
+	FlushSeconds float64     `json:"flush_seconds" doc:"The recent mean latency of fsync."`
 }
 
 // NodeFlash is the wear of a flash device.
 type NodeFlash struct {
-	Name            string    `json:"name"`
-	Kind            string    `json:"kind"`
-	LifeUsedPercent int32     `json:"life_used_percent,omitempty"`
-	LifeLeftSeconds float64   `json:"life_left_seconds,omitempty" doc:"At the recent write rate."`
-	Spare           string    `json:"spare,omitempty" doc:"The state of the spare blocks: normal, warning or urgent."`
-	WrittenPerDay   api.Int64 `json:"written_bytes_per_day,omitempty"`
+	Name            string      `json:"name"`
+	Kind            string      `json:"kind"`
+	LifeUsedPercent int32       `json:"life_used_percent,omitempty"`
+	LifeLeftSeconds float64     `json:"life_left_seconds,omitempty" doc:"At the recent write rate."`
+	Spare           string      `json:"spare,omitempty" doc:"The state of the spare blocks: normal, warning or urgent."`
+	WrittenPerDay   route.Int64 `json:"written_bytes_per_day,omitempty"`
 }
 
 // NodeSensor is a temperature sensor.
@@ -53,14 +53,14 @@ func (n *routes) ownMachine() NodeMachine {
 	m := n.Monitor.Sample()
 	return NodeMachine{
 		Node: n.id, Appliance: n.Appliance != nil, UnderVoltage: m.UnderVoltage,
-		MemoryTotal: api.Int64(m.Total), MemoryAvailable: api.Int64(m.Available), MemoryOwn: api.Int64(m.Own), MemoryLimit: api.Int64(m.Limit),
-		Disks: api.Convert(m.Disks, func(d strain.Disk) NodeDisk {
-			return NodeDisk{d.Path, api.Int64(d.Total), api.Int64(d.Free), d.Flush.Seconds()}
+		MemoryTotal: route.Int64(m.Total), MemoryAvailable: route.Int64(m.Available), MemoryOwn: route.Int64(m.Own), MemoryLimit: route.Int64(m.Limit),
+		Disks: route.Convert(m.Disks, func(d pressure.Disk) NodeDisk {
+			return NodeDisk{d.Path, route.Int64(d.Total), route.Int64(d.Free), d.Flush.Seconds()}
 		}),
-		Flash: api.Convert(m.Flash, func(f strain.Flash) NodeFlash {
-			return NodeFlash{f.Name, f.Kind, int32(f.UsedPercent), f.Left.Seconds(), f.Spare, api.Int64(f.Load.Written)}
+		Flash: route.Convert(m.Flash, func(f pressure.Flash) NodeFlash {
+			return NodeFlash{f.Name, f.Kind, int32(f.UsedPercent), f.Left.Seconds(), f.Spare, route.Int64(f.Load.Written)}
 		}),
-		Sensors: api.Convert(m.Heat, func(h strain.Heat) NodeSensor { return NodeSensor{h.Sensor, h.Celsius, h.Slower} }),
+		Sensors: route.Convert(m.Heat, func(h pressure.Heat) NodeSensor { return NodeSensor{h.Sensor, h.Celsius, h.Slower} }),
 	}
 }
 
@@ -86,7 +86,7 @@ func (n *routes) ownHistory(minutes int32) MetricHistory {
 	now := n.Clock.Now()
 	samples = slices.DeleteFunc(samples, func(s history.Sample) bool { return now.Mono-s.End > time.Duration(minutes)*time.Minute })
 	h := MetricHistory{Node: n.id, IntervalSeconds: int32(history.Interval.Seconds())}
-	h.Times = api.Convert(samples, func(s history.Sample) float64 { return (s.End - now.Mono).Seconds() })
+	h.Times = route.Convert(samples, func(s history.Sample) float64 { return (s.End - now.Mono).Seconds() })
 	for i, m := range history.Metrics {
 		values := make([]*float32, len(samples))
 		for j := range samples {

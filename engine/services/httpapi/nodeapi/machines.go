@@ -24,11 +24,11 @@ const (
 	historyQuery = "machine-history"
 )
 
-// answerQueries begins to respond to the queries of other nodes.
-func (n *routes) answerQueries() {
-	n.Host.Answer(machineQuery, func(json.RawMessage) (any, error) { return n.ownMachine(), nil })
-	n.Host.Answer(historyQuery, host.Decoded(func(minutes int32) (any, error) { return n.ownHistory(minutes), nil }))
-	n.Host.Answer(problemsQuery, func(json.RawMessage) (any, error) {
+// handleQueries begins to respond to the queries of other nodes.
+func (n *routes) handleQueries() {
+	n.Host.Handle(machineQuery, func(json.RawMessage) (any, error) { return n.ownMachine(), nil })
+	n.Host.Handle(historyQuery, host.Decoded(func(minutes int32) (any, error) { return n.ownHistory(minutes), nil }))
+	n.Host.Handle(problemsQuery, func(json.RawMessage) (any, error) {
 		select {
 		case <-n.Ready: // a diagnosis needs all services
 			return n.ownProblems(context.Background()), nil
@@ -38,10 +38,10 @@ func (n *routes) answerQueries() {
 	})
 }
 
-func (n *routes) addMachineRoutes(t *api.Table) {
-	api.Handle(t, statusRoute("listMachines", "/machines", "Describe the machines of all nodes"), n.listMachines)
-	api.Handle(t, statusRoute("getMachine", "/machine", "Describe a node's disks, flash wear, memory and temperature"), n.describeMachine)
-	api.Handle(t, statusRoute("getMetricHistory", "/machine/history", "Get a node's main metrics of the last 24 hours"), n.metricHistory)
+func (n *routes) addMachineRoutes(t *route.Table) {
+	route.Handle(t, statusRoute("listMachines", "/machines", "Describe the machines of all nodes"), n.listMachines)
+	route.Handle(t, statusRoute("getMachine", "/machine", "Describe a node's disks, flash wear, memory and temperature"), n.describeMachine)
+	route.Handle(t, statusRoute("getMetricHistory", "/machine/history", "Get a node's main metrics of the last 24 hours"), n.metricHistory)
 }
 
 // NodeChoice selects the node that a request is about.
@@ -58,14 +58,14 @@ func (n *routes) choose(ctx context.Context, in NodeChoice) (int32, error) {
 	return *in.Node, err
 }
 
-func (n *routes) ask(ctx context.Context, timeout time.Duration, node int32, query string, request, response any) error {
+func (n *routes) query(ctx context.Context, timeout time.Duration, node int32, query string, request, response any) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, timeout, errors.New("no response in time"))
 	defer cancel()
-	switch err := n.Host.Ask(ctx, node, query, request, response); {
+	switch err := n.Host.Query(ctx, node, query, request, response); {
 	case errors.Is(err, errors.ErrUnsupported):
-		return api.Errorf(http.StatusNotImplemented, "node_too_old", "node %d runs an older release that cannot report this: upgrade that node", node)
+		return route.Errorf(http.StatusNotImplemented, "node_too_old", "node %d runs an older release that cannot report this: upgrade that node", node)
 	case err != nil:
-		return api.Errorf(http.StatusServiceUnavailable, "node_unreachable", "node %d does not respond: %v", node, err)
+		return route.Errorf(http.StatusServiceUnavailable, "node_unreachable", "node %d does not respond: %v", node, err)
 	}
 	return nil
 }
@@ -74,7 +74,7 @@ func (n *routes) machineOf(ctx context.Context, node int32) (m NodeMachine, err 
 	if node == n.id {
 		return n.ownMachine(), nil
 	}
-	err = n.ask(ctx, peerTimeout, node, machineQuery, nil, &m)
+	err = n.query(ctx, peerTimeout, node, machineQuery, nil, &m)
 	return m, err
 }
 
@@ -93,21 +93,21 @@ type NodeMachines struct {
 
 // NodeMachineResult is a node's machine, or the reason why it is unknown.
 type NodeMachineResult struct {
-	Node    int32        `json:"node"`
-	Machine *NodeMachine `json:"machine,omitempty"`
-	Error   *api.Problem `json:"error,omitempty" doc:"The code is node_unreachable or node_too_old."`
+	Node    int32          `json:"node"`
+	Machine *NodeMachine   `json:"machine,omitempty"`
+	Error   *route.Problem `json:"error,omitempty" doc:"The code is node_unreachable or node_too_old."`
 }
 
 func (n *routes) listMachines(ctx context.Context, _ *struct{}) (NodeMachines, error) {
 	waiting, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
 	c, _ := n.Cluster.AwaitStatus(waiting) // if the ensemble does not respond, only this node is listed
-	ids := append(api.Convert(c.Members, func(m ensemble.ClusterMember) int32 { return int32(m.Server) }), n.id)
+	ids := append(route.Convert(c.Members, func(m ensemble.ClusterMember) int32 { return int32(m.Server) }), n.id)
 	slices.Sort(ids)
-	all := host.AskEach(slices.Compact(ids), func(node int32) (NodeMachine, error) { return n.machineOf(ctx, node) })
-	return NodeMachines{api.Convert(all, func(r host.Response[NodeMachine]) NodeMachineResult {
+	all := host.QueryEach(slices.Compact(ids), func(node int32) (NodeMachine, error) { return n.machineOf(ctx, node) })
+	return NodeMachines{route.Convert(all, func(r host.Response[NodeMachine]) NodeMachineResult {
 		if r.Err != nil {
-			return NodeMachineResult{Node: r.Node, Error: api.ProblemOf(r.Err)}
+			return NodeMachineResult{Node: r.Node, Error: route.ProblemOf(r.Err)}
 		}
 		return NodeMachineResult{Node: r.Node, Machine: &r.Value}
 	})}, nil
@@ -125,7 +125,7 @@ func (n *routes) metricHistory(ctx context.Context, in *struct {
 	case node == n.id:
 		h = n.ownHistory(in.Minutes)
 	default:
-		err = n.ask(ctx, historyTimeout, node, historyQuery, in.Minutes, &h)
+		err = n.query(ctx, historyTimeout, node, historyQuery, in.Minutes, &h)
 	}
 	for i, relative := range h.Times {
 		h.Times[i] = math.Round(now+relative*1000) / 1000

@@ -14,19 +14,19 @@ import (
 	"cairn/platform/discovery"
 )
 
-func (a *Appliance) addNetworkRoutes(t *api.Table, wall clock.Clock) {
-	route := api.Route{Path: "/appliance", Tag: "The image", Access: api.Admins, Timeout: reach.Timeout}.With
-	api.Handle(t, route("addAppliancePeer", http.MethodPost, "/peers", "Tell this machine where another node is",
+func (a *Appliance) addNetworkRoutes(t *route.Table, wall clock.Clock) {
+	newRoute := route.Route{Path: "/appliance", Tag: "The image", Access: route.Admins, Timeout: reach.Timeout}.With
+	route.Handle(t, newRoute("addAppliancePeer", http.MethodPost, "/peers", "Tell this machine where another node is",
 		"For networks without multicast. The node tries the address while it has no cluster or no quorum."), a.addPeer)
-	r := route("reachFromAppliance", http.MethodPost, "/reach", "Try a connection from this machine",
+	r := newRoute("reachFromAppliance", http.MethodPost, "/reach", "Try a connection from this machine",
 		"A failed connection gives status 200 too: check the last step.")
-	api.Handle(t, r, func(ctx context.Context, in *struct{ Body v1.ReachRequest }) (v1.ReachReport, error) {
+	route.Handle(t, r, func(ctx context.Context, in *struct{ Body v1.ReachRequest }) (v1.ReachReport, error) {
 		if a == nil {
 			return v1.ReachReport{}, errNotAppliance
 		}
 		report, err := reach.Try(ctx, new(discovery.Network), wall, in.Body)
 		if err != nil {
-			return report, api.Invalid("%v", err)
+			return report, route.Invalid("%v", err)
 		}
 		return report, nil
 	})
@@ -37,9 +37,9 @@ type AppliancePeer struct {
 	Address string `json:"address" maxLength:"300" doc:"A host, or host:port. The default port is 9601."`
 }
 
-func (a *Appliance) addPeer(_ context.Context, in *struct{ Body AppliancePeer }) (api.None, error) {
+func (a *Appliance) addPeer(_ context.Context, in *struct{ Body AppliancePeer }) (route.None, error) {
 	if a == nil || a.AddPeer == nil {
-		return api.None{}, errNotAppliance
+		return route.None{}, errNotAppliance
 	}
 	address := strings.TrimSpace(in.Body.Address)
 	host := strings.Trim(address, "[]")
@@ -47,7 +47,7 @@ func (a *Appliance) addPeer(_ context.Context, in *struct{ Body AppliancePeer })
 		address = net.JoinHostPort(host, "9601")
 	}
 	if _, _, err := reach.SplitAddress(address); err != nil {
-		return api.None{}, api.Invalid("%v", err)
+		return route.None{}, route.Invalid("%v", err)
 	}
 	return a.change(func() error { return a.AddPeer(address) })
 }

@@ -13,13 +13,13 @@ import (
 	"cairn/engine/servicekit/route"
 )
 
-func (n *routes) addRebalanceRoutes(t *api.Table) {
-	api.Handle(t, api.Route{
-		ID: "getRebalance", Method: http.MethodGet, Path: "/rebalance", Tag: "Nodes", Access: api.Viewers,
+func (n *routes) addRebalanceRoutes(t *route.Table) {
+	route.Handle(t, route.Route{
+		ID: "getRebalance", Method: http.MethodGet, Path: "/rebalance", Tag: "Nodes", Access: route.Viewers,
 		Summary: "List the replica moves in progress, and those that wait",
 	}, n.describeRebalance)
-	api.Handle(t, api.Route{
-		ID: "setRebalance", Method: http.MethodPut, Path: "/rebalance", Tag: "Nodes", Access: api.Admins, Summary: "Pause or resume automatic rebalancing",
+	route.Handle(t, route.Route{
+		ID: "setRebalance", Method: http.MethodPut, Path: "/rebalance", Tag: "Nodes", Access: route.Admins, Summary: "Pause or resume automatic rebalancing",
 	}, n.controlRebalance)
 }
 
@@ -68,11 +68,11 @@ var errNoKafka = errors.New("this node does not serve Kafka")
 
 func (n *routes) describeRebalance(ctx context.Context, _ *struct{}) (RebalanceStatus, error) {
 	if n.Broker == nil {
-		return RebalanceStatus{}, api.WithStatus(http.StatusNotImplemented, errNoKafka)
+		return RebalanceStatus{}, route.WithStatus(http.StatusNotImplemented, errNoKafka)
 	}
 	status, err := metastore.AwaitController(ctx, n.Broker.RebalanceStatus)
 	if err != nil {
-		return RebalanceStatus{}, api.WithStatus(http.StatusServiceUnavailable, err)
+		return RebalanceStatus{}, route.WithStatus(http.StatusServiceUnavailable, err)
 	}
 	return rebalanceStatusOf(&status), nil
 }
@@ -81,17 +81,17 @@ func rebalanceStatusOf(s *controller.RebalanceStatus) RebalanceStatus {
 	ids := func(list []int32) []int32 { return append([]int32{}, list...) }
 	return RebalanceStatus{
 		Paused: s.Paused, MovingCount: int32(s.Moving), MovingMax: int32(s.MovesMax), WaitingCount: int32(s.Waiting),
-		Moving: api.Convert(s.Moves, func(m controller.PartitionMove) RebalanceMove {
+		Moving: route.Convert(s.Moves, func(m controller.PartitionMove) RebalanceMove {
 			return RebalanceMove{m.Topic, m.Partition, ids(m.Replicas), ids(m.Adding), ids(m.Removing), ids(m.InSync)}
 		}),
-		Waiting: api.Convert(s.Wanted, func(w controller.PartitionWanted) RebalanceWaiting {
+		Waiting: route.Convert(s.Wanted, func(w controller.PartitionWanted) RebalanceWaiting {
 			return RebalanceWaiting{w.Topic, w.Partition, ids(w.Replicas), ids(w.InSync), int32(w.Want), ids(w.Lost), w.Why}
 		}),
-		Absent: api.Convert(s.Absent, func(a controller.Absence) RebalanceAbsence {
+		Absent: route.Convert(s.Absent, func(a controller.Absence) RebalanceAbsence {
 			return RebalanceAbsence{a.Broker, a.Directory, float64(a.AwaySeconds), float64(a.LeftSeconds)}
 		}),
-		Events: api.Convert(s.Acts, func(a controller.Act) v1.ClusterEvent {
-			return v1.ClusterEvent{Time: api.Int64(a.At.UnixMilli()), Text: fmt.Sprint(a.Count, " ", a.What)}
+		Events: route.Convert(s.Acts, func(a controller.Act) v1.ClusterEvent {
+			return v1.ClusterEvent{Time: route.Int64(a.At.UnixMilli()), Text: fmt.Sprint(a.Count, " ", a.What)}
 		}),
 	}
 }
@@ -101,12 +101,12 @@ type RebalanceControl struct {
 	Paused bool `json:"paused"`
 }
 
-func (n *routes) controlRebalance(ctx context.Context, in *struct{ Body RebalanceControl }) (api.None, error) {
+func (n *routes) controlRebalance(ctx context.Context, in *struct{ Body RebalanceControl }) (route.None, error) {
 	if n.Broker == nil {
-		return api.None{}, api.WithStatus(http.StatusNotImplemented, errNoKafka)
+		return route.None{}, route.WithStatus(http.StatusNotImplemented, errNoKafka)
 	}
 	if err := admin.PauseRebalancing(ctx, n.Broker, in.Body.Paused); err != nil {
-		return api.None{}, api.WithStatus(http.StatusServiceUnavailable, err)
+		return route.None{}, route.WithStatus(http.StatusServiceUnavailable, err)
 	}
-	return api.None{}, nil
+	return route.None{}, nil
 }

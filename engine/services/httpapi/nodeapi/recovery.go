@@ -24,33 +24,33 @@ const (
 	lossTopicsMax = 10
 )
 
-func (n *routes) addRecoveryRoutes(t *api.Table) {
-	route := api.Route{Path: "/cluster", Tag: "Nodes", Access: api.Admins, Timeout: surveyTimeout}.With
-	api.Handle(t, route("planRecovery", http.MethodGet, "/recovery", "Tell what a recovery from quorum loss would do on this node", ""), n.planRecovery)
-	api.Handle(t, route("recoverCluster", http.MethodPost, "/recovery", "Restart this node as the only voter",
+func (n *routes) addRecoveryRoutes(t *route.Table) {
+	newRoute := route.Route{Path: "/cluster", Tag: "Nodes", Access: route.Admins, Timeout: surveyTimeout}.With
+	route.Handle(t, newRoute("planRecovery", http.MethodGet, "/recovery", "Tell what a recovery from quorum loss would do on this node", ""), n.planRecovery)
+	route.Handle(t, newRoute("recoverCluster", http.MethodPost, "/recovery", "Restart this node as the only voter",
 		"Writes that have not reached it are lost. The request is refused while a quorum or a newer log is reachable."), n.recoverCluster)
-	api.Handle(t, route("rejoinCluster", http.MethodPost, "/rejoin", "Set this node's log aside, and join the cluster that its peers have formed", ""), n.rejoin)
+	route.Handle(t, newRoute("rejoinCluster", http.MethodPost, "/rejoin", "Set this node's log aside, and join the cluster that its peers have formed", ""), n.rejoin)
 }
 
-func (n *routes) recoverCluster(ctx context.Context, in *struct{ Body v1.RecoveryRequest }) (api.None, error) {
-	return api.None{}, api.ChangeProblem(n.Cluster.Recover(ctx, in.Body.Off))
+func (n *routes) recoverCluster(ctx context.Context, in *struct{ Body v1.RecoveryRequest }) (route.None, error) {
+	return route.None{}, route.ChangeProblem(n.Cluster.Recover(ctx, in.Body.Off))
 }
 
-func (n *routes) rejoin(ctx context.Context, _ *struct{}) (api.None, error) {
-	return api.None{}, api.ChangeProblem(n.Cluster.Rejoin(ctx))
+func (n *routes) rejoin(ctx context.Context, _ *struct{}) (route.None, error) {
+	return route.None{}, route.ChangeProblem(n.Cluster.Rejoin(ctx))
 }
 
 func (n *routes) planRecovery(ctx context.Context, _ *struct{}) (v1.RecoveryPlan, error) {
 	s, err := n.Ensemble.Survey(ctx)
 	if err != nil {
-		return v1.RecoveryPlan{}, api.ChangeProblem(err)
+		return v1.RecoveryPlan{}, route.ChangeProblem(err)
 	}
 	c, err := n.Cluster.AwaitStatus(ctx)
 	describe := func(server uint64) v1.RecoveryNode { return recoveryNode(c, server) }
 	p := v1.RecoveryPlan{
 		Node: n.id, Ensemble: s.Own.Ensemble, Quorum: s.Own.Led, Fence: s.Fence.String(),
 		RecoveryRefusal: refusalText(s.CheckRecovery()), RejoinRefusal: refusalText(s.CheckRejoin()),
-		Absent: api.Convert(s.Absent(), describe), Rivals: api.Convert(s.Rivals(), describe),
+		Absent: route.Convert(s.Absent(), describe), Rivals: route.Convert(s.Rivals(), describe),
 		Losses: []string{"Records, znodes and changes of topics, users, ACLs and secrets that have not reached this node. " +
 			"If it was offline before the others failed, that is everything since then."},
 	}
@@ -58,11 +58,11 @@ func (n *routes) planRecovery(ctx context.Context, _ *struct{}) (v1.RecoveryPlan
 		p.Newest = new(describe(newest))
 	}
 	if err != nil || p.Quorum {
-		return p, api.ChangeProblem(err)
+		return p, route.ChangeProblem(err)
 	}
 	last, err := metastore.LastCatalog(n.Ensemble)
 	p.Losses = append(p.Losses, topicLosses(last.Topics(), append(s.Absent(), s.Rivals()...))...)
-	return p, api.ChangeProblem(err)
+	return p, route.ChangeProblem(err)
 }
 
 func recoveryNode(c ensemble.Cluster, server uint64) v1.RecoveryNode {

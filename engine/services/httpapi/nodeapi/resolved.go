@@ -23,13 +23,13 @@ type ResolvedFindings struct {
 
 // ResolvedFinding is a problem that has ended.
 type ResolvedFinding struct {
-	Code     string    `json:"code"`
-	Subject  string    `json:"subject"`
-	Text     string    `json:"text" doc:"The last text that the finding had."`
-	Grade    string    `json:"grade" enum:"bad"`
-	Node     int32     `json:"node" doc:"The node that showed it first."`
-	Since    api.Int64 `json:"since" doc:"When it was first shown, in Unix milliseconds."`
-	Resolved api.Int64 `json:"resolved" doc:"When it was found to have ended, in Unix milliseconds."`
+	Code     string      `json:"code"`
+	Subject  string      `json:"subject"`
+	Text     string      `json:"text" doc:"The last text that the finding had."`
+	Grade    string      `json:"grade" enum:"bad"`
+	Node     int32       `json:"node" doc:"The node that showed it first."`
+	Since    route.Int64 `json:"since" doc:"When it was first shown, in Unix milliseconds."`
+	Resolved route.Int64 `json:"resolved" doc:"When it was found to have ended, in Unix milliseconds."`
 }
 
 func (n *routes) ownProblems(ctx context.Context) resolved.Log {
@@ -42,12 +42,12 @@ func (n *routes) listResolved(ctx context.Context, _ *struct{}) (ResolvedFinding
 	logs := []resolved.Log{n.ownProblems(ctx)}
 	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
-	for _, r := range host.AskOthers[resolved.Log](ctx, n.Host, n.Members(), problemsQuery, nil) {
+	for _, r := range host.QueryOthers[resolved.Log](ctx, n.Host, n.Members(), problemsQuery, nil) {
 		if r.Err == nil {
 			logs = append(logs, r.Value)
 		}
 	}
-	return ResolvedFindings{api.Convert(resolved.Combine(logs, n.Clock.Now().Wall), func(p resolved.Problem) ResolvedFinding {
-		return ResolvedFinding{string(p.Code), p.Subject, p.Text, string(doctor.Bad), p.Node, api.Int64(p.Since), api.Int64(p.Resolved)}
+	return ResolvedFindings{route.Convert(resolved.Combine(logs, n.Clock.Now().Wall), func(p resolved.Problem) ResolvedFinding {
+		return ResolvedFinding{string(p.Code), p.Subject, p.Text, string(doctor.Bad), p.Node, route.Int64(p.Since), route.Int64(p.Resolved)}
 	})}, nil
 }

@@ -27,7 +27,7 @@ func Open(cfg service.Config, env *service.Env) (service.Service, error) {
 	problems := resolved.Open(cfg.Data, resolved.Deps{Clock: env.Clock, FS: env.FS, Log: env.Observer.Log, Refresh: env.Diagnoses.Refresh})
 	env.Health.Watch(problems.Observe)
 	n := &routes{env, cfg.NodeID, cfg.Version, history.OfNode(cfg, env), problems}
-	n.answerQueries()
+	n.handleQueries()
 	return service.Service{Routes: n.add, Start: problems.Start, Close: n.close}, nil
 }
 
@@ -36,7 +36,7 @@ func (n *routes) close() {
 	n.problems.Close()
 }
 
-func (n *routes) add(t *api.Table) {
+func (n *routes) add(t *route.Table) {
 	n.addStatusRoutes(t)
 	n.addMachineRoutes(t)
 	AddApplianceRoutes(t, n.Appliance, n.Clock)

@@ -14,16 +14,16 @@ import (
 // acknowledgeAttempts limits the retries while nodes keep reporting new deletions.
 const acknowledgeAttempts = 5
 
-func (n *routes) addTrimRoutes(t *api.Table) {
-	api.Handle(t, api.Route{
-		ID: "acknowledgeTrims", Method: http.MethodPost, Path: "/trims/acknowledge", Tag: "Nodes", Access: api.Admins,
+func (n *routes) addTrimRoutes(t *route.Table) {
+	route.Handle(t, route.Route{
+		ID: "acknowledgeTrims", Method: http.MethodPost, Path: "/trims/acknowledge", Tag: "Nodes", Access: route.Admins,
 		Summary: "Clear the findings about records that nodes have deleted early",
 	}, n.acknowledgeTrims)
 }
 
-func (n *routes) acknowledgeTrims(context.Context, *struct{}) (api.None, error) {
+func (n *routes) acknowledgeTrims(context.Context, *struct{}) (route.None, error) {
 	if n.Broker == nil {
-		return api.None{}, api.WithStatus(http.StatusNotImplemented, errNoKafka)
+		return route.None{}, route.WithStatus(http.StatusNotImplemented, errNoKafka)
 	}
 	topics, _ := broker.TopicsOf(n.Broker)
 	err := catalog.ErrBadVersion
@@ -31,7 +31,7 @@ func (n *routes) acknowledgeTrims(context.Context, *struct{}) (api.None, error) 
 		err = metastore.Await(topics.AcknowledgeTrims)
 	}
 	if err != nil {
-		return api.None{}, api.WithStatus(http.StatusServiceUnavailable, err)
+		return route.None{}, route.WithStatus(http.StatusServiceUnavailable, err)
 	}
-	return api.None{}, nil
+	return route.None{}, nil
 }

@@ -13,23 +13,23 @@ import (
 	"cairn/engine/servicekit/service"
 )
 
-func (n *routes) addUserRoutes(t *api.Table) {
-	route := func(id, method, path, summary string) api.Route {
-		return api.Route{ID: id, Method: method, Path: "/users" + path, Summary: summary, Tag: "Users", Access: api.Admins}
+func (n *routes) addUserRoutes(t *route.Table) {
+	newRoute := func(id, method, path, summary string) route.Route {
+		return route.Route{ID: id, Method: method, Path: "/users" + path, Summary: summary, Tag: "Users", Access: route.Admins}
 	}
-	api.Handle(t, route("listUsers", http.MethodGet, "", "List the users"), n.listUsers)
-	r := route("createUser", http.MethodPost, "", "Create a user")
+	route.Handle(t, newRoute("listUsers", http.MethodGet, "", "List the users"), n.listUsers)
+	r := newRoute("createUser", http.MethodPost, "", "Create a user")
 	r.Status, r.Description = http.StatusCreated, "Once the first user exists, the HTTP port requires a login. So the first user should be an admin. MQTT logins are then checked too: `GET /mqtt/ignored-logins` lists the clients that this affects."
-	api.Handle(t, r, n.createUser)
-	api.Handle(t, route("getUser", http.MethodGet, "/{name}", "Describe a user"), n.getUser)
-	api.Handle(t, route("updateUser", http.MethodPatch, "/{name}", "Change a user's role or password"), n.updateUser)
-	api.Handle(t, route("deleteUser", http.MethodDelete, "/{name}", "Delete a user, and close the user's connections"), n.deleteUser)
-	r = route("issueCertificate", http.MethodPost, "/{name}/certificates", "Issue a client certificate")
+	route.Handle(t, r, n.createUser)
+	route.Handle(t, newRoute("getUser", http.MethodGet, "/{name}", "Describe a user"), n.getUser)
+	route.Handle(t, newRoute("updateUser", http.MethodPatch, "/{name}", "Change a user's role or password"), n.updateUser)
+	route.Handle(t, newRoute("deleteUser", http.MethodDelete, "/{name}", "Delete a user, and close the user's connections"), n.deleteUser)
+	r = newRoute("issueCertificate", http.MethodPost, "/{name}/certificates", "Issue a client certificate")
 	r.Status = http.StatusCreated
-	api.Handle(t, r, n.issueCertificate)
+	route.Handle(t, r, n.issueCertificate)
 }
 
-// noRole is the API's name for access.NoRole.
+// noRole is the API's name for auth.NoRole.
 const noRole = "none"
 
 // User is an account.
@@ -43,19 +43,19 @@ type User struct {
 	IgnoredMQTTLogins *v1.MQTTIgnoredLogins `json:"ignored_mqtt_logins,omitempty" doc:"In the response that creates the first user, the MQTT clients that now need a valid login."`
 }
 
-func userOf(u access.User) User {
+func userOf(u auth.User) User {
 	return User{u.Name, cmp.Or(string(u.Role()), noRole), append([]string{}, u.Mechanisms()...), u.ZooKeeper(), u.Certificate() != "", u.MQTTOnly(), nil}
 }
 
-func roleOf(name string) access.Role {
+func roleOf(name string) auth.Role {
 	if name == noRole {
-		return access.NoRole
+		return auth.NoRole
 	}
-	return access.Role(name)
+	return auth.Role(name)
 }
 
-func (n *routes) listUsers(_ context.Context, in *api.PageRequest) (api.Page[User], error) {
-	return api.Paginate(*in, api.Convert(n.Accounts.Users.All(), userOf), func(u User) string { return u.Name })
+func (n *routes) listUsers(_ context.Context, in *route.PageRequest) (route.Page[User], error) {
+	return route.Paginate(*in, route.Convert(n.Accounts.Users.All(), userOf), func(u User) string { return u.Name })
 }
 
 // UserName is the input of a route for one user.
@@ -65,8 +65,8 @@ type UserName struct {
 
 // check refuses a name that no user can have.
 func (u *UserName) check() error {
-	if err := access.CheckName(u.Name); err != nil {
-		return api.Invalid("%v", err)
+	if err := auth.CheckName(u.Name); err != nil {
+		return route.Invalid("%v", err)
 	}
 	return nil
 }
@@ -74,7 +74,7 @@ func (u *UserName) check() error {
 func (n *routes) getUser(_ context.Context, in *UserName) (User, error) {
 	u, ok := n.Accounts.Users.Find(in.Name)
 	if !ok {
-		return User{}, cmp.Or(in.check(), api.ChangeProblem(access.ErrUnknown))
+		return User{}, cmp.Or(in.check(), route.ChangeProblem(auth.ErrUnknown))
 	}
 	return userOf(u), nil
 }
@@ -89,12 +89,12 @@ type UserCreation struct {
 
 func (n *routes) createUser(ctx context.Context, in *struct{ Body UserCreation }) (User, error) {
 	q := in.Body
-	if err := cmp.Or(access.CheckName(q.Name), access.CheckPassword(q.Password)); err != nil {
-		return User{}, api.Invalid("%v", err)
+	if err := cmp.Or(auth.CheckName(q.Name), auth.CheckPassword(q.Password)); err != nil {
+		return User{}, route.Invalid("%v", err)
 	}
 	first := !n.Accounts.Users.Any()
 	if err := n.Accounts.Users.Create(ctx, q.Name, q.Password, roleOf(q.Role), q.ZooKeeper); err != nil {
-		return User{}, api.ChangeProblem(err)
+		return User{}, route.ChangeProblem(err)
 	}
 	user, err := n.getUser(ctx, &UserName{q.Name})
 	if list := offer.Find[service.IgnoredMQTTLogins](n.Offers); first && list != nil {
@@ -112,9 +112,9 @@ type UserUpdate struct {
 	ZooKeeper *bool  `json:"zookeeper,omitempty" doc:"Allow or forbid logins to ZooKeeper. Allowing them needs the password in the same request."`
 }
 
-func (q *UserUpdate) apply(u access.User) (access.User, error) {
+func (q *UserUpdate) apply(u auth.User) (auth.User, error) {
 	if !u.Exists() {
-		return u, access.ErrUnknown
+		return u, auth.ErrUnknown
 	}
 	if q.Role != "" {
 		u = u.WithRole(roleOf(q.Role))
@@ -122,18 +122,18 @@ func (q *UserUpdate) apply(u access.User) (access.User, error) {
 	switch {
 	case q.ZooKeeper == nil:
 	case !*q.ZooKeeper:
-		u = u.Without(access.DigestMD5)
+		u = u.Without(auth.DigestMD5)
 	case q.Password != "":
 		u = u.WithZooKeeper(q.Password)
 	case !u.ZooKeeper():
-		return u, api.Invalid("allowing logins to ZooKeeper needs the password in the same request")
+		return u, route.Invalid("allowing logins to ZooKeeper needs the password in the same request")
 	}
 	if q.Password == "" {
 		return u, nil
 	}
 	u, err := u.WithPassword(q.Password)
 	if err != nil {
-		return u, api.Invalid("%v", err)
+		return u, route.Invalid("%v", err)
 	}
 	return u, nil
 }
@@ -147,16 +147,16 @@ func (n *routes) updateUser(ctx context.Context, in *struct {
 		return User{}, err
 	}
 	if err := n.Accounts.Users.Alter(ctx, in.Name, in.Body.apply); err != nil {
-		return User{}, api.ChangeProblem(err)
+		return User{}, route.ChangeProblem(err)
 	}
 	return n.getUser(ctx, &in.UserName)
 }
 
-func (n *routes) deleteUser(ctx context.Context, in *UserName) (api.None, error) {
+func (n *routes) deleteUser(ctx context.Context, in *UserName) (route.None, error) {
 	if err := in.check(); err != nil {
-		return api.None{}, err
+		return route.None{}, err
 	}
-	return api.None{}, api.ChangeProblem(n.Accounts.Users.Delete(ctx, in.Name))
+	return route.None{}, route.ChangeProblem(n.Accounts.Users.Delete(ctx, in.Name))
 }
 
 // UserCertificate is a new client certificate.
@@ -174,5 +174,5 @@ func (n *routes) issueCertificate(ctx context.Context, in *struct {
 		return UserCertificate{}, err
 	}
 	c, err := n.Accounts.IssueCertificate(ctx, accounts.UserChange{Name: in.Name, Others: in.RevokeOthers})
-	return UserCertificate{c.Key, c.Authority}, api.ChangeProblem(err)
+	return UserCertificate{c.Key, c.Authority}, route.ChangeProblem(err)
 }

@@ -31,7 +31,7 @@ func (t *Target) connect(ctx context.Context) (client, error) {
 	if !jute.ValidPath(t.Path) {
 		return client{}, invalidPath(t.Path)
 	}
-	session, err := api.ZooKeeperSession(ctx)
+	session, err := route.ZooKeeperSession(ctx)
 	if err != nil {
 		return client{}, err
 	}
@@ -48,8 +48,8 @@ func (t *Target) connect(ctx context.Context) (client, error) {
 	return c, nil
 }
 
-func invalidPath(path string) *api.Problem {
-	return api.Invalid("%.200q is not a valid znode path: it must start with a slash, must not end with one, and must have no empty, \".\" or \"..\" name "+
+func invalidPath(path string) *route.Problem {
+	return route.Invalid("%.200q is not a valid znode path: it must start with a slash, must not end with one, and must have no empty, \".\" or \"..\" name "+
 		"and no control character", path)
 }
 
@@ -143,7 +143,7 @@ func (b *batch) flush() error {
 // zooKeeperError is both a jute.Code and an *api.Problem.
 type zooKeeperError struct {
 	code    jute.Code
-	problem *api.Problem
+	problem *route.Problem
 }
 
 func (e zooKeeperError) Error() string   { return e.problem.Message }
@@ -181,7 +181,7 @@ func newError(code jute.Code, path string) error {
 	case jute.ThrottledOp, jute.ConnectionLoss, jute.SessionExpired, jute.OperationTimeout:
 		status, name = http.StatusServiceUnavailable, "unavailable"
 	}
-	return zooKeeperError{code, api.Errorf(status, name, "znode %.1000s %s", path, text)}
+	return zooKeeperError{code, route.Errorf(status, name, "znode %.1000s %s", path, text)}
 }
 
 // child returns the path of a child.

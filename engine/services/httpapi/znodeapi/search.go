@@ -102,7 +102,7 @@ func (in *searchInput) resume() ([]string, error) {
 	case in.After == in.Path:
 		return []string{}, nil
 	case !below || !jute.ValidPath(in.After):
-		return nil, api.Invalid("the parameter after must be the value of next in the previous response")
+		return nil, route.Invalid("the parameter after must be the value of next in the previous response")
 	}
 	return strings.Split(rest, "/"), nil
 }

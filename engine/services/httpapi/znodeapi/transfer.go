@@ -20,9 +20,9 @@ import (
 
 // ZnodeExport is one line of an export. A parent comes before its children.
 type ZnodeExport struct {
-	Path string     `json:"path" doc:"The path below the exported znode, which itself is /."`
-	Data *api.Bytes `json:"data,omitempty"`
-	ACL  []ZnodeACE `json:"acl,omitempty"`
+	Path string       `json:"path" doc:"The path below the exported znode, which itself is /."`
+	Data *route.Bytes `json:"data,omitempty"`
+	ACL  []ZnodeACE   `json:"acl,omitempty"`
 }
 
 // isSystem reports whether a znode is the root of a subtree that ZooKeeper or cairn maintains.
@@ -31,7 +31,7 @@ func isSystem(path string) bool { return path == "/zookeeper" || path == "/cairn
 func export(ctx context.Context, in *struct {
 	Target
 	SkipDenied bool `query:"skip_denied" doc:"Leave out the subtrees that the caller may not read, instead of failing."`
-}, out *api.Stream[ZnodeExport],
+}, out *route.Stream[ZnodeExport],
 ) error {
 	c, err := in.connect(ctx)
 	if err == nil {
@@ -53,7 +53,7 @@ func export(ctx context.Context, in *struct {
 		} else if err != nil {
 			return err
 		}
-		return out.Send(ZnodeExport{path.Join("/", strings.TrimPrefix(at, in.Path)), api.NewBytes(r.Data), encodeACL(acl.ACL)})
+		return out.Send(ZnodeExport{path.Join("/", strings.TrimPrefix(at, in.Path)), route.NewBytes(r.Data), encodeACL(acl.ACL)})
 	})
 }
 
@@ -88,9 +88,9 @@ func (m *importer) serve(ctx context.Context, in *importInput) (ZnodeImport, err
 	case <-time.After(limits.ServiceWaitMax):
 		return ZnodeImport{}, fmt.Errorf("another import is running: %w", host.ErrBusy)
 	}
-	file, err := api.ReadBody(in.RawBody)
+	file, err := route.ReadBody(in.RawBody)
 	if err == nil {
-		file, err = api.Text(file)
+		file, err = route.Text(file)
 	}
 	if err != nil {
 		return ZnodeImport{}, err
@@ -100,7 +100,7 @@ func (m *importer) serve(ctx context.Context, in *importInput) (ZnodeImport, err
 		return ZnodeImport{}, err
 	}
 	if len(p.existed) == 0 {
-		return ZnodeImport{}, api.Invalid("the file has no znodes")
+		return ZnodeImport{}, route.Invalid("the file has no znodes")
 	}
 	if in.DryRun {
 		return p.counts, nil
@@ -137,13 +137,13 @@ func eachLine(file []byte, in *importInput, f func(op jute.Op, hasACL bool) erro
 func parseLine(line []byte, root string, acls bool) (op jute.Op, hasACL bool, err error) {
 	var z struct {
 		ZnodeExport
-		Error *api.Problem `json:"error"`
+		Error *route.Problem `json:"error"`
 	}
-	switch err := api.DecodeJSON(line, &z); {
+	switch err := route.DecodeJSON(line, &z); {
 	case err != nil:
 		return op, false, err
 	case z.Error != nil:
-		return op, false, api.Invalid("the export is incomplete; it ended with the error %.300q", z.Error.Message)
+		return op, false, route.Invalid("the export is incomplete; it ended with the error %.300q", z.Error.Message)
 	case !jute.ValidPath(z.Path):
 		return op, false, invalidPath(z.Path)
 	case !acls:
@@ -151,10 +151,10 @@ func parseLine(line []byte, root string, acls bool) (op jute.Op, hasACL bool, er
 	}
 	for _, e := range z.ACL {
 		if i := slices.IndexFunc(e.Permissions, func(name string) bool { return !slices.Contains(permissions[:], name) }); i >= 0 {
-			return op, false, api.Invalid("%.40q is not a permission; want one of %v", e.Permissions[i], permissions)
+			return op, false, route.Invalid("%.40q is not a permission; want one of %v", e.Permissions[i], permissions)
 		}
 		if e.Scheme == jute.SchemeDigest && strings.HasSuffix(e.ID, ":x") {
-			return op, false, api.Invalid("the digest of %.100q is hidden: export again with the admin permission on that znode, or import with acls=false", e.ID)
+			return op, false, route.Invalid("the digest of %.100q is hidden: export again with the admin permission on that znode, or import with acls=false", e.ID)
 		}
 	}
 	op = jute.Op{Type: jute.OpCreate, Path: path.Join(root, z.Path), ACL: decodeACL(z.ACL)}
@@ -173,10 +173,10 @@ type plan struct {
 // check adds a line's znode to the plan.
 func (p *plan) check(op jute.Op, _ bool) error {
 	if _, repeated := p.existed[op.Path]; repeated {
-		return api.Invalid("the znode %.200s appears twice", op.Path)
+		return route.Invalid("the znode %.200s appears twice", op.Path)
 	}
 	if size := encodedSize(&op); size > p.session.FrameBytesMax() {
-		return api.WithStatus(http.StatusRequestEntityTooLarge, fmt.Errorf("the znode needs %d bytes, and jute.maxbuffer allows %d", size, p.session.FrameBytesMax()))
+		return route.WithStatus(http.StatusRequestEntityTooLarge, fmt.Errorf("the znode needs %d bytes, and jute.maxbuffer allows %d", size, p.session.FrameBytesMax()))
 	}
 	exists, err := p.exists(op.Path)
 	switch {
@@ -210,7 +210,7 @@ func (p *plan) exists(at string) (bool, error) {
 	}
 	_, err := p.stat(parent)
 	if errors.Is(err, jute.NoNode) {
-		return false, api.Errorf(http.StatusNotFound, "no_node", "the parent %.200s does not exist, and no earlier line creates it", parent)
+		return false, route.Errorf(http.StatusNotFound, "no_node", "the parent %.200s does not exist, and no earlier line creates it", parent)
 	}
 	return false, ignore(err, jute.NoAuth)
 }

@@ -12,31 +12,31 @@ import (
 
 // Znode is a znode's data and metadata.
 type Znode struct {
-	Path string     `json:"path"`
-	Data *api.Bytes `json:"data,omitempty" doc:"Missing if the data is null, and in the response to a write."`
-	Stat ZnodeStat  `json:"stat"`
+	Path string       `json:"path"`
+	Data *route.Bytes `json:"data,omitempty" doc:"Missing if the data is null, and in the response to a write."`
+	Stat ZnodeStat    `json:"stat"`
 }
 
 // ZnodeStat is ZooKeeper's Stat.
 type ZnodeStat struct {
-	Czxid          api.Int64 `json:"czxid"`
-	Mzxid          api.Int64 `json:"mzxid"`
-	Pzxid          api.Int64 `json:"pzxid"`
-	Ctime          api.Int64 `json:"ctime_ms"`
-	Mtime          api.Int64 `json:"mtime_ms"`
-	Version        int32     `json:"version"`
-	Cversion       int32     `json:"cversion"`
-	Aversion       int32     `json:"aversion"`
-	EphemeralOwner api.Int64 `json:"ephemeral_owner" doc:"The session that owns an ephemeral znode, otherwise 0."`
-	DataLength     int32     `json:"data_length"`
-	NumChildren    int32     `json:"num_children"`
+	Czxid          route.Int64 `json:"czxid"`
+	Mzxid          route.Int64 `json:"mzxid"`
+	Pzxid          route.Int64 `json:"pzxid"`
+	Ctime          route.Int64 `json:"ctime_ms"`
+	Mtime          route.Int64 `json:"mtime_ms"`
+	Version        int32       `json:"version"`
+	Cversion       int32       `json:"cversion"`
+	Aversion       int32       `json:"aversion"`
+	EphemeralOwner route.Int64 `json:"ephemeral_owner" doc:"The session that owns an ephemeral znode, otherwise 0."`
+	DataLength     int32       `json:"data_length"`
+	NumChildren    int32       `json:"num_children"`
 }
 
 func statOf(s jute.Stat) ZnodeStat {
 	return ZnodeStat{
-		Czxid: api.Int64(s.Czxid), Mzxid: api.Int64(s.Mzxid), Pzxid: api.Int64(s.Pzxid), Ctime: api.Int64(s.Ctime), Mtime: api.Int64(s.Mtime),
+		Czxid: route.Int64(s.Czxid), Mzxid: route.Int64(s.Mzxid), Pzxid: route.Int64(s.Pzxid), Ctime: route.Int64(s.Ctime), Mtime: route.Int64(s.Mtime),
 		Version: s.Version, Cversion: s.Cversion, Aversion: s.Aversion,
-		EphemeralOwner: api.Int64(s.EphemeralOwner), DataLength: s.DataLength, NumChildren: s.NumChildren,
+		EphemeralOwner: route.Int64(s.EphemeralOwner), DataLength: s.DataLength, NumChildren: s.NumChildren,
 	}
 }
 
@@ -47,19 +47,19 @@ func get(ctx context.Context, in *Target) (Znode, error) {
 	}
 	var r jute.GetDataResponse
 	err = c.read(jute.OpGetData, in.Path, &r)
-	return Znode{in.Path, api.NewBytes(r.Data), statOf(r.Stat)}, err
+	return Znode{in.Path, route.NewBytes(r.Data), statOf(r.Stat)}, err
 }
 
 // ZnodeCreation is the body of a request to create a znode. Ephemeral znodes need a session that
 // lasts, and so cannot be created over HTTP.
 type ZnodeCreation struct {
-	Path       string     `json:"path" pattern:"^/" example:"/app/config"`
-	Data       *api.Bytes `json:"data,omitempty"`
-	ACL        []ZnodeACE `json:"acl,omitempty" minItems:"1" doc:"The default gives world:anyone every permission."`
-	Sequential bool       `json:"sequential,omitempty" doc:"Append a counter to the name."`
-	Container  bool       `json:"container,omitempty" doc:"Delete the znode when its last child is deleted."`
-	TTL        api.Int64  `json:"ttl_ms,omitempty" doc:"Delete the znode when it has had no children and no change for this long."`
-	Parents    bool       `json:"parents,omitempty" doc:"Create missing ancestors, without data and with the same ACL."`
+	Path       string       `json:"path" pattern:"^/" example:"/app/config"`
+	Data       *route.Bytes `json:"data,omitempty"`
+	ACL        []ZnodeACE   `json:"acl,omitempty" minItems:"1" doc:"The default gives world:anyone every permission."`
+	Sequential bool         `json:"sequential,omitempty" doc:"Append a counter to the name."`
+	Container  bool         `json:"container,omitempty" doc:"Delete the znode when its last child is deleted."`
+	TTL        route.Int64  `json:"ttl_ms,omitempty" doc:"Delete the znode when it has had no children and no change for this long."`
+	Parents    bool         `json:"parents,omitempty" doc:"Create missing ancestors, without data and with the same ACL."`
 }
 
 func (q *ZnodeCreation) op() (op jute.Op, err error) {
@@ -67,9 +67,9 @@ func (q *ZnodeCreation) op() (op jute.Op, err error) {
 	mode := jute.Persistent
 	switch {
 	case q.TTL < 0:
-		return op, api.Invalid("ttl_ms must not be negative")
+		return op, route.Invalid("ttl_ms must not be negative")
 	case q.Container && (q.Sequential || q.TTL > 0):
-		return op, api.Invalid("a container cannot be sequential or have a TTL")
+		return op, route.Invalid("a container cannot be sequential or have a TTL")
 	case q.Container:
 		op.Type, mode = jute.OpCreateContainer, jute.Container
 	case q.TTL > 0 && q.Sequential:
@@ -118,7 +118,7 @@ const ancestorsMax = 100
 
 func (c client) createAncestors(path string, acl []jute.ACL) error {
 	if strings.Count(path, "/")-1 > ancestorsMax {
-		return api.Invalid("with parents, a path may have at most %d ancestors", ancestorsMax)
+		return route.Invalid("with parents, a path may have at most %d ancestors", ancestorsMax)
 	}
 	for i := 1; i < len(path); i++ {
 		if path[i] != '/' {
@@ -136,8 +136,8 @@ func (c client) createAncestors(path string, acl []jute.ACL) error {
 
 // ZnodeUpdate is the body of a request to replace a znode's data.
 type ZnodeUpdate struct {
-	Data    *api.Bytes `json:"data,omitempty" doc:"If this is missing, the data becomes null."`
-	Version int32      `json:"version" minimum:"-1" doc:"The expected stat.version, or -1 for any."`
+	Data    *route.Bytes `json:"data,omitempty" doc:"If this is missing, the data becomes null."`
+	Version int32        `json:"version" minimum:"-1" doc:"The expected stat.version, or -1 for any."`
 }
 
 func set(ctx context.Context, in *struct {
@@ -229,10 +229,10 @@ type ZnodeChild struct {
 
 func listChildren(ctx context.Context, in *struct {
 	Target
-	api.PageRequest
+	route.PageRequest
 	Contains string `query:"contains" doc:"List only the names that contain this text."`
 },
-) (page api.Page[ZnodeChild], err error) {
+) (page route.Page[ZnodeChild], err error) {
 	c, err := in.connect(ctx)
 	if err != nil {
 		return page, err
@@ -242,8 +242,8 @@ func listChildren(ctx context.Context, in *struct {
 		return page, err
 	}
 	all = slices.DeleteFunc(all, func(name string) bool { return !strings.Contains(name, in.Contains) })
-	names, err := api.Paginate(in.PageRequest, all, func(name string) string { return name })
-	page = api.Page[ZnodeChild]{Items: make([]ZnodeChild, len(names.Items)), Next: names.Next, Total: names.Total}
+	names, err := route.Paginate(in.PageRequest, all, func(name string) string { return name })
+	page = route.Page[ZnodeChild]{Items: make([]ZnodeChild, len(names.Items)), Next: names.Next, Total: names.Total}
 	for i, name := range names.Items {
 		page.Items[i].Name = name
 		switch stat, err := c.stat(child(in.Path, name)); {
@@ -265,7 +265,7 @@ type ZnodeEvent struct {
 func watch(ctx context.Context, in *struct {
 	Target
 	Recursive bool `query:"recursive" doc:"Also watch all descendants."`
-}, out *api.Stream[ZnodeEvent],
+}, out *route.Stream[ZnodeEvent],
 ) error {
 	c, err := in.connect(ctx)
 	if err != nil {

@@ -48,13 +48,13 @@ func Open(_ service.Config, env *service.Env) (service.Service, error) {
 	return service.Service{Routes: t.addRoutes, Backup: t.store, Kinds: []*resource.Kind{t.kind()}}, nil
 }
 
-func (t acls) addRoutes(routes *api.Table) {
-	route := func(id, method string, access api.Access, summary, description string) api.Route {
-		return api.Route{ID: id, Method: method, Path: "/mqtt/acls", Tag: "MQTT", Access: access, Summary: summary, Description: description}
+func (t acls) addRoutes(routes *route.Table) {
+	newRoute := func(id, method string, access route.Access, summary, description string) route.Route {
+		return route.Route{ID: id, Method: method, Path: "/mqtt/acls", Tag: "MQTT", Access: access, Summary: summary, Description: description}
 	}
-	api.Handle(routes, route("listMQTTACLs", http.MethodGet, api.Viewers, "List MQTT ACLs", ""), t.list)
-	api.Handle(routes, route("createMQTTACLs", http.MethodPost, api.Admins, "Create MQTT ACLs", "Creates all or none. Returns those that did not exist yet."), t.create)
-	api.Handle(routes, route("deleteMQTTACLs", http.MethodDelete, api.Admins, "Delete a user's MQTT ACLs", "The parameter user is required. Returns the deleted ACLs."), t.remove)
+	route.Handle(routes, newRoute("listMQTTACLs", http.MethodGet, route.Viewers, "List MQTT ACLs", ""), t.list)
+	route.Handle(routes, newRoute("createMQTTACLs", http.MethodPost, route.Admins, "Create MQTT ACLs", "Creates all or none. Returns those that did not exist yet."), t.create)
+	route.Handle(routes, newRoute("deleteMQTTACLs", http.MethodDelete, route.Admins, "Delete a user's MQTT ACLs", "The parameter user is required. Returns the deleted ACLs."), t.remove)
 }
 
 func (t acls) list(_ context.Context, s *selection) (v1.MQTTACLs, error) {
@@ -67,7 +67,7 @@ func (t acls) list(_ context.Context, s *selection) (v1.MQTTACLs, error) {
 		}
 	}
 	slices.SortFunc(found.ACLs, rights.Compare)
-	return found, api.ChangeProblem(err)
+	return found, route.ChangeProblem(err)
 }
 
 func (t acls) create(ctx context.Context, in *struct{ Body v1.NewMQTTACLs }) (v1.MQTTACLs, error) {
@@ -75,10 +75,10 @@ func (t acls) create(ctx context.Context, in *struct{ Body v1.NewMQTTACLs }) (v1
 	wanted := slices.Compact(slices.SortedFunc(slices.Values(in.Body.ACLs), rights.Compare))
 	for _, a := range wanted {
 		if err := rights.Validate(a); err != nil {
-			return result, api.Invalid("%v", err)
+			return result, route.Invalid("%v", err)
 		}
 		if err := t.checkSupported(a); err != nil {
-			return result, api.ChangeProblem(err)
+			return result, route.ChangeProblem(err)
 		}
 	}
 	err := t.change(ctx, func(rows table.Rows) (table.Change[v1.MQTTACL], error) {
@@ -98,7 +98,7 @@ func (t acls) create(ctx context.Context, in *struct{ Body v1.NewMQTTACLs }) (v1
 
 func (t acls) remove(ctx context.Context, s *selection) (result v1.MQTTACLs, _ error) {
 	if s.User == "" {
-		return result, api.Invalid("the parameter user is required")
+		return result, route.Invalid("the parameter user is required")
 	}
 	err := t.change(ctx, func(table.Rows) (change table.Change[v1.MQTTACL], err error) {
 		result, err = t.list(ctx, s)
@@ -124,10 +124,10 @@ func (t acls) checkSupported(a v1.MQTTACL) error {
 // change is table.Table.Update for an authorized caller.
 func (t acls) change(ctx context.Context, plan func(table.Rows) (table.Change[v1.MQTTACL], error)) error {
 	// In a cluster without users, the routes for admins accept any local client.
-	if t.enforced() && api.LacksAdminRole(ctx) {
-		return api.Errorf(http.StatusForbidden, "forbidden", "ACLs are enforced, so changing them requires the role admin or the Unix socket")
+	if t.enforced() && route.LacksAdminRole(ctx) {
+		return route.Errorf(http.StatusForbidden, "forbidden", "ACLs are enforced, so changing them requires the role admin or the Unix socket")
 	}
-	return api.ChangeProblem(t.store.Update(ctx, plan))
+	return route.ChangeProblem(t.store.Update(ctx, plan))
 }
 
 func (t acls) enforced() bool {

@@ -42,7 +42,7 @@ type gateway struct {
 	keys           *keystore.Keys // nil without the setting mqtt-certificate
 	ignored        ignoredLogins
 	nodeID         int32
-	logLimit       observe.Seldom
+	logLimit       observe.LogLimiter
 }
 
 // Open returns the service for a node's MQTT server. A node without listeners needs it too, because
@@ -65,7 +65,7 @@ func Open(s *server.Server) service.Open {
 			Listening: len(g.cfg.Listen) > 0, KeepAliveMax: cmp.Or(g.cfg.KeepAliveMax, math.MaxUint16*time.Second), Authorize: g.authorize,
 			Deleted: g.authorizer.Deleted, UsersVersion: g.authorizer.Version,
 		})
-		env.Host.Answer(ignoredQuery, func(json.RawMessage) (any, error) { return g.ownIgnored(), nil })
+		env.Host.Handle(ignoredQuery, func(json.RawMessage) (any, error) { return g.ownIgnored(), nil })
 		return service.Service{
 			Listeners: g.listeners(), Metrics: g.writeMetrics, Findings: g.findings, Routes: g.addRoutes, Start: g.followKeys,
 			Offers: offer.Set{service.IgnoredMQTTLogins(g.allIgnored)},
@@ -94,7 +94,7 @@ func (g *gateway) serve(c *listener.Conn) {
 	if _, err := io.ReadFull(c, first[:]); err != nil {
 		return
 	}
-	stream, plain, secure := door.Unread(c.Conn, first[0]), overTCP, overTLS
+	stream, plain, secure := listen.Unread(c.Conn, first[0]), overTCP, overTLS
 	if first[0] == 'G' { // GET; MQTT begins with 0x10
 		socket, err := upgrade(stream, origins{g.cfg.Origins, c.LocalIP()})
 		if err != nil {

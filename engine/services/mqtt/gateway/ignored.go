@@ -75,9 +75,9 @@ func (l *ignoredLogins) connected() (all []policy.Client) {
 	return all
 }
 
-func (g *gateway) addRoutes(t *api.Table) {
-	api.Handle(t, api.Route{
-		ID: "listMQTTIgnoredLogins", Method: http.MethodGet, Path: "/mqtt/ignored-logins", Tag: "MQTT", Access: api.Admins,
+func (g *gateway) addRoutes(t *route.Table) {
+	route.Handle(t, route.Route{
+		ID: "listMQTTIgnoredLogins", Method: http.MethodGet, Path: "/mqtt/ignored-logins", Tag: "MQTT", Access: route.Admins,
 		Summary:     "List the MQTT clients that the first user would lock out",
 		Description: "While the cluster has no users, MQTT logins are ignored. The list is empty once a user exists.",
 	}, func(ctx context.Context, _ *struct{}) (v1.MQTTIgnoredLogins, error) {
@@ -96,7 +96,7 @@ func (g *gateway) allIgnored(ctx context.Context) v1.MQTTIgnoredLogins {
 	}
 	ctx, cancel := context.WithTimeout(ctx, ignoredTimeout)
 	defer cancel()
-	for _, r := range host.AskOthers[v1.MQTTIgnoredLogins](ctx, g.env.Host, g.env.Members(), ignoredQuery, nil) {
+	for _, r := range host.QueryOthers[v1.MQTTIgnoredLogins](ctx, g.env.Host, g.env.Members(), ignoredQuery, nil) {
 		if r.Err != nil {
 			all.Silent = append(all.Silent, r.Node)
 		}
@@ -109,7 +109,7 @@ func (g *gateway) ownIgnored() v1.MQTTIgnoredLogins {
 	clients := g.ignored.recent.List(g.ignored.connected(), g.now())
 	slices.SortStableFunc(clients, func(a, b policy.Client) int { return min(b.Connections, 1) - min(a.Connections, 1) })
 	listed := min(len(clients), ignoredListedMax)
-	return v1.MQTTIgnoredLogins{Omitted: int32(len(clients) - listed), Clients: api.Convert(clients[:listed], func(c policy.Client) v1.MQTTIgnoredLogin {
+	return v1.MQTTIgnoredLogins{Omitted: int32(len(clients) - listed), Clients: route.Convert(clients[:listed], func(c policy.Client) v1.MQTTIgnoredLogin {
 		return v1.MQTTIgnoredLogin{Node: g.nodeID, ClientID: c.ID, User: c.User, Address: c.Address, Connected: c.Connections > 0}
 	})}
 }

@@ -128,7 +128,7 @@ type socket struct {
 func (s *socket) Read(p []byte) (int, error)  { return s.stream.Read(p) }
 func (s *socket) Write(p []byte) (int, error) { return s.stream.Write(p) }
 
-// NetConn lets door.Abort reset the connection.
+// NetConn lets listen.Abort reset the connection.
 func (s *socket) NetConn() net.Conn { return s.Conn }
 
 // Close starts the closing handshake, and does not wait for the client.
@@ -136,7 +136,7 @@ func (s *socket) Close() error {
 	s.closing.Do(func() {
 		go func() {
 			defer close(s.closed)
-			defer time.AfterFunc(closeTimeout, func() { door.Abort(s.Conn) }).Stop()
+			defer time.AfterFunc(closeTimeout, func() { listen.Abort(s.Conn) }).Stop()
 			_ = s.ws.Close(websocket.StatusNormalClosure, "") // closes the connection in any case
 		}()
 	})

@@ -95,11 +95,11 @@ func (h *Hub) Retained(who Identity, filter, after string, limit int, done func(
 	q.wake()
 }
 
-func pageLimit(asked int) int {
-	if asked <= 0 {
+func pageLimit(requested int) int {
+	if requested <= 0 {
 		return pageItemsMax
 	}
-	return min(asked, pageItemsMax)
+	return min(requested, pageItemsMax)
 }
 
 func (q *retainedQuery) collect() {

@@ -15,8 +15,8 @@ type Conn struct {
 	rights Rights
 	node   int32
 	since  state.Time
-	// opened and heard are the log's end before the connection's record, and after its latest input.
-	opened, heard int64
+	// opened and lastInput are the log's end before the connection's record, and after its latest input.
+	opened, lastInput int64
 	// returned means that the client ID already had a session.
 	returned bool
 	// session is nil once the connection has ended. closed is set when its held responses are sent too.
@@ -70,7 +70,7 @@ func (h *Hub) Input(c *Conn, data []byte) {
 		}
 		data = data[size:]
 	}
-	c.heard = h.log.Next
+	c.lastInput = h.log.Next
 	// Responses need no credit, so they pile up for a client that sends without reading.
 	if c.unwritten > 2*(creditMax+PacketBytesMax) || c.unwritten > 4*creditMin && h.output.borrowed > 2*(h.cfg.Limits.BufferBytes+PacketBytesMax) {
 		c.abort(packet.QuotaExceeded, state.ReasonTooSlow)
@@ -196,7 +196,7 @@ func (c *Conn) abort(reason packet.Reason, why state.Reason) {
 // Orphan ends a connection whose node is lost. The client has time to return before its will is due.
 func (h *Hub) Orphan(c *Conn) {
 	if c.session != nil {
-		h.orphans.add(c.end(packet.Success, state.ReasonNodeLost), c.heard)
+		h.orphans.add(c.end(packet.Success, state.ReasonNodeLost), c.lastInput)
 	}
 }
 

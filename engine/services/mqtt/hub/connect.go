@@ -48,7 +48,7 @@ func (h *Hub) Open(tag any, hello *Hello) *Conn {
 	}
 	h.change(record.Stored, record)
 	x := h.state.Session(p.ClientID)
-	c.session, x.Connection, c.heard = x, c, h.log.Next
+	c.session, x.Connection, c.lastInput = x, c, h.log.Next
 	x.Left = cmp.Or(x.Left, h.history.take(x.ID))
 	c.window = newWindow(x.Head, p.ReceiveMax)
 	for _, sub := range x.Subscriptions {

@@ -121,8 +121,8 @@ func (h *Hub) WatchFeed(name string, recorder bool) (FeedView, error) {
 	return h.viewOf(f), nil
 }
 
-// answerFeedWaits returns the next deadline.
-func (h *Hub) answerFeedWaits() (next state.Time) {
+// completeFeedWaits returns the next deadline.
+func (h *Hub) completeFeedWaits() (next state.Time) {
 	h.feedWaits = slices.DeleteFunc(h.feedWaits, func(w feedWait) bool {
 		f := h.state.Feed(w.Name)
 		if f == nil {

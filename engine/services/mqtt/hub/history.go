@@ -12,7 +12,7 @@ const goneCost = 224
 
 // history remembers the latest clients whose sessions have ended, in memory only.
 type history struct {
-	byID topic.Names[*goneClient]
+	byID mqtttopic.Names[*goneClient]
 	// Each list has its oldest client first. They are separate so that scripts, which leave normally
 	// under a new client ID each time, do not displace the clients that have failed.
 	normal, abnormal list.List

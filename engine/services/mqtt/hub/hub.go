@@ -188,7 +188,7 @@ func (h *Hub) Flush() time.Duration {
 	h.system.publishIfDue()
 	h.flushOutput()
 	stallsDue := h.closeStalled()
-	feedsDue := earliest(recordersDue, h.answerFeedWaits())
+	feedsDue := earliest(recordersDue, h.completeFeedWaits())
 	h.appendIfDue()
 	h.cache.startRead(h.effects)
 	wake := earliest(earliest(h.sessionsDue, h.retainedDue), earliest(stallsDue, feedsDue))

@@ -35,8 +35,8 @@ type willList struct {
 type orphanWill struct {
 	session         *state.Session
 	record, payload []byte
-	// heard is the log's end when the client was last known to be connected.
-	heard int64
+	// lastInput is the log's end when the client was last known to be connected.
+	lastInput int64
 }
 
 func (w orphanWill) waits() bool {
@@ -45,14 +45,14 @@ func (w orphanWill) waits() bool {
 }
 
 // add starts the absence of a session whose node or hub is lost.
-func (o *orphans) add(x *state.Session, heard int64) {
+func (o *orphans) add(x *state.Session, lastInput int64) {
 	o.hub.depart(x, orphaned)
 	var will state.Message
 	if !will.Decode(x.Will) {
 		return
 	}
 	// The client may have returned before the hub has noticed the loss of its node.
-	if v, ok := o.hub.state.Retained.Get(will.Topic); ok && will.Retain && v.ID >= heard {
+	if v, ok := o.hub.state.Retained.Get(will.Topic); ok && will.Retain && v.ID >= lastInput {
 		o.discard(x)
 		return
 	}
@@ -65,7 +65,7 @@ func (o *orphans) add(x *state.Session, heard int64) {
 	}
 	list := o.byTopic[key]
 	list.shared = list.shared || (len(list.wills) > 0 && list.wills[0].session.ID != x.ID)
-	list.wills, o.unreviewed = append(list.wills, orphanWill{x, x.Will, will.Payload, heard}), true
+	list.wills, o.unreviewed = append(list.wills, orphanWill{x, x.Will, will.Payload, lastInput}), true
 }
 
 // review runs once for all the clients of a lost node.
@@ -90,7 +90,7 @@ func (o *orphans) review() {
 
 // noteConnection takes a connection's will, which it may publish.
 func (o *orphans) noteConnection(c *Conn, name string, payload []byte) {
-	older := func(w orphanWill) bool { return w.heard <= c.opened && w.session.ID != c.who.ClientID && w.waits() }
+	older := func(w orphanWill) bool { return w.lastInput <= c.opened && w.session.ID != c.who.ClientID && w.waits() }
 	if states := o.byTopic[willKey{name, true}]; states != nil {
 		for _, w := range states.wills {
 			if other := c.returned && !bytes.Equal(w.payload, payload); !other && older(w) {
@@ -102,7 +102,7 @@ func (o *orphans) noteConnection(c *Conn, name string, payload []byte) {
 	if events == nil {
 		return
 	}
-	if c.opened < events.wills[len(events.wills)-1].heard { // both were connected at the same time
+	if c.opened < events.wills[len(events.wills)-1].lastInput { // both were connected at the same time
 		events.shared = true
 	}
 	if c.returned {

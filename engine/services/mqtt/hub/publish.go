@@ -87,7 +87,7 @@ func (c *Conn) acknowledge(a packet.Ack) {
 // mayPublish also refuses the topics that belong to servers, except for the state of a bridge, which
 // Mosquitto publishes on both of its ends.
 func mayPublish(rights Rights, name string) bool {
-	reserved := strings.HasPrefix(name, "$share/") || strings.HasPrefix(name, "$SYS/") && !topic.Match("$SYS/broker/connection/+/state", name)
+	reserved := strings.HasPrefix(name, "$share/") || strings.HasPrefix(name, "$SYS/") && !mqtttopic.Match("$SYS/broker/connection/+/state", name)
 	return !reserved && rights.MayPublish(name)
 }
 

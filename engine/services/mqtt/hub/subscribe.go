@@ -34,7 +34,7 @@ func (c *Conn) onSubscribe(f packet.Frame) error {
 // subscribe returns the granted QoS, or a failure.
 func (c *Conn) subscribe(f packet.Filter, id uint32) packet.Reason {
 	h, x, o := c.hub, c.session, f.Options
-	_, rest, shared := topic.SplitShared(f.Filter)
+	_, rest, shared := mqtttopic.SplitShared(f.Filter)
 	i, exists := x.Find(f.Filter)
 	switch cost := state.SubscriptionCost(f.Filter); {
 	case !c.rights.MaySubscribe(rest):

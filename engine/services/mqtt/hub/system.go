@@ -65,7 +65,7 @@ func newSystem(h *Hub) system {
 func isSystem(filter string) bool { return strings.HasPrefix(filter, "$SYS/") }
 
 func (s *system) noteSubscription(sub *state.Subscription) {
-	if _, filter, _ := topic.SplitShared(sub.Filter); s.due == 0 && isSystem(filter) {
+	if _, filter, _ := mqtttopic.SplitShared(sub.Filter); s.due == 0 && isSystem(filter) {
 		s.due = s.hub.now + systemInterval
 	}
 }
@@ -84,7 +84,7 @@ func (s *system) sendCurrent(c *Conn, sub *state.Subscription) {
 	}
 	s.hub.state.Retained.Examined += int64(len(s.values))
 	for _, v := range s.values {
-		if topic.Match(sub.Filter, v.topic) && c.rights.MayReceive(v.topic) {
+		if mqtttopic.Match(sub.Filter, v.topic) && c.rights.MayReceive(v.topic) {
 			c.push(delivery{message: newBuffered(s.messageOf(v), s.hub.log.Next), via: sub, retain: true})
 		}
 	}

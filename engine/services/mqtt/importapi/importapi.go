@@ -38,29 +38,29 @@ func Open(s *server.Server) service.Open {
 	}
 }
 
-func (r routes) add(t *api.Table) {
-	route := func(id, method, path, summary, description string) api.Route {
-		return api.Route{ID: id, Method: method, Path: "/mqtt/import" + path, Tag: "MQTT", Access: api.Admins, Summary: summary, Description: description}
+func (r routes) add(t *route.Table) {
+	newRoute := func(id, method, path, summary, description string) route.Route {
+		return route.Route{ID: id, Method: method, Path: "/mqtt/import" + path, Tag: "MQTT", Access: route.Admins, Summary: summary, Description: description}
 	}
-	api.Handle(t, route("getMQTTImportTarget", http.MethodGet, "", "Describe the cluster for an import from Mosquitto", ""), r.describe)
-	users := route("importMQTTUsers", http.MethodPost, "/users", "Import users from Mosquitto",
+	route.Handle(t, newRoute("getMQTTImportTarget", http.MethodGet, "", "Describe the cluster for an import from Mosquitto", ""), r.describe)
+	users := newRoute("importMQTTUsers", http.MethodPost, "/users", "Import users from Mosquitto",
 		"They can use only MQTT until they get a new password. Fails at the first name that a user with another password has.")
 	users.Timeout = time.Minute
-	api.Handle(t, users, r.importUsers)
-	api.HandleStream(t, route("exportMQTTRetained", http.MethodGet, "/retained", "List all retained MQTT messages with their properties", ""), r.listRetained)
-	retained := route("importMQTTRetained", http.MethodPost, "/retained", "Import retained MQTT messages",
+	route.Handle(t, users, r.importUsers)
+	route.HandleStream(t, newRoute("exportMQTTRetained", http.MethodGet, "/retained", "List all retained MQTT messages with their properties", ""), r.listRetained)
+	retained := newRoute("importMQTTRetained", http.MethodPost, "/retained", "Import retained MQTT messages",
 		"A topic keeps a message that a client has published. An imported one is replaced.")
 	retained.BodyBytesMax, retained.Timeout = 2*server.PacketBytesMax, time.Minute
-	api.Handle(t, retained, r.importRetained)
+	route.Handle(t, retained, r.importRetained)
 }
 
 func (r routes) describe(ctx context.Context, _ *struct{}) (v1.MQTTImportTarget, error) {
 	users := r.env.Accounts.Users
 	target := v1.MQTTImportTarget{
-		EnforcesACLs: true, OwnCertificate: r.config.Certificate != "", LocksCallerOut: api.LacksAdminRole(ctx),
+		EnforcesACLs: true, OwnCertificate: r.config.Certificate != "", LocksCallerOut: route.LacksAdminRole(ctx),
 		UsersMax: int32(users.Max), ACLsMax: acls.CountMax, MessageBytesMax: server.PacketBytesMax,
-		Users: api.Convert(users.All(), func(u access.User) v1.MQTTTargetUser {
-			return v1.MQTTTargetUser{Name: u.Name, Admin: u.Role() == access.Admin, Imported: u.ImportedParameters()}
+		Users: route.Convert(users.All(), func(u auth.User) v1.MQTTTargetUser {
+			return v1.MQTTTargetUser{Name: u.Name, Admin: u.Role() == auth.Admin, Imported: u.ImportedParameters()}
 		}),
 	}
 	status := r.env.Security.Status(ctx)
@@ -103,29 +103,29 @@ func (r routes) checkSupported() error {
 	return nil
 }
 
-func (r routes) importUsers(ctx context.Context, in *struct{ Body v1.MQTTImportUsers }) (none api.None, _ error) {
-	hashes := make([]access.MosquittoHash, len(in.Body.Users))
+func (r routes) importUsers(ctx context.Context, in *struct{ Body v1.MQTTImportUsers }) (none route.None, _ error) {
+	hashes := make([]auth.MosquittoHash, len(in.Body.Users))
 	for i, u := range in.Body.Users {
 		var err error
-		hashes[i], err = access.ParseMosquittoHash(u.Hash)
-		if err = cmp.Or(access.CheckName(u.Name), err); err != nil {
-			return none, api.Invalid("user %.200q: %v", u.Name, err)
+		hashes[i], err = auth.ParseMosquittoHash(u.Hash)
+		if err = cmp.Or(auth.CheckName(u.Name), err); err != nil {
+			return none, route.Invalid("user %.200q: %v", u.Name, err)
 		}
 		if u.Name == "*" || u.Name == "ANONYMOUS" {
-			return none, api.Invalid("the name %s has a special meaning in ACLs", u.Name)
+			return none, route.Invalid("the name %s has a special meaning in ACLs", u.Name)
 		}
 	}
 	if err := r.checkSupported(); err != nil {
-		return none, api.ChangeProblem(err)
+		return none, route.ChangeProblem(err)
 	}
 	users := r.env.Accounts.Users
 	for i, u := range in.Body.Users {
 		err := users.Import(ctx, u.Name, hashes[i])
-		if existing, _ := users.Find(u.Name); errors.Is(err, access.ErrExists) && existing.ImportedParameters() == hashes[i].Parameters() {
+		if existing, _ := users.Find(u.Name); errors.Is(err, auth.ErrExists) && existing.ImportedParameters() == hashes[i].Parameters() {
 			continue // a repeated request
 		}
 		if err != nil {
-			return none, api.ChangeProblem(fmt.Errorf("user %q: %w", u.Name, err))
+			return none, route.ChangeProblem(fmt.Errorf("user %q: %w", u.Name, err))
 		}
 	}
 	return none, nil

@@ -17,11 +17,11 @@ import (
 // importer publishes the imported messages. No client can have its ID, which has a control character.
 var importer = server.Identity{Owner: true, ClientID: "\x01import"}
 
-func (r routes) listRetained(ctx context.Context, _ *struct{}, out *api.Stream[v1.MQTTImportMessages]) error {
+func (r routes) listRetained(ctx context.Context, _ *struct{}, out *route.Stream[v1.MQTTImportMessages]) error {
 	for after := ""; ; {
 		page, more, err := r.server.Retained(ctx, importer, "", after, 0)
 		if err == nil {
-			err = out.Send(v1.MQTTImportMessages{Messages: api.Convert(page, exported)})
+			err = out.Send(v1.MQTTImportMessages{Messages: route.Convert(page, exported)})
 		}
 		if err != nil || !more || len(page) == 0 {
 			return problemOf(err)
@@ -32,12 +32,12 @@ func (r routes) listRetained(ctx context.Context, _ *struct{}, out *api.Stream[v
 
 // importRetained stores a new topic's message as a restore does: it is not recorded, and the hub
 // skips it if a client has been faster. A change to an imported message is published like any other.
-func (r routes) importRetained(ctx context.Context, in *struct{ Body v1.MQTTImportMessages }) (none api.None, _ error) {
+func (r routes) importRetained(ctx context.Context, in *struct{ Body v1.MQTTImportMessages }) (none route.None, _ error) {
 	var messages []server.Message
 	for i := range in.Body.Messages {
 		m, err := imported(&in.Body.Messages[i])
 		if err != nil {
-			return none, api.Invalid("the message for %.200q: %v", m.Topic, err)
+			return none, route.Invalid("the message for %.200q: %v", m.Topic, err)
 		}
 		old, _, err := r.server.Retained(ctx, importer, m.Topic, "", 1)
 		switch {
@@ -75,9 +75,9 @@ func imported(in *v1.MQTTImportMessage) (server.Message, error) {
 func exported(m server.Message) v1.MQTTImportMessage {
 	metadata := m.Properties.Decode()
 	out := v1.MQTTImportMessage{
-		Topic: m.Topic, Payload: *api.NewBytes(append([]byte{}, m.Payload...)), QoS: int32(m.QoS), ExpirySeconds: api.Int64(m.Expiry),
+		Topic: m.Topic, Payload: *route.NewBytes(append([]byte{}, m.Payload...)), QoS: int32(m.QoS), ExpirySeconds: route.Int64(m.Expiry),
 		UTF8: metadata.UTF8, ContentType: metadata.ContentType, ResponseTopic: metadata.ResponseTopic,
-		CorrelationData: api.NewBytes(metadata.CorrelationData), Imported: m.ClientID == importer.ClientID,
+		CorrelationData: route.NewBytes(metadata.CorrelationData), Imported: m.ClientID == importer.ClientID,
 	}
 	for _, p := range metadata.User {
 		out.UserProperties = append(out.UserProperties, v1.MQTTUserProperty(p))
@@ -88,11 +88,11 @@ func exported(m server.Message) v1.MQTTImportMessage {
 func problemOf(err error) error {
 	switch {
 	case errors.Is(err, server.ErrUnavailable):
-		return api.WithStatus(http.StatusServiceUnavailable, err)
+		return route.WithStatus(http.StatusServiceUnavailable, err)
 	case errors.Is(err, server.ErrDisabled):
-		return api.WithStatus(http.StatusNotImplemented, err)
+		return route.WithStatus(http.StatusNotImplemented, err)
 	case errors.Is(err, server.ErrInvalid):
-		return api.Invalid("%v", err)
+		return route.Invalid("%v", err)
 	}
-	return api.ChangeProblem(err)
+	return route.ChangeProblem(err)
 }

@@ -12,7 +12,7 @@ import (
 )
 
 type clientsInput struct {
-	api.PageRequest
+	route.PageRequest
 	ID        string `query:"id" doc:"Only the client with this ID, with up to 1,000 of its subscriptions instead of 20."`
 	Search    string `query:"search" maxLength:"1000" doc:"Only clients with this text in their ID. The total ignores it."`
 	Connected bool   `query:"connected" doc:"Leave out the sessions of absent clients."`
@@ -20,10 +20,10 @@ type clientsInput struct {
 }
 
 // listClients lets the hub paginate, because all sessions together can exceed a request's memory.
-func (r routes) listClients(ctx context.Context, in *clientsInput) (page api.Page[v1.MQTTClient], _ error) {
+func (r routes) listClients(ctx context.Context, in *clientsInput) (page route.Page[v1.MQTTClient], _ error) {
 	after, err := base64.RawURLEncoding.DecodeString(in.After)
 	if err != nil {
-		return page, api.Invalid("the parameter after must be the value of next in the previous page")
+		return page, route.Invalid("the parameter after must be the value of next in the previous page")
 	}
 	status, err := r.server.Status(ctx)
 	if err != nil {
@@ -33,7 +33,7 @@ func (r routes) listClients(ctx context.Context, in *clientsInput) (page api.Pag
 		page.Total = int32(status.Connections)
 	}
 	clients, more, err := r.server.Clients(ctx, server.ClientQuery{ID: in.ID, Contains: in.Search, After: string(after), ConnectedOnly: in.Connected, WithGone: in.Gone, Limit: int(in.Limit)})
-	if page.Items = api.Convert(clients, clientOf); more && len(clients) > 0 {
+	if page.Items = route.Convert(clients, clientOf); more && len(clients) > 0 {
 		page.Next = base64.RawURLEncoding.EncodeToString([]byte(clients[len(clients)-1].ID))
 	}
 	return page, problemOf(err)
@@ -42,10 +42,10 @@ func (r routes) listClients(ctx context.Context, in *clientsInput) (page api.Pag
 func clientOf(c server.Client) v1.MQTTClient {
 	return v1.MQTTClient{
 		ID: c.ID, User: c.User, Connected: c.Connected, Persistent: c.Persistent, Address: c.Address, Node: c.Node,
-		Version: map[byte]string{3: "3.1", 4: "3.1.1", 5: "5"}[c.Version], Queued: api.Int64(c.Queued), Dropped: api.Int64(c.Dropped),
-		Gone: c.Gone, ConnectedMs: api.Int64(c.ConnectedAt), DisconnectedMs: api.Int64(c.Left.At), DisconnectReason: c.Left.Reason.String(),
+		Version: map[byte]string{3: "3.1", 4: "3.1.1", 5: "5"}[c.Version], Queued: route.Int64(c.Queued), Dropped: route.Int64(c.Dropped),
+		Gone: c.Gone, ConnectedMs: route.Int64(c.ConnectedAt), DisconnectedMs: route.Int64(c.Left.At), DisconnectReason: c.Left.Reason.String(),
 		KeepAliveSeconds: int32(c.KeepAlive),
-		Subscriptions: api.Convert(c.Subscriptions, func(s server.Subscription) v1.MQTTSubscription {
+		Subscriptions: route.Convert(c.Subscriptions, func(s server.Subscription) v1.MQTTSubscription {
 			return v1.MQTTSubscription{Filter: s.Filter, QoS: int32(s.QoS)}
 		}),
 	}
@@ -57,10 +57,10 @@ type disconnectInput struct {
 	Session bool   `query:"session" doc:"Also delete the client's subscriptions and queued messages."`
 }
 
-func (r routes) disconnect(ctx context.Context, in *disconnectInput) (api.None, error) {
+func (r routes) disconnect(ctx context.Context, in *disconnectInput) (route.None, error) {
 	err := r.server.Disconnect(ctx, in.ID, in.Session)
 	if errors.Is(err, server.ErrNotFound) {
-		err = api.Errorf(http.StatusNotFound, "mqtt_client_not_found", "there is no MQTT client %.200q", in.ID)
+		err = route.Errorf(http.StatusNotFound, "mqtt_client_not_found", "there is no MQTT client %.200q", in.ID)
 	}
-	return api.None{}, problemOf(err)
+	return route.None{}, problemOf(err)
 }

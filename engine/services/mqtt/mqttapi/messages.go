@@ -28,8 +28,8 @@ type tailInput struct {
 	Retained bool `query:"retained" doc:"Start with the retained messages."`
 }
 
-func (r routes) publish(ctx context.Context, in *struct{ Body v1.MQTTPublish }) (none api.None, _ error) {
-	who, err := r.identityOf(api.CallerOf(ctx))
+func (r routes) publish(ctx context.Context, in *struct{ Body v1.MQTTPublish }) (none route.None, _ error) {
+	who, err := r.identityOf(route.CallerOf(ctx))
 	if err != nil {
 		return none, err
 	}
@@ -42,13 +42,13 @@ func (r routes) publish(ctx context.Context, in *struct{ Body v1.MQTTPublish }) 
 	}
 	properties := packet.Metadata{ContentType: in.Body.ContentType}
 	if m.Properties, err = properties.Encode(); err != nil {
-		return none, api.Invalid("content_type: %v", err)
+		return none, route.Invalid("content_type: %v", err)
 	}
 	return none, problemOf(r.server.Publish(ctx, who, m))
 }
 
-func (r routes) listRetained(ctx context.Context, in *Selection, out *api.Stream[v1.MQTTEvent]) error {
-	who, err := r.identityOf(api.CallerOf(ctx))
+func (r routes) listRetained(ctx context.Context, in *Selection, out *route.Stream[v1.MQTTEvent]) error {
+	who, err := r.identityOf(route.CallerOf(ctx))
 	if err != nil {
 		return err
 	}
@@ -64,8 +64,8 @@ func (r routes) listRetained(ctx context.Context, in *Selection, out *api.Stream
 	}
 }
 
-func (r routes) tail(ctx context.Context, in *tailInput, out *api.Stream[v1.MQTTEvent]) error {
-	who, err := r.identityOf(api.CallerOf(ctx))
+func (r routes) tail(ctx context.Context, in *tailInput, out *route.Stream[v1.MQTTEvent]) error {
+	who, err := r.identityOf(route.CallerOf(ctx))
 	if err != nil {
 		return err
 	}
@@ -74,8 +74,8 @@ func (r routes) tail(ctx context.Context, in *tailInput, out *api.Stream[v1.MQTT
 	}))
 }
 
-func (s *Selection) send(out *api.Stream[v1.MQTTEvent], messages []server.Message, skipped int64) error {
-	if err := out.Send(v1.MQTTEvent{Messages: api.Convert(messages, s.messageOf), Skipped: api.Int64(skipped)}); err != nil {
+func (s *Selection) send(out *route.Stream[v1.MQTTEvent], messages []server.Message, skipped int64) error {
+	if err := out.Send(v1.MQTTEvent{Messages: route.Convert(messages, s.messageOf), Skipped: route.Int64(skipped)}); err != nil {
 		return err
 	}
 	return out.Flush()
@@ -92,27 +92,27 @@ func (s *Selection) messageOf(m server.Message) v1.MQTTMessage {
 		payload = payload[:n]
 	}
 	return v1.MQTTMessage{
-		Topic: m.Topic, Payload: *api.NewBytes(payload), Size: int32(len(m.Payload)), QoS: int32(m.QoS), Retain: m.Retain,
-		ContentType: m.Properties.Decode().ContentType, TimestampMs: api.Int64(m.Time),
+		Topic: m.Topic, Payload: *route.NewBytes(payload), Size: int32(len(m.Payload)), QoS: int32(m.QoS), Retain: m.Retain,
+		ContentType: m.Properties.Decode().ContentType, TimestampMs: route.Int64(m.Time),
 	}
 }
 
 // identityOf returns the caller as the server sees it. It refuses a caller whom no MQTT listener of
 // this node would accept, so that an open HTTP port does not expose a restricted MQTT port.
-func (r routes) identityOf(c *api.Caller) (server.Identity, error) {
+func (r routes) identityOf(c *route.Caller) (server.Identity, error) {
 	who := server.Identity{User: c.Name(), Address: c.Host().String(), Owner: c.Owner}
 	switch {
-	case c.Role == access.Admin || !r.server.InUse():
+	case c.Role == auth.Admin || !r.server.InUse():
 	case c.User == nil && r.config.Login:
-		return who, api.Errorf(http.StatusForbidden, "no_listener", "this node requires a login for MQTT; create a user with `cairn user create`")
+		return who, route.Errorf(http.StatusForbidden, "no_listener", "this node requires a login for MQTT; create a user with `cairn user create`")
 	case !slices.ContainsFunc(r.config.Listen, func(address string) bool { return reaches(c, address) }):
-		return who, api.Errorf(http.StatusForbidden, "no_listener", "this node does not listen for MQTT at the address that the caller has used; use another node, or log in as an admin")
+		return who, route.Errorf(http.StatusForbidden, "no_listener", "this node does not listen for MQTT at the address that the caller has used; use another node, or log in as an admin")
 	}
 	return who, nil
 }
 
 // reaches reports whether a caller could connect to a listen address.
-func reaches(c *api.Caller, address string) bool {
+func reaches(c *route.Caller, address string) bool {
 	host, _, _ := net.SplitHostPort(address) // the node has validated it
 	ip := net.ParseIP(host)
 	if ip == nil && host != "" { // a name may stand for any interface

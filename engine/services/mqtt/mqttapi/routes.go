@@ -30,25 +30,25 @@ func Open(s *server.Server) service.Open {
 	}
 }
 
-func (r routes) add(t *api.Table) {
-	route := func(id, method, path, summary string, rule api.Access) api.Route {
-		return api.Route{ID: id, Method: method, Path: path, Summary: summary, Tag: "MQTT", Access: rule}
+func (r routes) add(t *route.Table) {
+	newRoute := func(id, method, path, summary string, rule route.Access) route.Route {
+		return route.Route{ID: id, Method: method, Path: path, Summary: summary, Tag: "MQTT", Access: rule}
 	}
 	// The rule for Kafka's records brings http-data, the limit on streams, and their end at a logout.
-	data := func(id, method, path, summary string) api.Route {
-		described := route(id, method, path, summary, api.Kafka)
+	data := func(id, method, path, summary string) route.Route {
+		described := newRoute(id, method, path, summary, route.Kafka)
 		described.Description = "The caller's MQTT ACLs apply instead of Kafka's."
 		return described
 	}
-	api.Handle(t, route("getMQTT", http.MethodGet, "/mqtt", "Get the status of the MQTT server", api.Viewers), r.getStatus)
-	api.Handle(t, route("listMQTTClients", http.MethodGet, "/mqtt/clients", "List the MQTT clients and sessions", api.Viewers), r.listClients)
-	api.Handle(t, route("disconnectMQTTClient", http.MethodDelete, "/mqtt/clients", "Disconnect an MQTT client, or delete its session", api.Admins), r.disconnect)
-	api.Handle(t, route("acknowledgeMQTT", http.MethodPost, "/mqtt/acknowledge", "Clear the findings about MQTT messages that were lost or refused", api.Admins), r.acknowledge)
+	route.Handle(t, newRoute("getMQTT", http.MethodGet, "/mqtt", "Get the status of the MQTT server", route.Viewers), r.getStatus)
+	route.Handle(t, newRoute("listMQTTClients", http.MethodGet, "/mqtt/clients", "List the MQTT clients and sessions", route.Viewers), r.listClients)
+	route.Handle(t, newRoute("disconnectMQTTClient", http.MethodDelete, "/mqtt/clients", "Disconnect an MQTT client, or delete its session", route.Admins), r.disconnect)
+	route.Handle(t, newRoute("acknowledgeMQTT", http.MethodPost, "/mqtt/acknowledge", "Clear the findings about MQTT messages that were lost or refused", route.Admins), r.acknowledge)
 	publish := data("publishMQTT", http.MethodPost, "/mqtt/messages", "Publish an MQTT message")
 	publish.BodyBytesMax, publish.Produces = server.PacketBytesMax*3/2, true // base64 adds a third
-	api.Handle(t, publish, r.publish)
-	api.HandleStream(t, data("listMQTTRetained", http.MethodGet, "/mqtt/retained", "List the retained MQTT messages"), r.listRetained)
-	api.HandleStream(t, data("tailMQTT", http.MethodGet, "/mqtt/tail", "Follow MQTT messages as they arrive"), r.tail)
+	route.Handle(t, publish, r.publish)
+	route.HandleStream(t, data("listMQTTRetained", http.MethodGet, "/mqtt/retained", "List the retained MQTT messages"), r.listRetained)
+	route.HandleStream(t, data("tailMQTT", http.MethodGet, "/mqtt/tail", "Follow MQTT messages as they arrive"), r.tail)
 }
 
 func (r routes) getStatus(ctx context.Context, _ *struct{}) (v1.MQTTDetails, error) {
@@ -57,15 +57,15 @@ func (r routes) getStatus(ctx context.Context, _ *struct{}) (v1.MQTTDetails, err
 		return v1.MQTTDetails{}, nil
 	}
 	status := v1.MQTTDetails{MQTTStatus: v1.MQTTStatus{
-		Enabled: true, Hub: s.Node, Connected: api.Int64(s.Connections), Sessions: api.Int64(s.Sessions), Subscriptions: api.Int64(s.Subscriptions),
-		Retained: api.Int64(s.Retained), Received: api.Int64(s.Received), Sent: api.Int64(s.Sent), LogBytes: api.Int64(s.LogBytes), LogBytesMax: api.Int64(s.LogBytesMax),
+		Enabled: true, Hub: s.Node, Connected: route.Int64(s.Connections), Sessions: route.Int64(s.Sessions), Subscriptions: route.Int64(s.Subscriptions),
+		Retained: route.Int64(s.Retained), Received: route.Int64(s.Received), Sent: route.Int64(s.Sent), LogBytes: route.Int64(s.LogBytes), LogBytesMax: route.Int64(s.LogBytesMax),
 	}}
 	for _, n := range s.Dropped {
-		status.Dropped += api.Int64(n)
+		status.Dropped += route.Int64(n)
 	}
 	for _, reason := range slices.Sorted(maps.Keys(s.Disconnects)) {
 		if n := s.Disconnects[reason]; n > 0 {
-			status.Disconnects = append(status.Disconnects, v1.MQTTDisconnects{Reason: reason, Count: api.Int64(n)})
+			status.Disconnects = append(status.Disconnects, v1.MQTTDisconnects{Reason: reason, Count: route.Int64(n)})
 		}
 	}
 	for cause, losses := range s.Losses {
@@ -73,29 +73,29 @@ func (r routes) getStatus(ctx context.Context, _ *struct{}) (v1.MQTTDetails, err
 			continue
 		}
 		for _, l := range losses {
-			status.Losses = append(status.Losses, v1.MQTTLoss{Name: l.Name, Reason: hub.DropReasons[state.Cause(cause)], Messages: api.Int64(l.Count)})
+			status.Losses = append(status.Losses, v1.MQTTLoss{Name: l.Name, Reason: hub.DropReasons[state.Cause(cause)], Messages: route.Int64(l.Count)})
 		}
 	}
 	return status, problemOf(err)
 }
 
-func (r routes) acknowledge(ctx context.Context, _ *struct{}) (api.None, error) {
-	return api.None{}, problemOf(r.server.Acknowledge(ctx))
+func (r routes) acknowledge(ctx context.Context, _ *struct{}) (route.None, error) {
+	return route.None{}, problemOf(r.server.Acknowledge(ctx))
 }
 
 // problemOf gives the server's errors their statuses. It returns other errors, and nil, as they are.
 func problemOf(err error) error {
 	switch {
 	case errors.Is(err, server.ErrDisabled):
-		return api.Errorf(http.StatusNotImplemented, "mqtt_disabled", "MQTT is off; start a node with --mqtt-listen :1883 to turn it on")
+		return route.Errorf(http.StatusNotImplemented, "mqtt_disabled", "MQTT is off; start a node with --mqtt-listen :1883 to turn it on")
 	case errors.Is(err, server.ErrUnavailable):
-		return api.WithStatus(http.StatusServiceUnavailable, err)
+		return route.WithStatus(http.StatusServiceUnavailable, err)
 	case errors.Is(err, server.ErrDenied):
-		return api.WithStatus(http.StatusForbidden, err)
+		return route.WithStatus(http.StatusForbidden, err)
 	case errors.Is(err, server.ErrQuota):
-		return api.WithStatus(http.StatusTooManyRequests, err)
+		return route.WithStatus(http.StatusTooManyRequests, err)
 	case errors.Is(err, server.ErrInvalid):
-		return api.Invalid("%v", err)
+		return route.Invalid("%v", err)
 	}
 	return err
 }

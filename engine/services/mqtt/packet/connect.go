@@ -83,7 +83,7 @@ func (r *reader) will(v Version, flags byte) (will *Publish, delay uint32) {
 		Properties: l.forwarded, Expiry: l.numbers[propMessageExpiry],
 	}
 	r.require(will.QoS <= 2, Malformed)
-	r.require(topic.CheckName(will.Topic) == nil, ProtocolError)
+	r.require(mqtttopic.CheckName(will.Topic) == nil, ProtocolError)
 	return will, l.numbers[propWillDelay]
 }
 

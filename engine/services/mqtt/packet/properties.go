@@ -81,7 +81,7 @@ func (r *reader) property() (p property) {
 	case propAlias:
 		r.require(p.number != 0, InvalidAlias)
 	case propResponseTopic:
-		r.require(topic.CheckName(p.text) == nil, ProtocolError)
+		r.require(mqtttopic.CheckName(p.text) == nil, ProtocolError)
 	}
 	return p
 }

@@ -32,7 +32,7 @@ func ParsePublish(f Frame, v Version) (p Publish, err error) {
 	p.QoS, p.Retain, p.Duplicate = f.Flags>>1&3, f.Flags&publishRetain != 0, f.Flags&publishDuplicate != 0
 	r.require(p.QoS <= 2 && (p.QoS > 0 || !p.Duplicate), Malformed)
 	p.Topic = string(r.binary())
-	r.require(p.Topic == "" || topic.CheckName(p.Topic) == nil, Malformed)
+	r.require(p.Topic == "" || mqtttopic.CheckName(p.Topic) == nil, Malformed)
 	if p.QoS > 0 {
 		p.ID = r.packetID()
 	}

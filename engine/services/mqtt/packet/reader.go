@@ -71,6 +71,6 @@ func (r *reader) binary() []byte { return r.take(int(r.u16())) }
 
 func (r *reader) text() string {
 	s := string(r.binary())
-	r.require(topic.ValidText(s), Malformed)
+	r.require(mqtttopic.ValidText(s), Malformed)
 	return s
 }

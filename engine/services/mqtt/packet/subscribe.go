@@ -46,11 +46,11 @@ func ParseSubscribe(f Frame, v Version) (Subscribe, error) {
 	r.require(len(r.b) > 0, ProtocolError)
 	for len(r.b) > 0 {
 		filter, o := string(r.binary()), Options(0)
-		r.require(topic.CheckFilter(filter) == nil, Malformed)
+		r.require(mqtttopic.CheckFilter(filter) == nil, Malformed)
 		if f.Type == SUBSCRIBE {
 			o = Options(r.u8())
 		}
-		_, _, shared := topic.SplitShared(filter)
+		_, _, shared := mqtttopic.SplitShared(filter)
 		r.require(o <= 3 || v == V5 && o < 0x40, Malformed)
 		r.require(o.QoS() <= 2 && !o.Has(RetainedIfNew|RetainedNever) && (!shared || !o.Has(NoLocal)), ProtocolError)
 		r.require(len(s.Filters) < filtersMax, TooLarge)

@@ -14,14 +14,14 @@ func (c *Client) recordActivity(o acl.Operation, name string, allowed bool) {
 	const recordedMax, sampling = 256, 61
 	c.decisions++
 	if c.id.Service != "" && (c.decisions <= recordedMax || c.decisions%sampling == 0) {
-		access.ActivityOf(c.authorizer.deps.Users).Record(activity.Key{User: cmp.Or(c.id.User, anonymous), Action: actionOf(o), Name: name}, "", allowed)
+		auth.ActivityOf(c.authorizer.deps.Users).Record(activity.Key{User: cmp.Or(c.id.User, anonymous), Action: actionOf(o), Name: name}, "", allowed)
 	}
 }
 
 // setActivityChecks lets the activity log repeat a decision with the current ACLs and roles.
 func (a *Authorizer) setActivityChecks() {
 	for _, o := range []acl.Operation{acl.Read, acl.Write} {
-		access.ActivityOf(a.deps.Users).SetCheck(actionOf(o), func(e activity.Entry) bool {
+		auth.ActivityOf(a.deps.Users).SetCheck(actionOf(o), func(e activity.Entry) bool {
 			if e.User == anonymous {
 				e.User = ""
 			}

@@ -20,7 +20,7 @@ func mosquittoAllows(rules []v1.MQTTACL, user, client, name string) bool {
 			for _, a := range rules {
 				filter := strings.NewReplacer(userLevel, user, clientLevel, client).Replace(a.Filter)
 				applies := a.Mosquitto == kind && a.Permission == permission && (user != "" || !strings.Contains(a.Filter, userLevel))
-				if applies && topic.Match(filter, name) {
+				if applies && mqtttopic.Match(filter, name) {
 					return permission == Allow
 				}
 			}
@@ -32,7 +32,7 @@ func mosquittoAllows(rules []v1.MQTTACL, user, client, name string) bool {
 func TestImportedACLsAreExactAndNeverWider(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	pick := func(from ...string) string { return from[random.IntN(len(from))] }
-	names := paths(3, topic.CheckName, "a", "ann", "c1", "x-c1", "$SYS")
+	names := paths(3, mqtttopic.CheckName, "a", "ann", "c1", "x-c1", "$SYS")
 	for range 150 {
 		var rules []v1.MQTTACL
 		for range 5 {

@@ -31,7 +31,7 @@ const reportInterval = time.Minute
 // Deps are the dependencies of an Authorizer.
 type Deps struct {
 	Ensemble *ensemble.Ensemble
-	Users    *access.Users
+	Users    *auth.Users
 	// Policy is security.Service.Effective.
 	Policy func() (_ policy.Policy, allowEveryone bool)
 	// Now returns the monotonic time.
@@ -45,7 +45,7 @@ type Authorizer struct {
 	table        table
 	usersChanged <-chan struct{}
 	unauthorized policy.Recent
-	logLimit     observe.Seldom
+	logLimit     observe.LogLimiter
 }
 
 // Open subscribes to the ACLs, for as long as the ensemble runs.
@@ -97,7 +97,7 @@ func (a *Authorizer) Unauthorized() (list []policy.Client) {
 	for _, seen := range a.unauthorized.List(nil, a.deps.Now()) {
 		c := a.ForAnyClient(seen.User)
 		c.missing = slices.Clone(seen.Unauthorized)
-		if c.refresh(); len(c.missing) > 0 && c.role != access.Admin && !c.deleted {
+		if c.refresh(); len(c.missing) > 0 && c.role != auth.Admin && !c.deleted {
 			seen.MissingACL = fmt.Sprintf("no MQTT ACL allows %s on %q", nameOf(c.missing[0].Operation), c.missing[0].Name)
 			list = append(list, seen)
 		}
@@ -114,7 +114,7 @@ type Client struct {
 	version             uint64 // the table.version of the fields below
 	rules               ruleSet
 	decisions           uint
-	role                access.Role
+	role                auth.Role
 	deleted, tableEmpty bool
 	imported            bool // the user or one of its ACLs comes from Mosquitto
 
@@ -155,13 +155,13 @@ func (c *Client) may(o acl.Operation, name string) bool {
 	switch {
 	case c.deleted, c.id.User == "" && p.Authentication == policy.Required: // the will of a revoked client
 		return false
-	case c.role == access.Admin:
+	case c.role == auth.Admin:
 		return true
 	case p.ACLs == policy.Required && !(allowEveryone && c.tableEmpty):
 		allowed := c.rules.allows(&c.who, nameOf(o), name)
 		c.recordActivity(o, name, allowed)
 		return allowed
-	case c.role == access.Viewer && o == acl.Write:
+	case c.role == auth.Viewer && o == acl.Write:
 		return false
 	case c.id.Service != "" && (c.id.User != "" || p.ACLs == policy.Transition):
 		c.noteUnenforced(policy.Operation{Operation: o, Name: name})

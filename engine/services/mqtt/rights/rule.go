@@ -30,7 +30,7 @@ var withoutPlaceholders = strings.NewReplacer(userLevel, "_", clientLevel, "_")
 
 // Validate returns an error unless an ACL can be stored.
 func Validate(a v1.MQTTACL) error {
-	switch _, _, shared := topic.SplitShared(a.Filter); {
+	switch _, _, shared := mqtttopic.SplitShared(a.Filter); {
 	case a.Permission != Allow && a.Permission != Deny:
 		return fmt.Errorf("the permission is %.100q, want allow or deny", a.Permission)
 	case a.Operation != Read && a.Operation != Write:
@@ -51,10 +51,10 @@ func Validate(a v1.MQTTACL) error {
 			return fmt.Errorf("the filter has the level %q, but the only placeholders are %s and %s", level, userLevel, clientLevel)
 		}
 	}
-	if err := topic.CheckFilter(a.Filter); err != nil {
+	if err := mqtttopic.CheckFilter(a.Filter); err != nil {
 		return fmt.Errorf("the filter %q is invalid: %w", a.Filter, err)
 	}
-	return access.CheckName(a.User)
+	return auth.CheckName(a.User)
 }
 
 // IsExtended reports whether a valid ACL needs feature.MQTTImport.

@@ -27,7 +27,7 @@ func paths(depth int, check func(string) error, levels ...string) (valid []strin
 
 func TestOverlapAgreesWithMatchingEachTopic(t *testing.T) {
 	// Below a common first level, empty levels and a/# have no special cases.
-	isFilter := func(s string) error { return topic.CheckFilter("r/" + s) }
+	isFilter := func(s string) error { return mqtttopic.CheckFilter("r/" + s) }
 	names := []string{"r"}
 	for _, name := range paths(4, isFilter, "a", "ann", "other", "") {
 		names = append(names, "r/"+name)
@@ -39,8 +39,8 @@ func TestOverlapAgreesWithMatchingEachTopic(t *testing.T) {
 			filter = "r/" + filter
 			wantSome, wantAll := false, true
 			for _, name := range names {
-				if topic.Match(filter, name) {
-					wantSome, wantAll = wantSome || topic.Match(plain, name), wantAll && topic.Match(plain, name)
+				if mqtttopic.Match(filter, name) {
+					wantSome, wantAll = wantSome || mqtttopic.Match(plain, name), wantAll && mqtttopic.Match(plain, name)
 				}
 			}
 			if some, all := overlap(&a, new(newSubject("ann", "")), filter); some != wantSome || all != wantAll {

@@ -63,7 +63,7 @@ func CheckMessage(m *Message) error {
 	case size > PacketBytesMax:
 		return invalid(fmt.Errorf("the message has %d bytes, the limit is %d", size, PacketBytesMax))
 	}
-	return invalid(cmp.Or(topic.CheckName(m.Topic), m.Properties.Check()))
+	return invalid(cmp.Or(mqtttopic.CheckName(m.Topic), m.Properties.Check()))
 }
 
 // OpenFeed creates a feed, which is a durable subscription that includes QoS 0, at the log's end. For
@@ -206,10 +206,10 @@ func checkFilters(filters ...string) error {
 		return invalid(fmt.Errorf("the topic filters have %d bytes, and must have 1 to %d", n, filtersBytesMax))
 	}
 	for _, filter := range filters {
-		if _, _, shared := topic.SplitShared(filter); shared {
+		if _, _, shared := mqtttopic.SplitShared(filter); shared {
 			return invalid(errors.New("only MQTT clients can have shared subscriptions"))
 		}
-		if err := topic.CheckFilter(filter); err != nil {
+		if err := mqtttopic.CheckFilter(filter); err != nil {
 			return invalid(err)
 		}
 	}

@@ -142,11 +142,11 @@ func (s *Server) call(ctx context.Context, q *request) (p response) {
 	id := r.add(in)
 	defer r.remove(id)
 	r.send(frame{kind: frameCall, id: id, data: data})
-	answers, err := in.take(ctx)
+	responses, err := in.take(ctx)
 	if err != nil {
 		return response{err: err}
 	}
-	if p.messages, p.err = decodeCall(answers[0], &p); p.Failure != nil {
+	if p.messages, p.err = decodeCall(responses[0], &p); p.Failure != nil {
 		p.err = p.Failure
 	}
 	return p
@@ -168,8 +168,8 @@ func (r *runner) serve(ctx context.Context, q *request) response {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	defer context.AfterFunc(r.route.ctx, func() { cancel(ErrUnavailable) })()
-	answer := make(chan response, 1)
-	run := r.withHub(func(h *hub.Hub) { r.execute(h, q, func(p response) { answer <- p }) })
+	resp := make(chan response, 1)
+	run := r.withHub(func(h *hub.Hub) { r.execute(h, q, func(p response) { resp <- p }) })
 	if q.Op == opPublish {
 		if !r.server.publishes.TryAcquire(1) {
 			return response{err: ErrStopping}
@@ -182,7 +182,7 @@ func (r *runner) serve(ctx context.Context, q *request) response {
 	select {
 	case <-ctx.Done():
 		return response{err: context.Cause(ctx)}
-	case p := <-answer:
+	case p := <-resp:
 		if q.Op == opReadFeed && p.err == nil {
 			return r.readFeed(p.FeedView, max(q.Offset, p.Feed.Offset), q.Limit)
 		}

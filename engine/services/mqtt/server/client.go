@@ -69,9 +69,9 @@ type client struct {
 	silenceMax time.Duration
 	unreported int // written bytes; the outbox's goroutine owns it
 
-	answered, lingering atomic.Bool
-	flushed             chan struct{}
-	closing             atomic.Pointer[time.Timer]
+	responded, lingering atomic.Bool
+	flushed              chan struct{}
+	closing              atomic.Pointer[time.Timer]
 }
 
 // Serve serves a connection until it ends, and closes it.
@@ -231,24 +231,24 @@ func (c *client) leave(err error) {
 }
 
 func (c *client) receive(data []byte) {
-	c.answered.Store(true)
+	c.responded.Store(true)
 	c.reader.pings.pass(data, &c.outbox)
 }
 
 // respondToPings returns false before the CONNACK, which must be the first packet.
 func (c *client) respondToPings(n int) bool {
-	answered := c.answered.Load()
-	if answered {
+	responded := c.responded.Load()
+	if responded {
 		c.outbox.write(bytes.Repeat([]byte(pingResponse), n))
 	}
-	return answered
+	return responded
 }
 
 func (c *client) finish(reason packet.Reason) {
 	var last []byte
 	switch {
 	case !reason.Failed():
-	case c.answered.Load():
+	case c.responded.Load():
 		last = packet.AppendDisconnect(nil, c.version, packet.Busy) // DISCONNECT has no code Unavailable
 	default:
 		last = packet.AppendConnack(nil, c.version, packet.Connack{Reason: reason})

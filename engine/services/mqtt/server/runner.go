@@ -68,7 +68,7 @@ type runner struct {
 	hub      *hub.Hub // nil until the log is loaded, and after a failure
 	now      hub.Now
 	backlog  []event
-	logLimit observe.Seldom
+	logLimit observe.LogLimiter
 }
 
 // startRunner loads the log in the background, and then publishes its route. It first commits a fence,

@@ -37,7 +37,7 @@ func (s *State) Recorded(m *Message) bool {
 
 // Matches reports whether a message belongs to the feed.
 func (f *Feed) Matches(m *Message) bool {
-	return !m.Restored && slices.ContainsFunc(f.Filters, func(filter string) bool { return topic.Match(filter, m.Topic) })
+	return !m.Restored && slices.ContainsFunc(f.Filters, func(filter string) bool { return mqtttopic.Match(filter, m.Topic) })
 }
 
 // End returns the offset after the last unread message.

@@ -37,9 +37,9 @@ func (t Time) Passed(now Time) bool { return t != 0 && t <= now }
 
 // State is the hub's state. A message's ID is the offset at which it was first appended.
 type State struct {
-	Sessions topic.Names[*Session]
-	Groups   topic.Names[*Group]
-	Retained topic.Names[Retained]
+	Sessions mqtttopic.Names[*Session]
+	Groups   mqtttopic.Names[*Group]
+	Retained mqtttopic.Names[Retained]
 	Feeds    []*Feed
 	// Marks holds the start of the log, and then each later checkpoint. It is never empty.
 	Marks   []Mark
@@ -50,7 +50,7 @@ type State struct {
 	// UserMemory has each user's part of Usage.SessionMemory.
 	UserMemory map[string]int64
 
-	filters topic.Filters[*Subscription]
+	filters mqtttopic.Filters[*Subscription]
 	// moved has the current offset of each message that was copied forward, by ID.
 	moved map[int64]int64
 	// oldest and newest are the ends of the list of absent sessions.

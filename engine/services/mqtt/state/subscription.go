@@ -58,7 +58,7 @@ func (s *State) AppendIdentifiers(dst []uint32, x *Session, name string) []uint3
 		candidates = s.matches
 	}
 	for _, sub := range candidates {
-		if sub.ID != 0 && sub.Session == x && sub.Group == nil && topic.Match(sub.Filter, name) {
+		if sub.ID != 0 && sub.Session == x && sub.Group == nil && mqtttopic.Match(sub.Filter, name) {
 			dst = append(dst, sub.ID)
 		}
 	}
@@ -114,7 +114,7 @@ func (s *State) subscribe(x *Session, filter string) *Subscription {
 	s.Usage.Subscriptions++
 	x.SubscriptionMemory += SubscriptionCost(filter)
 	s.Charge(x, SubscriptionCost(filter))
-	_, rest, shared := topic.SplitShared(filter)
+	_, rest, shared := mqtttopic.SplitShared(filter)
 	if !shared {
 		s.filters.Add(filter, sub)
 		return sub

@@ -111,15 +111,15 @@ func (b Book) Open() []Entry { return b.selected(func(e Entry) bool { return e.S
 // Unsent returns the events that the target has not accepted, the most urgent first.
 func (b Book) Unsent() []Entry { return b.selected(func(e Entry) bool { return !e.Sent }) }
 
-// room returns how many further findings may open.
-func (b Book) room() int {
-	room := EntriesMax
+// remaining returns how many further findings may open.
+func (b Book) remaining() int {
+	remaining := EntriesMax
 	for _, e := range b {
 		if !e.settled() && e.Code != codeOverflow {
-			room--
+			remaining--
 		}
 	}
-	return room
+	return remaining
 }
 
 // Delivered returns the changes that mark events as sent.

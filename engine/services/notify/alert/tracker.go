@@ -131,8 +131,8 @@ type Tracker struct {
 
 // Step advances the timers, and returns the new events to merge into the book.
 func (t *Tracker) Step(r *Round, b Book) (events Book) {
-	room := b.room()
-	seen := combine(r.Observations, room <= 0)
+	remaining := b.remaining()
+	seen := combine(r.Observations, remaining <= 0)
 	if t.advance(r, b, seen); r.Rank() != 0 {
 		return nil
 	}
@@ -144,7 +144,7 @@ func (t *Tracker) Step(r *Round, b Book) (events Book) {
 		switch {
 		case shown && !open && w.opens(r, s.Problem):
 			if (!known || e.settled()) && s.Code != codeOverflow {
-				if room--; room < 0 {
+				if remaining--; remaining < 0 {
 					continue
 				}
 			}

@@ -243,7 +243,7 @@ func TestBookIsBounded(t *testing.T) {
 		c.show(many...)
 		c.run(90 * time.Second)
 	}
-	if n := len(c.nodes[0].book); c.nodes[0].book.room() < 0 || n > 2*EntriesMax+1 || !slices.ContainsFunc(c.received, func(e Entry) bool { return e.Code == codeOverflow }) {
+	if n := len(c.nodes[0].book); c.nodes[0].book.remaining() < 0 || n > 2*EntriesMax+1 || !slices.ContainsFunc(c.received, func(e Entry) bool { return e.Code == codeOverflow }) {
 		t.Fatalf("the book has %d entries, or the overflow was not sent", n)
 	}
 	c.show()

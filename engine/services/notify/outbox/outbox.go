@@ -55,8 +55,8 @@ type eventID struct {
 
 func idOf(e alert.Entry) eventID { return eventID{e.Key(), e.Serial} }
 
-// trouble describes an event that has been in a failed message.
-type trouble struct {
+// failure describes an event that has been in a failed message.
+type failure struct {
 	failures int
 	// countMax limits the next message with this event. It grows again if doubtful, which means
 	// that an outage may have lowered it.
@@ -70,10 +70,10 @@ type trouble struct {
 // Outbox holds what one node has learned from its failed messages. The zero value is ready.
 type Outbox struct {
 	waiting  []alert.Entry
-	troubles map[eventID]trouble
+	failures map[eventID]failure
 	// suspects has the codes of events that have failed alone. Their like will probably fail too.
 	suspects map[doctor.Code]bool
-	// freshMax, if not 0, limits the messages of events without troubles. A refusal halves it, and
+	// freshMax, if not 0, limits the messages of events without failures. A refusal halves it, and
 	// each success adds one, so that it stays near a limit of the target that cairn does not know.
 	freshMax int
 	// failedInRow counts the outcome Failed. retryAt is when a rejected event may be tried again.
@@ -87,11 +87,11 @@ func (o *Outbox) Load(due []alert.Entry) {
 		*o = Outbox{}
 		return
 	}
-	known := o.troubles
-	o.waiting, o.troubles = slices.Clone(due), map[eventID]trouble{}
+	known := o.failures
+	o.waiting, o.failures = slices.Clone(due), map[eventID]failure{}
 	for _, e := range due {
 		if t, ok := known[idOf(e)]; ok {
-			o.troubles[idOf(e)] = t
+			o.failures[idOf(e)] = t
 		}
 	}
 	if o.suspects == nil {
@@ -103,7 +103,7 @@ func (o *Outbox) Load(due []alert.Entry) {
 func (o *Outbox) Next(now time.Duration) (m Message) {
 	best, countMax := math.MaxInt, math.MaxInt
 	for _, e := range o.waiting {
-		t := o.troubles[idOf(e)]
+		t := o.failures[idOf(e)]
 		rank, limit := o.rank(e, t), cmp.Or(t.countMax, o.freshMax, math.MaxInt)
 		switch {
 		case t.rejected && !t.short && now < o.retryAt:
@@ -117,7 +117,7 @@ func (o *Outbox) Next(now time.Duration) (m Message) {
 }
 
 // rank orders the events. Only those of equal rank share a message.
-func (o *Outbox) rank(e alert.Entry, t trouble) int {
+func (o *Outbox) rank(e alert.Entry, t failure) int {
 	const tier = 1 << 28
 	switch failures := min(t.failures, tier-1); {
 	case t.short:
@@ -134,7 +134,7 @@ func (o *Outbox) rank(e alert.Entry, t trouble) int {
 // Record notes the outcome of a message. If that rejects an event, rejected events wait until
 // retryAt.
 func (o *Outbox) Record(m Message, outcome Outcome, retryAt time.Duration) {
-	first := o.troubles[idOf(m.Events[0])]
+	first := o.failures[idOf(m.Events[0])]
 	switch outcome {
 	case Accepted:
 		o.accept(m, first)
@@ -154,37 +154,37 @@ func (o *Outbox) Record(m Message, outcome Outcome, retryAt time.Duration) {
 // Counts returns the number of events that wait for their turn, and the rejected events.
 func (o *Outbox) Counts() (backlog int, rejected []alert.Entry) {
 	for _, e := range o.waiting {
-		if o.troubles[idOf(e)].rejected {
+		if o.failures[idOf(e)].rejected {
 			rejected = append(rejected, e)
 		}
 	}
 	return len(o.waiting) - len(rejected), rejected
 }
 
-func (o *Outbox) accept(m Message, first trouble) {
+func (o *Outbox) accept(m Message, first failure) {
 	sent := alert.Delivered(m.Events)
 	o.waiting = slices.DeleteFunc(o.waiting, func(e alert.Entry) bool { return sent[e.Key()].Sent })
 	o.failedInRow = 0
 	switch {
 	case first.rejected && !m.Short: // the events were not the cause
-		clear(o.troubles)
+		clear(o.failures)
 		clear(o.suspects)
 		o.freshMax = 0
 	case first.failures == 0 && o.freshMax > 0:
 		o.freshMax++
 	}
-	for id, t := range o.troubles {
+	for id, t := range o.failures {
 		if t.doubtful && !t.rejected {
 			t.countMax = min(2*t.countMax, alert.EntriesMax)
 		}
 		t.passed = true
-		o.troubles[id] = t
+		o.failures[id] = t
 	}
 }
 
 func (o *Outbox) split(m Message, doubtful bool, retryAt time.Duration) {
 	for _, e := range m.Events {
-		t := o.troubles[idOf(e)]
+		t := o.failures[idOf(e)]
 		t.failures, t.countMax, t.doubtful = t.failures+1, (len(m.Events)+1)/2, doubtful
 		switch {
 		case m.Short:
@@ -193,6 +193,6 @@ func (o *Outbox) split(m Message, doubtful bool, retryAt time.Duration) {
 			t.short = !doubtful || (t.passed && t.failures >= suspectAfter)
 			o.suspects[e.Code] = true
 		}
-		o.troubles[idOf(e)] = t
+		o.failures[idOf(e)] = t
 	}
 }

@@ -59,14 +59,14 @@ func (b *budget) enter(steps int) bool {
 func (b *budget) leave() { b.depth-- }
 
 // within adds a place to a reason, if there is one.
-func within(place, name, reason string) string {
+func within(location, name, reason string) string {
 	switch {
 	case reason == "" || len(reason) > reasonBytesMax:
 		return reason
 	case name == "":
-		return place + ": " + reason
+		return location + ": " + reason
 	}
-	return fmt.Sprintf("%s %.100q: %s", place, name, reason)
+	return fmt.Sprintf("%s %.100q: %s", location, name, reason)
 }
 
 func setOf(items []string) map[string]bool {

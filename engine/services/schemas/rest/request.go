@@ -76,10 +76,10 @@ func (q *request) decode(into any) error {
 	}
 	data, err := io.ReadAll(q.http.Body)
 	if err == nil {
-		data, err = api.Text(data)
+		data, err = route.Text(data)
 	}
 	if err == nil {
-		err = api.DecodeJSON(data, new(json.RawMessage)) // checks the syntax and the number of values
+		err = route.DecodeJSON(data, new(json.RawMessage)) // checks the syntax and the number of values
 	}
 	if err == nil {
 		err = json.Unmarshal(data, into)

@@ -82,7 +82,7 @@ func writeBody(w io.Writer, body any) error {
 	case []*subjects.Version:
 		return writeVersions(w, body)
 	}
-	line, err := api.Line(body)
+	line, err := route.Line(body)
 	if err == nil {
 		_, err = w.Write(bytes.TrimSuffix(line, []byte("\n")))
 	}

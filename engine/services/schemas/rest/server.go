@@ -23,10 +23,10 @@ import (
 
 const requestTimeout = 15 * time.Second
 
-// Server implements console.Router.
+// Server implements httpserver.Router.
 type Server struct {
 	Registry *registry.Registry
-	API      *api.API
+	API      *route.API
 	Host     *host.Host
 	// Requests counts the responses by the first digit of their status.
 	Requests [6]atomic.Int64
@@ -75,8 +75,8 @@ func routes() map[string]methods {
 	}
 }
 
-// Handler implements console.Router.
-func (s *Server) Handler(gate console.Gate) http.Handler {
+// Handler implements httpserver.Router.
+func (s *Server) Handler(gate httpserver.Gate) http.Handler {
 	mux := http.NewServeMux()
 	for path, handlers := range routes() {
 		mux.HandleFunc(path, func(w http.ResponseWriter, r *http.Request) {
@@ -99,7 +99,7 @@ func (s *Server) Handler(gate console.Gate) http.Handler {
 	})
 }
 
-func (s *Server) serve(gate console.Gate, handlers methods, w http.ResponseWriter, r *http.Request) (any, error) {
+func (s *Server) serve(gate httpserver.Gate, handlers methods, w http.ResponseWriter, r *http.Request) (any, error) {
 	handle := handlers[strings.Replace(r.Method, http.MethodHead, http.MethodGet, 1)]
 	if handle == nil {
 		for method := range handlers {
@@ -107,9 +107,9 @@ func (s *Server) serve(gate console.Gate, handlers methods, w http.ResponseWrite
 		}
 		return nil, errStatus(http.StatusMethodNotAllowed)
 	}
-	ctx, err := s.API.Authorize(gate, api.Users, w, r)
-	if err != nil && r.Header.Get("Authorization") == "" && api.ProblemOf(err).Status == http.StatusUnauthorized {
-		err = api.Errorf(http.StatusUnauthorized, "", "The schema registry needs a login: set basic.auth.user.info=USER:PASSWORD in the client")
+	ctx, err := s.API.Authorize(gate, route.Users, w, r)
+	if err != nil && r.Header.Get("Authorization") == "" && route.ProblemOf(err).Status == http.StatusUnauthorized {
+		err = route.Errorf(http.StatusUnauthorized, "", "The schema registry needs a login: set basic.auth.user.info=USER:PASSWORD in the client")
 	}
 	if err != nil {
 		return nil, err
@@ -119,7 +119,7 @@ func (s *Server) serve(gate console.Gate, handlers methods, w http.ResponseWrite
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	principal := &api.CallerOf(ctx).Principal
+	principal := &route.CallerOf(ctx).Principal
 	session, err := s.Registry.As(principal)
 	if err != nil {
 		return nil, err
@@ -147,7 +147,7 @@ func (s *Server) respond(w http.ResponseWriter, body any, err error) {
 	if code := subjects.CodeOf(err); code != 0 {
 		status, body = code.Status(), object{"error_code": code, "message": err.Error()}
 	} else if err != nil {
-		p := api.ProblemOf(err)
+		p := route.ProblemOf(err)
 		status, body = int(p.Status), object{"error_code": p.Status, "message": p.Message}
 	}
 	if status == http.StatusServiceUnavailable || status == http.StatusTooManyRequests {
@@ -163,9 +163,9 @@ func constant(body any) handler {
 }
 
 func errStatus(status int) error {
-	return api.Errorf(status, "", "HTTP %d %s", status, http.StatusText(status))
+	return route.Errorf(status, "", "HTTP %d %s", status, http.StatusText(status))
 }
 
 func errUnprocessable(message string) error {
-	return api.WithStatus(http.StatusUnprocessableEntity, errors.New(message))
+	return route.WithStatus(http.StatusUnprocessableEntity, errors.New(message))
 }

@@ -52,15 +52,15 @@ type (
 )
 
 type routes struct {
-	table    *api.Table
+	table    *route.Table
 	registry *registry.Registry
 	enabled  bool
 }
 
 // Routes returns the value for service.Service.Routes.
-func Routes(all *registry.Registry, enabled bool) func(*api.Table) {
+func Routes(all *registry.Registry, enabled bool) func(*route.Table) {
 	const subject, version = "/schemas/subjects/{subject}", "/schemas/subjects/{subject}/versions/{version}"
-	return func(t *api.Table) {
+	return func(t *route.Table) {
 		r := routes{t, all, enabled}
 		handle(r, "getSchemaRegistry", http.MethodGet, "/schemas", "Describe the schema registry and list its subjects", r.describe)
 		handle(r, "alterSchemaRegistry", http.MethodPatch, "/schemas", "Change the default compatibility level or mode", configureRegistry)
@@ -73,19 +73,19 @@ func Routes(all *registry.Registry, enabled bool) func(*api.Table) {
 		handle(r, "registerSchema", http.MethodPost, subject+"/versions", "Register a schema, unless the subject has it", register)
 		handle(r, "getSchemaVersion", http.MethodGet, version, "Get a version of a subject", byVersion)
 		handle(r, "deleteSchemaVersion", http.MethodDelete, version, "Delete a version of a subject", deleteVersion)
-		api.Handle(t, api.Route{
+		route.Handle(t, route.Route{
 			ID: "acknowledgeSchemaLoss", Method: http.MethodPost, Path: "/schemas/acknowledge", Tag: "Schemas",
-			Summary: "Clear the finding about lost schemas", Access: api.Admins,
-		}, func(ctx context.Context, _ *struct{}) (api.None, error) {
-			return api.None{}, api.ChangeProblem(all.Store.AcknowledgeLoss(ctx))
+			Summary: "Clear the finding about lost schemas", Access: route.Admins,
+		}, func(ctx context.Context, _ *struct{}) (route.None, error) {
+			return route.None{}, route.ChangeProblem(all.Store.AcknowledgeLoss(ctx))
 		})
 	}
 }
 
 func handle[In, Out any](r routes, id, method, path, summary string, f func(context.Context, *registry.Session, *In) (Out, error)) {
-	route := api.Route{ID: id, Method: method, Path: path, Tag: "Schemas", Summary: summary, Access: api.Kafka}
-	api.Handle(r.table, route, func(ctx context.Context, in *In) (out Out, _ error) {
-		s, err := r.registry.As(&api.CallerOf(ctx).Principal)
+	base := route.Route{ID: id, Method: method, Path: path, Tag: "Schemas", Summary: summary, Access: route.Kafka}
+	route.Handle(r.table, base, func(ctx context.Context, in *In) (out Out, _ error) {
+		s, err := r.registry.As(&route.CallerOf(ctx).Principal)
 		if err == nil {
 			out, err = f(ctx, s, in)
 		}
@@ -98,21 +98,21 @@ func problemOf(err error) error {
 	case 0:
 		return err
 	case subjects.SubjectNotFound:
-		return api.Errorf(http.StatusNotFound, "subject_not_found", "%v", err)
+		return route.Errorf(http.StatusNotFound, "subject_not_found", "%v", err)
 	case subjects.VersionNotFound:
-		return api.Errorf(http.StatusNotFound, "version_not_found", "%v", err)
+		return route.Errorf(http.StatusNotFound, "version_not_found", "%v", err)
 	case subjects.SchemaNotFound:
-		return api.Errorf(http.StatusNotFound, "schema_not_found", "%v", err)
+		return route.Errorf(http.StatusNotFound, "schema_not_found", "%v", err)
 	case subjects.Incompatible:
-		return api.Errorf(http.StatusConflict, "incompatible_schema", "%v", err)
+		return route.Errorf(http.StatusConflict, "incompatible_schema", "%v", err)
 	case subjects.SubjectDeleted, subjects.VersionDeleted:
-		return api.Errorf(http.StatusConflict, "already_deleted", "%v", err)
+		return route.Errorf(http.StatusConflict, "already_deleted", "%v", err)
 	case subjects.SubjectNotDeleted, subjects.VersionNotDeleted, subjects.NotPermitted, subjects.Referenced:
-		return api.WithStatus(http.StatusConflict, err)
+		return route.WithStatus(http.StatusConflict, err)
 	case subjects.Forbidden, subjects.Unavailable:
-		return api.WithStatus(code.Status(), err)
+		return route.WithStatus(code.Status(), err)
 	}
-	return api.WithStatus(http.StatusBadRequest, err)
+	return route.WithStatus(http.StatusBadRequest, err)
 }
 
 func (r routes) describe(ctx context.Context, s *registry.Session, in *listInput) (v1.SchemaRegistry, error) {

@@ -122,7 +122,7 @@ func (s *Store) attempt(ctx context.Context, c *change) error {
 		if c.losses++; c.losses%lossesMax == 0 && v.writer != s.cfg.NodeID {
 			ctx, cancel := context.WithTimeout(ctx, time.Second)
 			defer cancel()
-			_ = s.deps.Host.Ask(ctx, v.writer, yieldQuery, nil, new(bool)) // it only improves fairness
+			_ = s.deps.Host.Query(ctx, v.writer, yieldQuery, nil, new(bool)) // it only improves fairness
 		}
 		return err
 	case err != nil:

@@ -107,7 +107,7 @@ type Store struct {
 func New(cfg Config, deps Deps) *Store {
 	s := &Store{cfg: cfg, deps: deps, log: &topicLog{node: cfg.NodeID, deps: deps}, reading: make(chan struct{}, 1), writing: make(chan struct{}, 1)}
 	if cfg.Enabled {
-		deps.Host.Answer(yieldQuery, s.yield)
+		deps.Host.Handle(yieldQuery, s.yield)
 	}
 	return s
 }

@@ -25,7 +25,7 @@ var entryOption = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompi
 
 // countingOf returns the counting of the client that sends a schema. Only Java sends entry
 // messages, and it skips them if it asks for normalization.
-func (c *Schema) countingOf(asksToNormalize bool) counting {
+func (c *Schema) countingOf(normalize bool) counting {
 	switch {
 	case c.Format != schemafmt.Protobuf:
 		return unknownCounting
@@ -33,7 +33,7 @@ func (c *Schema) countingOf(asksToNormalize bool) counting {
 		return withEntries
 	case !entryOption().MatchString(c.Text):
 		return unknownCounting
-	case asksToNormalize:
+	case normalize:
 		return withoutEntries
 	}
 	return withEntries

@@ -68,8 +68,8 @@ func (s *State) Register(ctx context.Context, subject string, q *api.NewSchema) 
 	}
 	all, _ := s.Versions(subject, true)
 	live, _ := s.Versions(subject, false)
-	asked := slices.DeleteFunc(slices.Clone(live), func(v *Version) bool { return q.ID > 0 && v.ID != q.ID || q.Version > 0 && v.Number != q.Version })
-	if v := c.among(s, asked); v != nil {
+	requested := slices.DeleteFunc(slices.Clone(live), func(v *Version) bool { return q.ID > 0 && v.ID != q.ID || q.Version > 0 && v.Number != q.Version })
+	if v := c.among(s, requested); v != nil {
 		return v, nil, nil
 	}
 	if err := cmp.Or(s.checkWritable(subject), c.parse(s)); err != nil {
@@ -102,35 +102,35 @@ func (s *State) Register(ctx context.Context, subject string, q *api.NewSchema) 
 	return v, []Record{r}, nil
 }
 
-func chooseNumber(all []*Version, asked int32, importing bool) (int32, error) {
+func chooseNumber(all []*Version, requested int32, importing bool) (int32, error) {
 	var last int32
 	if len(all) > 0 {
 		last = all[len(all)-1].Number
 	}
 	switch {
-	case slices.ContainsFunc(all, func(v *Version) bool { return v.Number == asked }):
-		return 0, NotPermitted.Errorf("Version %d already exists with another schema or ID, or is soft-deleted", asked)
-	case asked > 0 && importing:
-		return asked, nil
+	case slices.ContainsFunc(all, func(v *Version) bool { return v.Number == requested }):
+		return 0, NotPermitted.Errorf("Version %d already exists with another schema or ID, or is soft-deleted", requested)
+	case requested > 0 && importing:
+		return requested, nil
 	case last == math.MaxInt32:
 		return 0, NotPermitted.Errorf("The subject has reached the highest version, %d", last)
-	case asked > 0 && asked != last+1:
-		return 0, InvalidSchema.Errorf("The next version is %d, not %d: other versions need the mode IMPORT", last+1, asked)
+	case requested > 0 && requested != last+1:
+		return 0, InvalidSchema.Errorf("The next version is %d, not %d: other versions need the mode IMPORT", last+1, requested)
 	}
 	return last + 1, nil
 }
 
 // chooseID returns a stored schema that equals the candidate, or else the candidate's with an ID.
-func (s *State) chooseID(c *candidate, all []*Version, asked int32, importing bool) (*Schema, error) {
+func (s *State) chooseID(c *candidate, all []*Version, requested int32, importing bool) (*Schema, error) {
 	switch {
-	case importing && asked <= 0:
+	case importing && requested <= 0:
 		return nil, NotPermitted.Errorf("The mode is IMPORT: give the schema's ID, or set the mode READWRITE")
-	case !importing && asked > 0:
+	case !importing && requested > 0:
 		return nil, NotPermitted.Errorf("A schema with a given ID needs the mode IMPORT")
 	case importing:
-		known, _ := s.ByID(asked)
-		if c.ID = asked; known != nil && !c.equals(s, known) {
-			return nil, NotPermitted.Errorf("The ID %d belongs to another schema", asked)
+		known, _ := s.ByID(requested)
+		if c.ID = requested; known != nil && !c.equals(s, known) {
+			return nil, NotPermitted.Errorf("The ID %d belongs to another schema", requested)
 		}
 		return cmp.Or(known, c.Schema), nil
 	}

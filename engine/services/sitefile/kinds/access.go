@@ -21,19 +21,19 @@ type Access struct {
 // Authorize refuses a caller whom Kafka or http-data would restrict, because the kinds work with full
 // access. In a cluster without users, the routes for admins accept any local client.
 func (a Access) Authorize(ctx context.Context) error {
-	if !api.LacksAdminRole(ctx) || a.Env.Broker == nil {
+	if !route.LacksAdminRole(ctx) || a.Env.Broker == nil {
 		return nil
 	}
 	if err := a.Env.API.CheckDataForAll(ctx); err != nil {
 		return err
 	}
-	err := broker.ServerOf(a.Env.Broker).Admits(&api.CallerOf(ctx).Principal)
+	err := broker.ServerOf(a.Env.Broker).Admits(&route.CallerOf(ctx).Principal)
 	if errors.Is(err, policy.ErrNoListener) || err == nil && a.Security(ctx)().ACLs == policy.Required {
-		return api.Errorf(http.StatusForbidden, "forbidden", "this cluster restricts anonymous Kafka clients, so a site file requires an admin: "+
+		return route.Errorf(http.StatusForbidden, "forbidden", "this cluster restricts anonymous Kafka clients, so a site file requires an admin: "+
 			"log in as a user with the role admin, or use the Unix socket by setting CAIRN_DATA to the node's data directory")
 	}
 	if err != nil {
-		return api.WithStatus(http.StatusServiceUnavailable, err)
+		return route.WithStatus(http.StatusServiceUnavailable, err)
 	}
 	return nil
 }

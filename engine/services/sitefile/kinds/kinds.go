@@ -19,7 +19,7 @@ import (
 const requestMillis = 30_000
 
 // All returns the package's kinds. partitionsMax is the cluster's limit.
-func All(metadata func() *catalog.Snapshot, accounts *access.Users, partitionsMax int, setFactor service.SetReplicationFactor) []*resource.Kind {
+func All(metadata func() *catalog.Snapshot, accounts *auth.Users, partitionsMax int, setFactor service.SetReplicationFactor) []*resource.Kind {
 	return []*resource.Kind{topics{metadata, partitionsMax, setFactor}.kind(), acls{metadata}.kind(), quotas{metadata}.kind(), users{accounts}.kind()}
 }
 

@@ -20,7 +20,7 @@ const (
 	zookeeperKey = "zookeeper"
 )
 
-type users struct{ accounts *access.Users }
+type users struct{ accounts *auth.Users }
 
 func (u users) kind() *resource.Kind {
 	return &resource.Kind{
@@ -33,7 +33,7 @@ func (u users) kind() *resource.Kind {
 	}
 }
 
-func isAdmin(v resource.Values) bool { return v[roleKey] == string(access.Admin) }
+func isAdmin(v resource.Values) bool { return v[roleKey] == string(auth.Admin) }
 
 func (u users) read(context.Context) (map[string]resource.Values, error) {
 	all := map[string]resource.Values{}
@@ -47,8 +47,8 @@ func (u users) read(context.Context) (map[string]resource.Values, error) {
 }
 
 func (u users) resolve(name string, have, want resource.Values) error {
-	err := cmp.Or(access.CheckName(name), resource.OnlyKeys(want, passwordKey, roleKey, zookeeperKey),
-		resource.Choose(want, roleKey, "none", string(access.Viewer), string(access.Admin)), resource.Choose(want, zookeeperKey, "false", "true"))
+	err := cmp.Or(auth.CheckName(name), resource.OnlyKeys(want, passwordKey, roleKey, zookeeperKey),
+		resource.Choose(want, roleKey, "none", string(auth.Viewer), string(auth.Admin)), resource.Choose(want, zookeeperKey, "false", "true"))
 	switch password := cmp.Or(want[passwordKey], have[passwordKey]); {
 	case err != nil:
 		return err
@@ -57,11 +57,11 @@ func (u users) resolve(name string, have, want resource.Values) error {
 	case password == resource.Hidden && want[zookeeperKey] != "" && have[zookeeperKey] == "":
 		return resource.Invalid(zookeeperKey, "allowing logins to ZooKeeper needs the password")
 	case password == resource.Hidden && want[roleKey] != "" && u.isMQTTOnly(name):
-		return resource.Invalid(roleKey, "%v", access.ErrMQTTOnly)
+		return resource.Invalid(roleKey, "%v", auth.ErrMQTTOnly)
 	case password == resource.Hidden || u.hasPassword(name, password):
 		want[passwordKey] = resource.Hidden // a new salt would end the user's sessions
 	default:
-		if err := access.CheckPassword(password); err != nil {
+		if err := auth.CheckPassword(password); err != nil {
 			return resource.Invalid(passwordKey, "%v", err)
 		}
 	}
@@ -81,12 +81,12 @@ func (u users) hasPassword(name, password string) bool {
 	for _, mechanism := range user.Mechanisms() {
 		stored, _ := user.Credential(mechanism)
 		hash := sha256.New
-		if mechanism == access.ScramSHA512 {
+		if mechanism == auth.ScramSHA512 {
 			hash = sha512.New
 		}
 		u.accounts.Budget(func() {
 			salted, _ := pbkdf2.Key(hash, password, stored.Salt, stored.Iterations, hash().Size()) // FromSalted refuses nil
-			derived, err := access.FromSalted(mechanism, salted, stored.Salt, stored.Iterations)
+			derived, err := auth.FromSalted(mechanism, salted, stored.Salt, stored.Iterations)
 			same = same && err == nil && hmac.Equal(derived.StoredKey, stored.StoredKey)
 		})
 	}
@@ -106,15 +106,15 @@ func (u users) check(_ context.Context, run *resource.Run, c *resource.Change) e
 }
 
 func (u users) put(ctx context.Context, _ *resource.Run, c *resource.Change) error {
-	return u.accounts.Alter(ctx, c.Name, func(user access.User) (_ access.User, err error) {
+	return u.accounts.Alter(ctx, c.Name, func(user auth.User) (_ auth.User, err error) {
 		if c.Changed(passwordKey) {
 			user, err = user.WithPassword(c.Want[passwordKey])
 		}
 		if c.Want[zookeeperKey] == "" {
-			user = user.Without(access.DigestMD5)
+			user = user.Without(auth.DigestMD5)
 		} else if c.Changed(zookeeperKey) {
 			user = user.WithZooKeeper(c.Want[passwordKey])
 		}
-		return user.WithRole(access.Role(c.Want[roleKey])), err
+		return user.WithRole(auth.Role(c.Want[roleKey])), err
 	})
 }

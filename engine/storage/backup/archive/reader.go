@@ -66,7 +66,7 @@ func Open(r io.Reader, bytesMax int64) (*Reader, error) {
 // HasMagic reports whether b starts like an unencrypted full backup of any format version.
 func HasMagic(b []byte) bool { return strings.HasPrefix(string(b), Magic[:len(Magic)-1]) }
 
-// Tree returns a reader of the clients' znodes, in the format of package carry.
+// Tree returns a reader of the clients' znodes, in the format of package dump.
 func (r *Reader) Tree() io.Reader { return treeReader{r} }
 
 type treeReader struct{ in *Reader }

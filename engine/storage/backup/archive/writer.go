@@ -19,7 +19,7 @@ type Writer struct{ frames frameWriter }
 func NewWriter(w io.Writer) *Writer { return &Writer{frameWriter{w: w, magic: Magic}} }
 
 // Begin writes the manifest and the clients' znodes. The tree argument supplies the znodes in the
-// format of package carry.
+// format of package dump.
 func (w *Writer) Begin(m *Manifest, tree io.Reader) error {
 	w.frames.magic = m.magic()
 	err := errors.Join(w.object(kindHeader, m.Header), objects(w, kindTopic, m.Topics), objects(w, kindOffsets, m.Offsets),

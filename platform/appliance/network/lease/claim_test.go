@@ -59,14 +59,14 @@ func TestClaim(t *testing.T) {
 
 // An address that a neighbour has, or probes for at the same time, is left to it.
 func TestClaimOfATakenAddress(t *testing.T) {
-	for name, answer := range map[string]func(a ARP) *ARP{
+	for name, respond := range map[string]func(a ARP) *ARP{
 		"has it":     func(a ARP) *ARP { return &ARP{neighbour, a.Target, netip.IPv4Unspecified()} },
 		"probes too": func(a ARP) *ARP { return &ARP{neighbour, netip.IPv4Unspecified(), a.Target} },
 	} {
 		c := newClaim("192.0.2.10")
 		settle(c, time.Second, func(_ time.Duration, a ARP) *ARP {
 			if a.Target.String() == "192.0.2.10" {
-				return answer(a)
+				return respond(a)
 			}
 			return nil
 		})

@@ -42,8 +42,8 @@ func (c *client) Disconnected() { c.state = stopped }
 // information.
 func (c *client) Lease() *Lease { return c.lease }
 
-// Asking reports whether the client is waiting for a response.
-func (c *client) Asking() bool { return c.state != stopped && c.state != bound }
+// Waiting reports whether the client is waiting for a response.
+func (c *client) Waiting() bool { return c.state != stopped && c.state != bound }
 
 // Due returns the monotonic time at which to call Tick. ok is false if nothing is scheduled.
 func (c *client) Due() (at time.Duration, ok bool) {

@@ -156,7 +156,7 @@ func (c *Client4) message(now clock.Now) *Message {
 	if c.hostName != "" {
 		d.UpdateOption(dhcpv4.OptHostName(c.hostName))
 	}
-	ask := func(a netip.Addr) {
+	request := func(a netip.Addr) {
 		if a.IsValid() {
 			d.UpdateOption(dhcpv4.OptRequestedIPAddress(a.AsSlice()))
 		}
@@ -165,11 +165,11 @@ func (c *Client4) message(now clock.Now) *Message {
 	switch c.state {
 	case selecting:
 		d.UpdateOption(dhcpv4.OptMessageType(dhcpv4.MessageTypeDiscover))
-		ask(c.last)
+		request(c.last)
 	case rebooting:
-		ask(c.last)
+		request(c.last)
 	case requesting:
-		ask(c.offer)
+		request(c.offer)
 		d.UpdateOption(dhcpv4.OptServerIdentifier(c.server.AsSlice()))
 	case renewing:
 		m.To = c.lease.Server

@@ -23,14 +23,14 @@ var (
 type site struct {
 	*Client4
 	clock *clock.Virtual
-	// answer is the server: nil is silence.
-	answer func(at time.Duration, q *dhcpv4.DHCPv4, m *Message) *dhcpv4.DHCPv4
-	asked  []dhcpv4.MessageType
-	to     []netip.Addr
+	// respond is the server: nil is silence.
+	respond   func(at time.Duration, q *dhcpv4.DHCPv4, m *Message) *dhcpv4.DHCPv4
+	requested []dhcpv4.MessageType
+	to        []netip.Addr
 }
 
 func newSite(last netip.Addr) *site {
-	return &site{Client4: NewClient4(card, "press-3", last, rand.New(rand.NewPCG(1, 2))), clock: clock.NewVirtual(start), answer: server}
+	return &site{Client4: NewClient4(card, "press-3", last, rand.New(rand.NewPCG(1, 2))), clock: clock.NewVirtual(start), respond: server}
 }
 
 // server gives the address that is asked for, or else 192.0.2.10, for an hour.
@@ -73,8 +73,8 @@ func (s *site) run(d time.Duration) {
 			if err != nil {
 				panic(err)
 			}
-			s.asked, s.to = append(s.asked, q.MessageType()), append(s.to, m.To)
-			if r := s.answer(s.clock.Now().Mono, q, m); r != nil {
+			s.requested, s.to = append(s.requested, q.MessageType()), append(s.to, m.To)
+			if r := s.respond(s.clock.Now().Mono, q, m); r != nil {
 				s.Receive(s.clock.Now(), r.ToBytes())
 			}
 			continue
@@ -100,12 +100,12 @@ const (
 	request  = dhcpv4.MessageTypeRequest
 )
 
-func (s *site) check(t *testing.T, address string, asked ...dhcpv4.MessageType) {
+func (s *site) check(t *testing.T, address string, requested ...dhcpv4.MessageType) {
 	t.Helper()
-	if s.address() != address || !slices.Equal(s.asked, asked) {
-		t.Errorf("has %s after %v, want %s after %v", s.address(), s.asked, address, asked)
+	if s.address() != address || !slices.Equal(s.requested, requested) {
+		t.Errorf("has %s after %v, want %s after %v", s.address(), s.requested, address, requested)
 	}
-	s.asked, s.to = nil, nil
+	s.requested, s.to = nil, nil
 }
 
 func TestFirstAddress(t *testing.T) {
@@ -134,7 +134,7 @@ func TestRenewal(t *testing.T) {
 	s.check(t, "192.0.2.10/24", request)
 
 	// Its own server is gone, and another one answers who asks all.
-	s.answer = func(_ time.Duration, q *dhcpv4.DHCPv4, m *Message) *dhcpv4.DHCPv4 {
+	s.respond = func(_ time.Duration, q *dhcpv4.DHCPv4, m *Message) *dhcpv4.DHCPv4 {
 		if m.To.IsValid() {
 			return nil
 		}
@@ -147,7 +147,7 @@ func TestRenewal(t *testing.T) {
 	if s.address() != "192.0.2.10/24" || s.state != bound {
 		t.Errorf("has %s in state %d", s.address(), s.state)
 	}
-	s.answer = silent
+	s.respond = silent
 	s.run(57 * time.Minute)
 	if s.address() == "none" {
 		t.Error("gave up its address early")
@@ -172,20 +172,20 @@ func TestLinkLoss(t *testing.T) {
 
 	s.Disconnected()
 	s.Connected(s.clock.Now())
-	s.answer = silent
+	s.respond = silent
 	s.run(time.Minute)
 	if s.address() != "192.0.2.10/24" {
 		t.Error("a silent server took the address")
 	}
-	s.answer = server
+	s.respond = server
 	s.run(2 * time.Minute)
-	if s.asked = nil; s.state != bound {
+	if s.requested = nil; s.state != bound {
 		t.Errorf("state %d", s.state)
 	}
 
 	s.Disconnected()
 	s.Connected(s.clock.Now())
-	s.answer = func(at time.Duration, q *dhcpv4.DHCPv4, m *Message) *dhcpv4.DHCPv4 {
+	s.respond = func(at time.Duration, q *dhcpv4.DHCPv4, m *Message) *dhcpv4.DHCPv4 {
 		if a := q.RequestedIPAddress(); a != nil && a.Equal(net.IPv4(192, 0, 2, 10)) {
 			return deny(at, q, m)
 		}
@@ -210,13 +210,13 @@ func TestRestart(t *testing.T) {
 // A server that is silent for ten minutes is asked ever more rarely, and then gives an address.
 func TestSilentServer(t *testing.T) {
 	s := newSite(netip.MustParseAddr("192.0.2.77"))
-	s.answer = silent
+	s.respond = silent
 	s.Connected(s.clock.Now())
 	s.run(10 * time.Minute)
-	if n := len(s.asked); n < 10 || n > 25 || s.Silent(s.clock.Now()) != 10*time.Minute {
+	if n := len(s.requested); n < 10 || n > 25 || s.Silent(s.clock.Now()) != 10*time.Minute {
 		t.Errorf("asked %d times in %v", n, s.Silent(s.clock.Now()))
 	}
-	s.answer = server
+	s.respond = server
 	s.run(81 * time.Second)
 	if s.address() != "192.0.2.77/24" || s.Silent(s.clock.Now()) != 0 {
 		t.Errorf("has %s", s.address())
@@ -226,7 +226,7 @@ func TestSilentServer(t *testing.T) {
 // A server that offers and then denies is not asked in a tight loop.
 func TestDenial(t *testing.T) {
 	s := newSite(netip.Addr{})
-	s.answer = func(at time.Duration, q *dhcpv4.DHCPv4, m *Message) *dhcpv4.DHCPv4 {
+	s.respond = func(at time.Duration, q *dhcpv4.DHCPv4, m *Message) *dhcpv4.DHCPv4 {
 		if q.MessageType() == discover {
 			return server(at, q, m)
 		}
@@ -234,7 +234,7 @@ func TestDenial(t *testing.T) {
 	}
 	s.Connected(s.clock.Now())
 	s.run(10 * time.Minute)
-	if n := len(s.asked); n > 50 || s.address() != "none" {
+	if n := len(s.requested); n > 50 || s.address() != "none" {
 		t.Errorf("asked %d times, has %s", n, s.address())
 	}
 }
@@ -250,15 +250,15 @@ func TestStrangeAnswers(t *testing.T) {
 		"no server identifier": func(r *dhcpv4.DHCPv4) { r.DeleteOption(dhcpv4.OptionServerIdentifier) },
 	} {
 		s := newSite(netip.Addr{})
-		s.answer = func(at time.Duration, q *dhcpv4.DHCPv4, m *Message) *dhcpv4.DHCPv4 {
+		s.respond = func(at time.Duration, q *dhcpv4.DHCPv4, m *Message) *dhcpv4.DHCPv4 {
 			r := server(at, q, m)
 			spoil(r)
 			return r
 		}
 		s.Connected(s.clock.Now())
 		s.run(time.Minute)
-		if s.address() != "none" || slices.Contains(s.asked, request) {
-			t.Errorf("%s: has %s after %v", name, s.address(), s.asked)
+		if s.address() != "none" || slices.Contains(s.requested, request) {
+			t.Errorf("%s: has %s after %v", name, s.address(), s.requested)
 		}
 	}
 }
@@ -272,7 +272,7 @@ func TestAnyWeather(t *testing.T) {
 		moods := []func(time.Duration, *dhcpv4.DHCPv4, *Message) *dhcpv4.DHCPv4{server, silent, deny}
 		for range rapid.IntRange(1, 20).Draw(t, "steps") {
 			mood := rapid.SampledFrom(moods).Draw(t, "mood")
-			s.answer = func(at time.Duration, q *dhcpv4.DHCPv4, m *Message) *dhcpv4.DHCPv4 {
+			s.respond = func(at time.Duration, q *dhcpv4.DHCPv4, m *Message) *dhcpv4.DHCPv4 {
 				r := mood(at, q, m)
 				if r != nil && r.MessageType() == dhcpv4.MessageTypeAck {
 					until = at + time.Hour
@@ -285,10 +285,10 @@ func TestAnyWeather(t *testing.T) {
 				s.Disconnected()
 			}
 			passes := time.Duration(rapid.IntRange(0, 7200).Draw(t, "seconds")) * time.Second
-			s.asked = nil
+			s.requested = nil
 			s.run(passes)
-			if most := 20 + int(passes/(30*time.Second)); len(s.asked) > most {
-				t.Fatalf("%d questions in %v", len(s.asked), passes)
+			if most := 20 + int(passes/(30*time.Second)); len(s.requested) > most {
+				t.Fatalf("%d questions in %v", len(s.requested), passes)
 			}
 			if s.Lease() != nil && s.clock.Now().Mono >= until {
 				t.Fatalf("holds %v after its time", s.Lease())
@@ -307,7 +307,7 @@ func FuzzReceive(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		receiveAny(b)
 		s := newSite(netip.Addr{})
-		s.answer = silent
+		s.respond = silent
 		s.Connected(s.clock.Now())
 		s.Tick(s.clock.Now())
 		s.Receive(s.clock.Now(), b)

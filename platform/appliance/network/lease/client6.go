@@ -171,7 +171,7 @@ func (c *Client6) association() (id [4]byte) {
 // response in the current exchange.
 func (c *Client6) Receive(now clock.Now, payload []byte) {
 	m, err := dhcpv6.MessageFromBytes(payload)
-	if err != nil || !c.Asking() || c.tries == 0 || uint32(m.TransactionID[0])<<16|uint32(m.TransactionID[1])<<8|uint32(m.TransactionID[2]) != c.xid {
+	if err != nil || !c.Waiting() || c.tries == 0 || uint32(m.TransactionID[0])<<16|uint32(m.TransactionID[1])<<8|uint32(m.TransactionID[2]) != c.xid {
 		return
 	}
 	id, server := m.Options.ClientID(), m.Options.ServerID()

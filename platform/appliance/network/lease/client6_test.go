@@ -17,23 +17,23 @@ import (
 // site6 runs a client against a server on a virtual clock.
 type site6 struct {
 	*Client6
-	clock   *clock.Virtual
-	address string // that the server gives
-	silent  bool
-	moved   bool // the link is not the one of the address
-	asked   []dhcpv6.MessageType
+	clock     *clock.Virtual
+	address   string // that the server gives
+	silent    bool
+	moved     bool // the link is not the one of the address
+	requested []dhcpv6.MessageType
 }
 
 func newSite6() *site6 {
 	return &site6{Client6: NewClient6(card, card, rand.New(rand.NewPCG(1, 2))), clock: clock.NewVirtual(start), address: "2001:db8::7"}
 }
 
-func (s *site6) answer(b []byte) {
+func (s *site6) respond(b []byte) {
 	q, err := dhcpv6.MessageFromBytes(b)
 	if err != nil {
 		panic(err)
 	}
-	if s.asked = append(s.asked, q.MessageType); s.silent {
+	if s.requested = append(s.requested, q.MessageType); s.silent {
 		return
 	}
 	r := &dhcpv6.Message{MessageType: dhcpv6.MessageTypeReply, TransactionID: q.TransactionID}
@@ -59,7 +59,7 @@ func (s *site6) run(d time.Duration) {
 	end := s.clock.Now().Mono + d
 	for {
 		if b := s.Tick(s.clock.Now()); b != nil {
-			s.answer(b)
+			s.respond(b)
 			continue
 		}
 		at, ok := s.Due()
@@ -71,16 +71,16 @@ func (s *site6) run(d time.Duration) {
 	}
 }
 
-func (s *site6) check(t *testing.T, when, address string, asked ...dhcpv6.MessageType) {
+func (s *site6) check(t *testing.T, when, address string, requested ...dhcpv6.MessageType) {
 	t.Helper()
 	got := netip.Prefix{}
 	if s.Lease() != nil {
 		got = s.Lease().Address
 	}
-	if want, _ := netip.ParsePrefix(address); got != want || !slices.Equal(s.asked, asked) {
-		t.Errorf("%s: has %v after %v, want %v after %v", when, got, s.asked, want, asked)
+	if want, _ := netip.ParsePrefix(address); got != want || !slices.Equal(s.requested, requested) {
+		t.Errorf("%s: has %v after %v, want %v after %v", when, got, s.requested, want, requested)
 	}
-	s.asked = nil
+	s.requested = nil
 }
 
 func TestAddress6(t *testing.T) {
@@ -108,8 +108,8 @@ func TestAddress6(t *testing.T) {
 
 	s.silent = true
 	s.run(59 * time.Minute)
-	if s.Lease() == nil || !slices.Contains(s.asked, dhcpv6.MessageTypeRebind) || len(s.asked) > 25 {
-		t.Errorf("before the end: %v after %v", s.Lease(), s.asked)
+	if s.Lease() == nil || !slices.Contains(s.requested, dhcpv6.MessageTypeRebind) || len(s.requested) > 25 {
+		t.Errorf("before the end: %v after %v", s.Lease(), s.requested)
 	}
 	s.run(2 * time.Minute)
 	if s.Lease() != nil {

@@ -14,10 +14,10 @@ import (
 	"cairn/test/nodes/boxes"
 )
 
-// coverMB bounds what a box may write where its log directory was.
+// coverMB bounds what a node may write where its log directory was.
 const coverMB = 1024
 
-// Disks are the boxes' own small file systems: ext4 in a file each, mounted where the box keeps its
+// Disks are the nodes' own small file systems: ext4 in a file each, mounted where the node keeps its
 // data. They outlive the program, as their files are kept with the state.
 type Disks struct {
 	dir     string
@@ -27,16 +27,16 @@ type Disks struct {
 // MountDisks makes those that are not there yet, and mounts all.
 func MountDisks(dir string, megabytes int) (*Disks, error) {
 	d := &Disks{dir: dir}
-	for box := 1; box <= boxes.Count; box++ {
-		if err := d.mount(box, megabytes); err != nil {
-			return nil, errors.Join(fmt.Errorf("box %d gets no disk of its own: %w", box, err), d.Close())
+	for nodeID := 1; nodeID <= boxes.Count; nodeID++ {
+		if err := d.mount(nodeID, megabytes); err != nil {
+			return nil, errors.Join(fmt.Errorf("box %d gets no disk of its own: %w", nodeID, err), d.Close())
 		}
 	}
 	return d, nil
 }
 
-func (d *Disks) mount(box, megabytes int) error {
-	at, image := boxDir(d.dir, box), filepath.Join(d.dir, fmt.Sprintf("disk%d", box))
+func (d *Disks) mount(nodeID, megabytes int) error {
+	at, image := nodeDir(d.dir, nodeID), filepath.Join(d.dir, fmt.Sprintf("disk%d", nodeID))
 	if err := os.MkdirAll(at, 0o755); err != nil {
 		return err
 	}
@@ -59,7 +59,7 @@ func (d *Disks) mount(box, megabytes int) error {
 	return nil
 }
 
-// Close unmounts all. The boxes must have ended.
+// Close unmounts all. The nodes must have ended.
 func (d *Disks) Close() error {
 	var failures []error
 	for _, at := range d.mounted {
@@ -69,13 +69,13 @@ func (d *Disks) Close() error {
 	return errors.Join(failures...)
 }
 
-func boxDir(dir string, box int) string { return filepath.Join(dir, fmt.Sprintf("box%d", box)) }
+func nodeDir(dir string, nodeID int) string { return filepath.Join(dir, fmt.Sprintf("box%d", nodeID)) }
 
 func ballast(at string) string { return filepath.Join(at, "ballast") }
 
-// Fill leaves no byte free on a box's disk.
-func (d *Disks) Fill(box int) error {
-	at := boxDir(d.dir, box)
+// Fill leaves no byte free on a node's disk.
+func (d *Disks) Fill(nodeID int) error {
+	at := nodeDir(d.dir, nodeID)
 	f, err := os.Create(ballast(at))
 	if err != nil {
 		return err
@@ -97,10 +97,10 @@ func (d *Disks) Fill(box int) error {
 }
 
 // Free takes the ballast away.
-func (d *Disks) Free(box int) error { return os.Remove(ballast(boxDir(d.dir, box))) }
+func (d *Disks) Free(nodeID int) error { return os.Remove(ballast(nodeDir(d.dir, nodeID))) }
 
 // cover mounts an empty file system over a directory, as a process sees it: `ip netns exec` has
-// given each box mounts of its own. The process's open files stay as they are, as behind umount -l.
+// given each node mounts of its own. The process's open files stay as they are, as behind umount -l.
 func cover(pid int, dir string, readOnly bool) error {
 	options := fmt.Sprintf("size=%dm,mode=755", coverMB)
 	if readOnly {

@@ -19,12 +19,12 @@ var kinds = []string{"kill", "pair", "all", "stop", "oneway", "bothways", "flapp
 const mixed = "mixed"
 
 const (
-	downMax     = 4 * time.Second // that a killed box stays down
+	downMax     = 4 * time.Second // that a killed node stays down
 	holdMin     = time.Second     // how long another fault stays
 	holdMax     = 5 * time.Second
-	allBackMax  = time.Second // between the starts of boxes that were killed together
+	allBackMax  = time.Second // between the starts of nodes that were killed together
 	fullHoldMin = 2 * time.Second
-	// unmountedMin is how long a box runs on without its log directory before it is started there:
+	// unmountedMin is how long a node runs on without its log directory before it is started there:
 	// twice that, and what another fault may last, is around the time after which its replicas are
 	// made anew.
 	unmountedMin = 2 * time.Second
@@ -36,14 +36,14 @@ const (
 // Fault is what happens in one round.
 type Fault struct {
 	Name string
-	// Victim is the box whose partitions' times are measured: the others can lead them at once. 0
+	// Victim is the node whose partitions' times are measured: the others can lead them at once. 0
 	// when there is none.
 	Victim int
 	// Begin breaks something, and returns when it is broken. Hold keeps it so: it waits, or goes on
 	// breaking. End repairs.
 	Begin, End func() error
 	Hold       func(ctx context.Context) error
-	// MayEnd is a box that may end by itself meanwhile, 0 for none: one that can write nothing any
+	// MayEnd is a node that may end by itself meanwhile, 0 for none: one that can write nothing any
 	// more.
 	MayEnd int
 }
@@ -51,14 +51,14 @@ type Fault struct {
 // Rig is what faults are made of.
 type Rig struct {
 	cluster *boxes.Cluster
-	disks   *Disks // nil where boxes have none of their own
-	leads   func(box int) bool
+	disks   *Disks // nil where nodes have none of their own
+	leads   func(nodeID int) bool
 }
 
 // NewFault decides what a kind of fault does, by the seed's random numbers and who leads.
 func NewFault(kind string, rig Rig, random *rand.Rand) Fault {
 	victim := 1 + random.IntN(boxes.Count)
-	for range boxes.Count { // a box that leads nothing is missed by nobody
+	for range boxes.Count { // a node that leads nothing is missed by nobody
 		if rig.leads(victim) {
 			break
 		}
@@ -123,9 +123,9 @@ func NewFault(kind string, rig Rig, random *rand.Rand) Fault {
 	}
 }
 
-// unmounting takes the file system of a box's logs away under its process, as umount -l does: open
-// files stay, every path leads to an empty mount point, which may be read-only. Half the boxes are
-// started on it too. In the end all is mounted again, and the box started.
+// unmounting takes the file system of a node's logs away under its process, as umount -l does: open
+// files stay, every path leads to an empty mount point, which may be read-only. Half the nodes are
+// started on it too. In the end all is mounted again, and the node started.
 func unmounting(c *boxes.Cluster, victim int, hold time.Duration, random *rand.Rand) Fault {
 	readOnly, again := random.IntN(2) == 0, random.IntN(2) == 0
 	what, after := "a writable", ""
@@ -167,7 +167,7 @@ func unmounting(c *boxes.Cluster, victim int, hold time.Duration, random *rand.R
 		},
 		End: func() error {
 			var err error
-			if !covered || !readOnly { // a box does not start where it can write nothing
+			if !covered || !readOnly { // a node does not start where it can write nothing
 				err = ended()
 			}
 			c.Kill(victim) // what it had mounted over its logs ends with its namespace
@@ -179,34 +179,34 @@ func unmounting(c *boxes.Cluster, victim int, hold time.Duration, random *rand.R
 	}
 }
 
-// storming kills and starts boxes and cuts and heals their links, one after the other, without
+// storming kills and starts nodes and cuts and heals their links, one after the other, without
 // waiting until all is whole.
 func storming(c *boxes.Cluster, random *rand.Rand) Fault {
 	type act struct {
-		box   int
+		node  int
 		links boxes.Links
 		cut   bool
 		pause time.Duration
 	}
 	var acts []act
 	for range stormSteps {
-		a := act{box: 1 + random.IntN(boxes.Count), pause: boxes.Between(random, stormMin, stormMax)}
+		a := act{node: 1 + random.IntN(boxes.Count), pause: boxes.Between(random, stormMin, stormMax)}
 		if a.cut = random.IntN(3) == 0; a.cut && random.IntN(3) > 0 {
 			mute := random.IntN(2) == 0
-			a.links = boxes.Cut(a.box, []int{1 + a.box%boxes.Count, 1 + (a.box+1)%boxes.Count}, mute, !mute || random.IntN(2) == 0)
+			a.links = boxes.Cut(a.node, []int{1 + a.node%boxes.Count, 1 + (a.node+1)%boxes.Count}, mute, !mute || random.IntN(2) == 0)
 		}
 		acts = append(acts, a)
 	}
 	down := map[int]bool{}
-	toggle := func(box int) error {
-		if down[box] = !down[box]; down[box] {
-			c.Kill(box)
+	toggle := func(nodeID int) error {
+		if down[nodeID] = !down[nodeID]; down[nodeID] {
+			c.Kill(nodeID)
 			return nil
 		}
-		return c.Start(box)
+		return c.Start(nodeID)
 	}
 	return Fault{
-		Name:  fmt.Sprintf("%d kills, starts and cuts, first of box %d", stormSteps, acts[0].box),
+		Name:  fmt.Sprintf("%d kills, starts and cuts, first of box %d", stormSteps, acts[0].node),
 		Begin: func() error { return nil },
 		Hold: func(ctx context.Context) error {
 			for _, a := range acts {
@@ -214,7 +214,7 @@ func storming(c *boxes.Cluster, random *rand.Rand) Fault {
 				if a.cut && err == nil {
 					err = c.Network.Set(a.links)
 				} else if err == nil {
-					err = toggle(a.box)
+					err = toggle(a.node)
 				}
 				if err != nil {
 					return err
@@ -227,9 +227,9 @@ func storming(c *boxes.Cluster, random *rand.Rand) Fault {
 			if err := c.Network.Set(boxes.Links{}); err != nil {
 				return err
 			}
-			for box := 1; box <= boxes.Count; box++ {
-				if down[box] {
-					if err := toggle(box); err != nil {
+			for nodeID := 1; nodeID <= boxes.Count; nodeID++ {
+				if down[nodeID] {
+					if err := toggle(nodeID); err != nil {
 						return err
 					}
 				}
@@ -239,21 +239,21 @@ func storming(c *boxes.Cluster, random *rand.Rand) Fault {
 	}
 }
 
-// starting starts boxes in an order, with pauses between.
+// starting starts nodes in an order, with pauses between.
 func starting(c *boxes.Cluster, order []int, random *rand.Rand) func() error {
 	var pauses []time.Duration
 	for range order {
 		pauses = append(pauses, boxes.Between(random, 0, allBackMax))
 	}
 	base := 0
-	for _, box := range order {
-		if box == 0 {
+	for _, nodeID := range order {
+		if nodeID == 0 {
 			base = 1 // a permutation counts from 0
 		}
 	}
 	return func() error {
-		for i, box := range order {
-			if err := c.Start(box + base); err != nil {
+		for i, nodeID := range order {
+			if err := c.Start(nodeID + base); err != nil {
 				return err
 			}
 			if i < len(order)-1 {
@@ -264,7 +264,7 @@ func starting(c *boxes.Cluster, order []int, random *rand.Rand) func() error {
 	}
 }
 
-// cutting drops what goes between a box and the others, or one of them.
+// cutting drops what goes between a node and the others, or one of them.
 func cutting(kind string, c *boxes.Cluster, victim int, hold time.Duration, random *rand.Rand) Fault {
 	cut, measured := boxes.Part(kind, victim, random), 0
 	if cut.All() {
@@ -281,6 +281,6 @@ func cutting(kind string, c *boxes.Cluster, victim int, hold time.Duration, rand
 	return f
 }
 
-func topicsDir(c *boxes.Cluster, box int) string {
-	return filepath.Join(c.Data(box), "cairn", "topics")
+func topicsDir(c *boxes.Cluster, nodeID int) string {
+	return filepath.Join(c.Data(nodeID), "cairn", "topics")
 }

@@ -186,7 +186,7 @@ type Java struct {
 
 	mu       sync.Mutex // protects what follows
 	stopping bool
-	told     int64 // acknowledgements that it has counted itself; -1: it has not said so yet
+	reported int64 // acknowledgements that it has counted itself; -1: it has not said so yet
 	failure  error // of what it wrote
 }
 
@@ -207,7 +207,7 @@ func StartJava(ctx context.Context, dir, classpath, topic string, seeds []string
 		"org.apache.kafka.tools.VerifiableProducer", "--bootstrap-server", strings.Join(seeds, ","), "--topic", topic,
 		"--throughput", fmt.Sprint(javaRate), "--value-prefix", fmt.Sprint(ledger.run), "--command-config", config)
 	cmd.Stderr = log
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true} // as boxes have it
+	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true} // as nodes have it
 	out, err := cmd.StdoutPipe()
 	if err != nil {
 		return nil, err
@@ -215,7 +215,7 @@ func StartJava(ctx context.Context, dir, classpath, topic string, seeds []string
 	if err := cmd.Start(); err != nil {
 		return nil, fmt.Errorf("start the Java producer of %s: %w", topic, err)
 	}
-	j := &Java{topic: topic, ledger: ledger, cmd: cmd, ended: make(chan struct{}), told: -1}
+	j := &Java{topic: topic, ledger: ledger, cmd: cmd, ended: make(chan struct{}), reported: -1}
 	go func() {
 		defer close(j.ended)
 		if err := j.read(out); err != nil {
@@ -264,7 +264,7 @@ func (j *Java) read(out io.Reader) error {
 			j.mu.Unlock()
 		case "tool_data":
 			j.mu.Lock()
-			j.told = line.Acked
+			j.reported = line.Acked
 			j.mu.Unlock()
 		}
 	}
@@ -272,8 +272,8 @@ func (j *Java) read(out io.Reader) error {
 
 // Moves waits until one more of its records is acknowledged. An error says that none was, or that
 // it has ended.
-func (j *Java) Moves(ctx context.Context, patience time.Duration) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+func (j *Java) Moves(ctx context.Context, timeout time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	for before := j.ledger.Count(j.topic); j.ledger.Count(j.topic) == before; {
 		select {
@@ -282,7 +282,7 @@ func (j *Java) Moves(ctx context.Context, patience time.Duration) error {
 			defer j.mu.Unlock()
 			return errors.Join(fmt.Errorf("the Java producer of %s has ended: %v", j.topic, j.cmd.ProcessState), j.failure)
 		case <-ctx.Done():
-			return fmt.Errorf("no record of the Java producer of %s is acknowledged after %v", j.topic, patience)
+			return fmt.Errorf("no record of the Java producer of %s is acknowledged after %v", j.topic, timeout)
 		case <-time.After(boxes.PollPause):
 		}
 	}
@@ -313,8 +313,8 @@ func (j *Java) Finish(ctx context.Context) error {
 	}
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if count := j.ledger.Count(j.topic); j.failure != nil || j.told != count {
-		return fmt.Errorf("the Java producer of %s has counted %d acknowledgements, %d were read, %v", j.topic, j.told, count, j.failure)
+	if count := j.ledger.Count(j.topic); j.failure != nil || j.reported != count {
+		return fmt.Errorf("the Java producer of %s has counted %d acknowledgements, %d were read, %v", j.topic, j.reported, count, j.failure)
 	}
 	return nil
 }

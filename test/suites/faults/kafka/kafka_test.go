@@ -95,7 +95,7 @@ func TestJudgeJava(t *testing.T) {
 }
 
 func javaLogOf(values ...string) *records.Log {
-	l := &records.Log{Box: 1}
+	l := &records.Log{NodeID: 1}
 	for i, v := range values {
 		b := records.BatchOf([]byte(v))
 		b[7] = byte(i)
@@ -118,7 +118,7 @@ func TestReadJava(t *testing.T) {
 	}
 	defer l.Close()
 	refused := `{"name":"producer_send_error","topic":"java-0","key":null,"value":"3.5","exception":"class E","message":"m"}` + "\n"
-	j := &Java{topic: javaTopic(0), ledger: l, told: -1}
+	j := &Java{topic: javaTopic(0), ledger: l, reported: -1}
 	for _, text := range []string{
 		`{"timestamp":1,"name":"startup_complete"}` + "\n" + `{"name":"producer_send_success","key":null,"value":"3.4","partition":2,"topic":"java-0","offset":9}` + "\n" + refused,
 		refused + `{"timestamp":1,"name":"tool_data","sent":2,"acked":1,"target_throughput":5,"avg_throughput":0.5}` + "\n",
@@ -128,8 +128,8 @@ func TestReadJava(t *testing.T) {
 		}
 		j.stopping = true
 	}
-	if got := l.acks[records.Place{Topic: "java-0", Partition: 2}][9]; got != (javaValue{3, 4}) || l.Count("java-0") != 1 || j.told != 1 || violations != 1 {
-		t.Errorf("%v, %d acknowledged, it says %d, %d violations", got, l.Count("java-0"), j.told, violations)
+	if got := l.acks[records.Place{Topic: "java-0", Partition: 2}][9]; got != (javaValue{3, 4}) || l.Count("java-0") != 1 || j.reported != 1 || violations != 1 {
+		t.Errorf("%v, %d acknowledged, it says %d, %d violations", got, l.Count("java-0"), j.reported, violations)
 	}
 	if j.read(strings.NewReader("Exception in thread\n")) == nil {
 		t.Error("a line that is no JSON passes")

@@ -14,26 +14,26 @@ import (
 )
 
 const (
-	refresh       = 50 * time.Millisecond  // between two looks at the metadata
-	refreshMax    = 200 * time.Millisecond // for one
-	probePace     = 20 * time.Millisecond  // between two records of a partition
-	probePatience = 10 * time.Second       // for an acknowledgement; a change of leader ends it
-	retryPace     = 5 * time.Millisecond
-	produceAt     = 9 // a version that names topics by name
+	refresh      = 50 * time.Millisecond  // between two looks at the metadata
+	refreshMax   = 200 * time.Millisecond // for one
+	probePace    = 20 * time.Millisecond  // between two records of a partition
+	probeTimeout = 10 * time.Second       // for an acknowledgement; a change of leader ends it
+	retryPace    = 5 * time.Millisecond
+	produceAt    = 9 // a version that names topics by name
 )
 
 // leadership is who leads a partition, as the metadata that was seen says.
 type leadership struct {
-	box     int
+	node    int
 	epoch   int32
 	changed chan struct{} // closed when it is no longer so
 }
 
 // Prober measures how long no record of a partition is acknowledged, with a client that refreshes
-// its metadata every 50 ms from all boxes, and asks another leader as soon as it knows of one.
+// its metadata every 50 ms from all nodes, and asks another leader as soon as it knows of one.
 type Prober struct {
 	ledger  *records.Ledger
-	address func(box int) string
+	address func(nodeID int) string
 	cancel  context.CancelFunc
 	running sync.WaitGroup
 
@@ -44,14 +44,14 @@ type Prober struct {
 }
 
 // StartProber looks at the metadata and produces nothing yet.
-func StartProber(ledger *records.Ledger, address func(box int) string) *Prober {
+func StartProber(ledger *records.Ledger, address func(nodeID int) string) *Prober {
 	ctx, cancel := context.WithCancel(context.Background())
 	p := &Prober{ledger: ledger, address: address, cancel: cancel, now: make([]leadership, len(ledger.Places)), first: make([]time.Time, len(ledger.Places))}
 	for i := range p.now {
 		p.now[i] = leadership{epoch: -1, changed: make(chan struct{})}
 	}
-	for box := 1; box <= boxes.Count; box++ {
-		p.running.Go(func() { p.look(ctx, box) })
+	for nodeID := 1; nodeID <= boxes.Count; nodeID++ {
+		p.running.Go(func() { p.look(ctx, nodeID) })
 	}
 	return p
 }
@@ -62,33 +62,33 @@ func (p *Prober) Close() {
 	p.running.Wait()
 }
 
-// Led are the places that a box leads.
-func (p *Prober) Led(box int) (places []int) {
+// Led are the places that a node leads.
+func (p *Prober) Led(nodeID int) (places []int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for i, l := range p.now {
-		if l.box == box {
+		if l.node == nodeID {
 			places = append(places, i)
 		}
 	}
 	return places
 }
 
-// look asks one box for the metadata again and again.
-func (p *Prober) look(ctx context.Context, box int) {
+// look asks one node for the metadata again and again.
+func (p *Prober) look(ctx context.Context, nodeID int) {
 	var w *records.Conn
 	for ctx.Err() == nil {
 		began := time.Now()
 		var err error
 		if w == nil {
-			w, err = records.Dial(ctx, p.address(box))
+			w, err = records.Dial(ctx, p.address(nodeID))
 		}
 		if err == nil {
-			var answer kmsg.Response
+			var response kmsg.Response
 			q := kmsg.NewPtrMetadataRequest()
 			q.SetVersion(records.MetadataVersion)
-			if answer, err = w.Ask(q, refreshMax); err == nil {
-				p.learn(answer.(*kmsg.MetadataResponse))
+			if response, err = w.Request(q, refreshMax); err == nil {
+				p.learn(response.(*kmsg.MetadataResponse))
 			} else {
 				w.Close()
 				w = nil
@@ -108,7 +108,7 @@ func (p *Prober) learn(m *kmsg.MetadataResponse) {
 		for _, q := range t.Partitions {
 			place := -1
 			if t.Topic != nil {
-				place = p.ledger.Place(*t.Topic, q.Partition)
+				place = p.ledger.StagingPath(*t.Topic, q.Partition)
 			}
 			if place < 0 || q.Leader < 1 || q.LeaderEpoch <= p.now[place].epoch {
 				continue
@@ -195,11 +195,11 @@ func (p *Prober) probe(ctx context.Context, place int) {
 			}
 			to = l
 			var err error
-			if to.box == 0 {
+			if to.node == 0 {
 				boxes.Pause(ctx, retryPace)
 				continue
 			}
-			if w, err = records.Dial(ctx, p.address(to.box)); err != nil {
+			if w, err = records.Dial(ctx, p.address(to.node)); err != nil {
 				w = nil
 				boxes.Pause(ctx, retryPace)
 				continue
@@ -242,17 +242,17 @@ func (p *Prober) produce(ctx context.Context, w *records.Conn, place int, change
 	at := p.ledger.Places[place]
 	q := kmsg.NewPtrProduceRequest()
 	q.SetVersion(produceAt)
-	q.Acks, q.TimeoutMillis = -1, int32(probePatience.Milliseconds())
+	q.Acks, q.TimeoutMillis = -1, int32(probeTimeout.Milliseconds())
 	part := kmsg.NewProduceRequestTopicPartition()
 	part.Partition, part.Records = at.Partition, records.BatchOf(records.Value(id, records.ValueHeadBytes))
 	t := kmsg.NewProduceRequestTopic()
 	t.Topic, t.Partitions = at.Topic, append(t.Partitions, part)
 	q.Topics = append(q.Topics, t)
-	answer, err := w.Ask(q, probePatience+time.Second)
+	response, err := w.Request(q, probeTimeout+time.Second)
 	if err != nil {
 		return 0, id, err
 	}
-	r := answer.(*kmsg.ProduceResponse)
+	r := response.(*kmsg.ProduceResponse)
 	if len(r.Topics) != 1 || len(r.Topics[0].Partitions) != 1 {
 		return 0, id, kerr.UnknownServerError
 	}

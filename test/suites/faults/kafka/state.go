@@ -18,18 +18,18 @@ const stateName = "state.json"
 type State struct {
 	Seed   uint64
 	Rounds int // that were judged
-	Octet  int // of the network: the boxes keep their addresses
+	Octet  int // of the network: the nodes keep their addresses
 	// JavaRuns counts the runs: each begins the values of its Java producers with its own number.
 	JavaRuns int
 	Shape    Shape
-	records.Standing
+	records.State
 }
 
 // Shape is how much load there is. It stays the same for all chunks of a run.
 type Shape struct {
 	Topics, Partitions int // Partitions of each topic
 	Keys               int // of all producers
-	DiskMB             int // of each box's own file system; 0: it has none
+	DiskMB             int // of each node's own file system; 0: it has none
 	Java               int // producers of Kafka's own client, each with a topic
 }
 
@@ -47,7 +47,7 @@ func loadState(dir string) (s State, ok bool, err error) {
 
 // save writes the state. The ledger must be at rest if clean is told.
 func (s *Suite) save(clean bool) error {
-	s.state.Standing = s.ledger.Standing(s.ends, clean)
+	s.state.State = s.ledger.State(s.ends, clean)
 	if err := s.journal.Flush(); err != nil {
 		return fmt.Errorf("write what was acknowledged: %w", err)
 	}

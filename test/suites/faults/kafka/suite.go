@@ -59,7 +59,7 @@ type Result struct {
 	Violations   int
 }
 
-// NewSuite starts the boxes and the load, or goes on with what an earlier run has left in dir.
+// NewSuite starts the nodes and the load, or goes on with what an earlier run has left in dir.
 func NewSuite(ctx context.Context, binary, classpath, dir string, shape Shape, seed uint64) (*Suite, error) {
 	s := &Suite{dir: dir, classpath: classpath}
 	state, again, err := loadState(dir)
@@ -91,7 +91,7 @@ func (s *Suite) begin(ctx context.Context, binary string, again bool) (err error
 	s.ledger = records.NewLedger(places, shape.Keys)
 	s.ends = make([]int64, len(places))
 	if again {
-		if err := s.ledger.Restore(s.dir, &s.state.Standing); err != nil {
+		if err := s.ledger.Restore(s.dir, &s.state.State); err != nil {
 			return err
 		}
 		s.ends = s.state.Ends
@@ -116,11 +116,11 @@ func (s *Suite) begin(ctx context.Context, binary string, again bool) (err error
 	if s.cluster, err = boxes.NewCluster(s.network, binary, s.dir); err != nil {
 		return err
 	}
-	s.cluster.Flags = func(box int) []string {
-		return []string{"--kafka-listen", s.kafka(box), "--log-level", "debug"}
+	s.cluster.Flags = func(nodeID int) []string {
+		return []string{"--kafka-listen", s.kafka(nodeID), "--log-level", "debug"}
 	}
-	for box := 1; box <= boxes.Count; box++ {
-		if err := s.cluster.Start(box); err != nil {
+	for nodeID := 1; nodeID <= boxes.Count; nodeID++ {
+		if err := s.cluster.Start(nodeID); err != nil {
 			return err
 		}
 	}
@@ -146,11 +146,11 @@ func (s *Suite) begin(ctx context.Context, binary string, again bool) (err error
 
 func topicName(n int) string { return fmt.Sprintf("t%02d", n) }
 
-func (s *Suite) kafka(box int) string { return s.network.ClientAddress(box) + ":9092" }
+func (s *Suite) kafka(nodeID int) string { return s.network.ClientAddress(nodeID) + ":9092" }
 
 func (s *Suite) seeds() (seeds []string) {
-	for box := 1; box <= boxes.Count; box++ {
-		seeds = append(seeds, s.kafka(box))
+	for nodeID := 1; nodeID <= boxes.Count; nodeID++ {
+		seeds = append(seeds, s.kafka(nodeID))
 	}
 	return seeds
 }
@@ -227,7 +227,7 @@ func (s *Suite) clients(ctx context.Context, again bool) error {
 	return s.startJava(ctx)
 }
 
-// Close ends all; the boxes cleanly.
+// Close ends all; the nodes cleanly.
 func (s *Suite) Close() error {
 	if s.stock != nil {
 		s.stock.Close()
@@ -273,7 +273,7 @@ func (s *Suite) Round(ctx context.Context, kind string) error {
 			kind = kinds[random.IntN(len(kinds))]
 		}
 	}
-	fault := NewFault(kind, Rig{s.cluster, s.disks, func(box int) bool { return len(s.prober.Led(box)) > 0 }}, random)
+	fault := NewFault(kind, Rig{s.cluster, s.disks, func(nodeID int) bool { return len(s.prober.Led(nodeID)) > 0 }}, random)
 	if stock && s.stock == nil {
 		var err error
 		if s.stock, err = StartStock(s.ledger, s.seeds()); err != nil {
@@ -388,12 +388,12 @@ func (s *Suite) judge(ctx context.Context) error {
 	return nil
 }
 
-// compare reads a partition's log from every box, and compares them with each other and the ledger.
+// compare reads a partition's log from every node, and compares them with each other and the ledger.
 // Until the deadline they may differ.
 func (s *Suite) compare(ctx context.Context, p records.Partition, deadline time.Time) {
 	where := records.Place{Topic: p.Topic, Partition: p.Partition}
 	for {
-		place, java := s.ledger.Place(p.Topic, p.Partition), s.javaLedger.Owns(p.Topic)
+		place, java := s.ledger.StagingPath(p.Topic, p.Partition), s.javaLedger.Owns(p.Topic)
 		compare, compacted := records.Differ, place < 0 && !java
 		if compacted {
 			compare = records.DifferCompacted
@@ -431,8 +431,8 @@ func (s *Suite) compare(ctx context.Context, p records.Partition, deadline time.
 }
 
 func (s *Suite) logs(where records.Place, compacted bool) (logs []*records.Log, err error) {
-	for box := 1; box <= boxes.Count; box++ {
-		l, err := records.ReadLog(box, filepath.Join(boxDir(s.dir, box), "cairn", "topics", where.String()), compacted)
+	for nodeID := 1; nodeID <= boxes.Count; nodeID++ {
+		l, err := records.ReadLog(nodeID, filepath.Join(nodeDir(s.dir, nodeID), "cairn", "topics", where.String()), compacted)
 		if err != nil {
 			return nil, err
 		}
@@ -460,7 +460,7 @@ func (s *Suite) Finish(ctx context.Context) error {
 		s.ledger.Violation("a clean stop: %v", stopped)
 	}
 	for _, p := range all {
-		if s.ledger.Place(p.Topic, p.Partition) >= 0 || s.javaLedger.Owns(p.Topic) { // a box that stops moves the groups, which is written while others stop
+		if s.ledger.StagingPath(p.Topic, p.Partition) >= 0 || s.javaLedger.Owns(p.Topic) { // a node that stops moves the groups, which is written while others stop
 			s.compare(ctx, p, time.Time{})
 		}
 	}

@@ -42,7 +42,7 @@ var (
 
 // Suite is one whole run.
 type Suite struct {
-	box     *box.Box
+	node    *box.Node
 	log     string // file with the node's output
 	ledger  *records.Ledger
 	journal *records.Journal
@@ -65,7 +65,7 @@ func NewSuite(binary, dir string, seed uint64) (*Suite, error) {
 	for p := range int32(partitions) {
 		places = append(places, records.Place{Topic: topic, Partition: p})
 	}
-	s := &Suite{box: b, log: log, ledger: records.NewLedger(places, 2*partitions*records.ProducersCount), random: rand.New(rand.NewPCG(seed, 0))}
+	s := &Suite{node: b, log: log, ledger: records.NewLedger(places, 2*partitions*records.ProducersCount), random: rand.New(rand.NewPCG(seed, 0))}
 	s.journal, err = records.OpenJournal(dir, s.ledger)
 	return s, err
 }
@@ -73,7 +73,7 @@ func NewSuite(binary, dir string, seed uint64) (*Suite, error) {
 // Run does the rounds and the final checks. An error means that the run could not go on; what was
 // lost is in failed.
 func (s *Suite) Run(ctx context.Context, count int) error {
-	defer s.box.Kill()
+	defer s.node.Kill()
 	defer s.journal.Close()
 	defer s.close()
 	if err := s.begin(ctx); err != nil {
@@ -107,15 +107,15 @@ func (s *Suite) begin(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
-	seeds := []string{s.box.Kafka}
+	seeds := []string{s.node.Kafka}
 	var err error
-	if s.admin, err = records.NewAdmin(s.ledger, seeds, func(int) string { return s.box.Kafka }); err != nil {
+	if s.admin, err = records.NewAdmin(s.ledger, seeds, func(int) string { return s.node.Kafka }); err != nil {
 		return err
 	}
 	if _, err := s.admin.Client.CreateTopic(ctx, partitions, 1, nil, topic); err != nil {
 		return fmt.Errorf("create topic %s: %w", topic, err)
 	}
-	if s.session, err = znodes.StartSession(s.ledger, "/kill", sessionTimeout, s.box.ZooKeeper); err != nil {
+	if s.session, err = znodes.StartSession(s.ledger, "/kill", sessionTimeout, s.node.ZooKeeper); err != nil {
 		return err
 	}
 	if s.load, err = records.StartLoad(s.ledger, seeds, longLived, s.random.Uint64()); err != nil {
@@ -136,15 +136,15 @@ func (s *Suite) begin(ctx context.Context) error {
 // wants it.
 func (s *Suite) start(ctx context.Context) error {
 	for s.session != nil && s.random.IntN(startKillOdds) == 0 {
-		if err := s.box.Spawn(); err != nil {
+		if err := s.node.Spawn(); err != nil {
 			return err
 		}
 		boxes.Pause(ctx, boxes.Between(s.random, 0, startKillMax))
-		s.box.Kill()
+		s.node.Kill()
 	}
 	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
-	return s.box.Start(ctx)
+	return s.node.Start(ctx)
 }
 
 // round lets the clients work, kills the node at a random moment, starts it again and checks what
@@ -155,10 +155,10 @@ func (s *Suite) round(ctx context.Context, round int) error {
 	}
 	alive := boxes.Between(s.random, aliveMin, aliveMax)
 	boxes.Pause(ctx, alive)
-	if !s.box.Running() {
+	if !s.node.Running() {
 		s.ledger.Violation("the node ended by itself")
 	}
-	s.box.Kill()
+	s.node.Kill()
 	if ctx.Err() != nil {
 		return errors.New("the suite's time is over, or it was interrupted")
 	}
@@ -227,10 +227,10 @@ func (s *Suite) end(ctx context.Context) error {
 	s.checkAll(ctx, "after the last kill")
 
 	s.load.Leave()
-	if err := s.box.Stop(stopTimeout); err != nil {
+	if err := s.node.Stop(stopTimeout); err != nil {
 		s.ledger.Violation("%v", err)
 	}
-	s.box.Kill()
+	s.node.Kill()
 	if err := s.start(ctx); err != nil {
 		return err
 	}
@@ -254,7 +254,7 @@ func (s *Suite) checkAll(ctx context.Context, when string) {
 		s.ledger.Violation("the groups do not come to the end: %v", err)
 	}
 	for place, where := range s.ledger.Places {
-		log, err := records.ReadLog(1, filepath.Join(s.box.Data(), "topics", where.String()), false)
+		log, err := records.ReadLog(1, filepath.Join(s.node.Data(), "topics", where.String()), false)
 		if err != nil {
 			s.ledger.Violation("%v: %v", where, err)
 			continue

@@ -15,12 +15,12 @@ import (
 )
 
 const (
-	chroniclers   = 9
-	historyTime   = 20 * time.Second
-	historyPace   = 60 * time.Millisecond // between two bursts, at most
-	burstMax      = 4
-	answerMax     = 30 * time.Second
-	checkPatience = 60 * time.Second
+	chroniclers  = 9
+	historyTime  = 20 * time.Second
+	historyPace  = 60 * time.Millisecond // between two bursts, at most
+	burstMax     = 4
+	responseMax  = 30 * time.Second
+	checkTimeout = 60 * time.Second
 )
 
 // Chronicle is the clients of one history: what they do is mixed, and all that they see is
@@ -88,7 +88,7 @@ func (s *Suite) NewChronicle(ctx context.Context, seed uint64) (*Chronicle, erro
 }
 
 func (w *chronicler) observe(k *conn, e history.Event) {
-	e.Client, e.Session, e.Conn, e.Box = w.id, k.session, k.turn, uint64(k.box)
+	e.Client, e.Session, e.Conn, e.NodeID = w.id, k.session, k.turn, uint64(k.node)
 	w.all.record.Observe(e)
 }
 
@@ -119,24 +119,24 @@ func (w *chronicler) work(ctx context.Context) {
 		if k != w.conn {
 			w.conn, w.order = k, 0
 		}
-		var answers []<-chan reply
+		var responses []<-chan reply
 		if first { // the pair
 			first = false
-			answers = append(answers, w.create(k, w.all.pair()[0], "0"), w.create(k, w.all.pair()[1], "0"))
+			responses = append(responses, w.create(k, w.all.pair()[0], "0"), w.create(k, w.all.pair()[1], "0"))
 		}
 		for range 1 + w.random.IntN(burstMax) {
-			answers = append(answers, w.one(k))
+			responses = append(responses, w.one(k))
 		}
 		if w.random.IntN(3) == 0 {
-			answers = append(answers, w.lockStep(k))
+			responses = append(responses, w.lockStep(k))
 		}
-		for _, answer := range answers {
-			if answer == nil {
+		for _, response := range responses {
+			if response == nil {
 				continue
 			}
 			select {
-			case <-answer:
-			case <-time.After(answerMax): // the session ends the connection long before
+			case <-response:
+			case <-time.After(responseMax): // the session ends the connection long before
 				return
 			}
 		}
@@ -195,14 +195,14 @@ func (w *chronicler) value() string {
 // then, which may be nil, is told of the result after it was recorded.
 func (w *chronicler) request(k *conn, o history.Op, op jute.OpCode, body []byte, read func(*jute.Reader) history.Result, then func(history.Result)) <-chan reply {
 	w.order++
-	o.Client, o.Session, o.Conn, o.Order, o.Box = w.id, k.session, k.turn, w.order, uint64(k.box)
+	o.Client, o.Session, o.Conn, o.Order, o.NodeID = w.id, k.session, k.turn, w.order, uint64(k.node)
 	token := w.all.record.Invoke(o)
 	if o.Kind == history.SyncRead {
 		if _, err := k.send(jute.OpSync, 0, (&jute.PathRequest{Path: o.Path}).Append(nil)); err != nil {
 			return nil
 		}
 	}
-	answer, err := k.ask(op, 0, body, func(a reply) {
+	response, err := k.request(op, 0, body, func(a reply) {
 		result := history.Result{}
 		if a.head.Err == jute.OK && read != nil {
 			result = read(jute.NewReader(a.body))
@@ -219,7 +219,7 @@ func (w *chronicler) request(k *conn, o history.Op, op jute.OpCode, body []byte,
 	if err != nil {
 		return nil // it is over: the operation has no answer
 	}
-	return answer
+	return response
 }
 
 // remember notes the version that a register had, or that it is not there.
@@ -371,7 +371,7 @@ func (w *chronicler) lockStep(k *conn) <-chan reply {
 		})
 	case lockWaits:
 		token := w.all.record.Invoke(history.Op{
-			Client: w.id, Session: k.session, Conn: k.turn, Box: uint64(k.box), Kind: history.Acquire, Path: w.all.locks(),
+			Client: w.id, Session: k.session, Conn: k.turn, NodeID: uint64(k.node), Kind: history.Acquire, Path: w.all.locks(),
 		})
 		return w.children(k, w.all.locks(), false, func(r history.Result) {
 			if r.Code == history.OK && firstOf(r.Children) == node[strings.LastIndexByte(node, '/')+1:] {

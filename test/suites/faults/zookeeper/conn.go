@@ -25,44 +25,44 @@ type reply struct {
 	err  error
 }
 
-// asked is a request that waits for its answer.
-type asked struct {
-	answer chan reply
-	took   func(reply) // nil, or called by the reader, in the order of what has arrived, before answer gets it
+// requested is a request that waits for its answer.
+type requested struct {
+	response chan reply
+	took     func(reply) // nil, or called by the reader, in the order of what has arrived, before answer gets it
 }
 
 // conn is one connection of a session. Answers come in the order of the requests, but for those
 // with an xid of their own.
 type conn struct {
 	nc      net.Conn
-	box     int
+	node    int
 	session int64
 	turn    int // which of the session's connections it is
 
 	mu      sync.Mutex // protects what follows, and the order of what is written
 	nextXid int32
-	waiting []asked
+	waiting []requested
 	over    bool
 }
 
 // send writes a request, and gives where its answer will come.
 func (c *conn) send(op jute.OpCode, xid int32, body []byte) (<-chan reply, error) {
-	return c.ask(op, xid, body, nil)
+	return c.request(op, xid, body, nil)
 }
 
-// ask is send with a function that takes the answer on its way; it is not called when there is
+// request is send with a function that takes the answer on its way; it is not called when there is
 // none.
-func (c *conn) ask(op jute.OpCode, xid int32, body []byte, took func(reply)) (<-chan reply, error) {
+func (c *conn) request(op jute.OpCode, xid int32, body []byte, took func(reply)) (<-chan reply, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.over {
 		return nil, errLost
 	}
-	answer := make(chan reply, 1)
+	response := make(chan reply, 1)
 	if xid == 0 {
 		c.nextXid++
 		xid = c.nextXid
-		c.waiting = append(c.waiting, asked{answer, took})
+		c.waiting = append(c.waiting, requested{response, took})
 	}
 	b, start := jute.AppendFrame(nil)
 	b = (&jute.RequestHeader{Xid: xid, Op: op}).Append(b)
@@ -71,12 +71,12 @@ func (c *conn) ask(op jute.OpCode, xid int32, body []byte, took func(reply)) (<-
 	if _, err := c.nc.Write(b); err != nil {
 		_ = c.nc.Close() // the reader sees it, and answers what waits
 	}
-	return answer, nil
+	return response, nil
 }
 
 // read takes answers until the connection ends or is silent for too long. heard is called with each
 // of them before whoever waits for it is answered; fired with each notification.
-func (c *conn) read(silence time.Duration, heard func(jute.ReplyHeader), fired func(jute.ReplyHeader, jute.WatcherEvent)) error {
+func (c *conn) read(silence time.Duration, received func(jute.ReplyHeader), fired func(jute.ReplyHeader, jute.WatcherEvent)) error {
 	for {
 		b, err := readFrame(c.nc, silence)
 		if err != nil {
@@ -86,10 +86,10 @@ func (c *conn) read(silence time.Duration, heard func(jute.ReplyHeader), fired f
 		var a reply
 		a.head.Read(r)
 		if r.Err() != nil {
-			return fmt.Errorf("an answer of box %d: %w", c.box, r.Err())
+			return fmt.Errorf("an answer of box %d: %w", c.node, r.Err())
 		}
 		a.body = r.Rest()
-		heard(a.head)
+		received(a.head)
 		switch a.head.Xid {
 		case jute.XidPing, jute.XidAuth, jute.XidSetWatches:
 			continue
@@ -100,18 +100,18 @@ func (c *conn) read(silence time.Duration, heard func(jute.ReplyHeader), fired f
 			continue
 		}
 		c.mu.Lock()
-		var next asked
+		var next requested
 		if len(c.waiting) > 0 {
 			next, c.waiting = c.waiting[0], c.waiting[1:]
 		}
 		c.mu.Unlock()
-		if next.answer == nil {
-			return fmt.Errorf("box %d answers what was not asked, xid %d", c.box, a.head.Xid)
+		if next.response == nil {
+			return fmt.Errorf("box %d answers what was not asked, xid %d", c.node, a.head.Xid)
 		}
 		if next.took != nil {
 			next.took(a)
 		}
-		next.answer <- a
+		next.response <- a
 	}
 }
 
@@ -122,7 +122,7 @@ func (c *conn) end() {
 	defer c.mu.Unlock()
 	c.over = true
 	for _, w := range c.waiting {
-		w.answer <- reply{err: errLost}
+		w.response <- reply{err: errLost}
 	}
 	c.waiting = nil
 }

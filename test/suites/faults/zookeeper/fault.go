@@ -26,7 +26,7 @@ const (
 // Fault is what happens in one round.
 type Fault struct {
 	Name string
-	// Leader tells whether the box that leads may not go on leading: then it is measured how long
+	// Leader tells whether the node that leads may not go on leading: then it is measured how long
 	// no write is acknowledged.
 	Leader bool
 	// Begin breaks something, and returns when it is broken. Hold keeps it so: it waits, or goes on
@@ -78,7 +78,7 @@ func leads(hitsLeader bool) string {
 	return ""
 }
 
-// cutting drops what goes between a box and the others, or one of them.
+// cutting drops what goes between a node and the others, or one of them.
 func cutting(kind string, c *boxes.Cluster, victim int, hitsLeader bool, random *rand.Rand) Fault {
 	cut := boxes.Part(kind, victim, random)
 	hold := boxes.Between(random, holdMin, holdMax)

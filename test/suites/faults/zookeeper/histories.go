@@ -37,7 +37,7 @@ func (s *Suite) History(ctx context.Context, seed uint64) error {
 		defer close(done)
 		c.Run(working)
 	}()
-	faults, err := s.trouble(ctx, working, rand.New(rand.NewPCG(seed, 9)))
+	faults, err := s.problem(ctx, working, rand.New(rand.NewPCG(seed, 9)))
 	<-done
 	if err != nil {
 		return err
@@ -46,11 +46,11 @@ func (s *Suite) History(ctx context.Context, seed uint64) error {
 		return err
 	}
 	h := c.record.History()
-	violations := history.Check(h, history.Options{Patience: checkPatience})
-	for box := 1; box <= boxes.Count; box++ {
-		tree, err := s.read(ctx, box, c)
+	violations := history.Check(h, history.Options{Timeout: checkTimeout})
+	for nodeID := 1; nodeID <= boxes.Count; nodeID++ {
+		tree, err := s.read(ctx, nodeID, c)
 		if err != nil {
-			return fmt.Errorf("read the tree of box %d: %w", box, err)
+			return fmt.Errorf("read the tree of box %d: %w", nodeID, err)
 		}
 		violations = append(violations, history.Final(h, tree)...)
 	}
@@ -61,8 +61,8 @@ func (s *Suite) History(ctx context.Context, seed uint64) error {
 	return nil
 }
 
-// trouble injects faults until working ends, and repairs the last.
-func (s *Suite) trouble(ctx, working context.Context, random *rand.Rand) (faults int, err error) {
+// problem injects faults until working ends, and repairs the last.
+func (s *Suite) problem(ctx, working context.Context, random *rand.Rand) (faults int, err error) {
 	for {
 		boxes.Pause(working, boxes.Between(random, calmMin, calmMax))
 		if working.Err() != nil {
@@ -89,11 +89,11 @@ func (s *Suite) trouble(ctx, working context.Context, random *rand.Rand) (faults
 	}
 }
 
-// read reads what a box holds of a history, behind a sync, after all has ended.
-func (s *Suite) read(ctx context.Context, box int, c *Chronicle) (map[string]history.Node, error) {
+// read reads what a node holds of a history, behind a sync, after all has ended.
+func (s *Suite) read(ctx context.Context, nodeID int, c *Chronicle) (map[string]history.Node, error) {
 	ctx, cancel := context.WithTimeout(ctx, restMax)
 	defer cancel()
-	probe := s.load.probes[box-1]
+	probe := s.load.probes[nodeID-1]
 	tree := map[string]history.Node{}
 	for _, dir := range []string{"/r", "/m", "/w", "/q"} {
 		if _, err := probe.SyncRead(ctx, c.root+dir); err != nil {
@@ -120,10 +120,10 @@ func (s *Suite) read(ctx context.Context, box int, c *Chronicle) (map[string]his
 }
 
 func (s *Suite) reportHistory(seed uint64, h *history.History, faults int) {
-	answered, locks := 0, 0
+	responded, locks := 0, 0
 	for _, o := range h.Ops {
 		if o.Known() {
-			answered++
+			responded++
 			if o.Kind == history.Acquire {
 				locks++
 			}
@@ -138,6 +138,6 @@ func (s *Suite) reportHistory(seed uint64, h *history.History, faults int) {
 		mark = "FAIL"
 	}
 	fmt.Printf("%s history, seed %d: %d faults; %d operations, %d answered, %d locks held, %d events; violations %d, expired %d (%d silent)\n",
-		mark, seed, faults, len(h.Ops), answered, locks, len(h.Events), r.Lost, r.Wrong, r.SilentExpiry)
+		mark, seed, faults, len(h.Ops), responded, locks, len(h.Events), r.Lost, r.Wrong, r.SilentExpiry)
 	rounds.Print(violations)
 }

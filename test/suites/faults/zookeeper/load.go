@@ -31,11 +31,11 @@ var timeouts = []time.Duration{4 * time.Second, 6 * time.Second, 10 * time.Secon
 // wrongly.
 const idleCount = 4 * boxes.Count
 
-// probeTimeout is that of the sessions that stay with one box, so long that they outlive a stop of
+// probeTimeout is that of the sessions that stay with one node, so long that they outlive a stop of
 // it.
 const probeTimeout = 36 * time.Second
 
-// Load is the sessions that write, and those that look whether a box answers with an old state.
+// Load is the sessions that write, and those that look whether a node answers with an old state.
 type Load struct {
 	ledger   *Ledger
 	sessions []*Session
@@ -61,8 +61,8 @@ func StartLoad(ctx context.Context, c *boxes.Cluster, ledger *Ledger, seed uint6
 	for i := range idleCount {
 		l.idle = append(l.idle, StartSession(c, i%boxes.Count+1, timeouts[0], false, hooks))
 	}
-	for box := 1; box <= boxes.Count; box++ {
-		l.probes = append(l.probes, StartSession(c, box, probeTimeout, true, hooks))
+	for nodeID := 1; nodeID <= boxes.Count; nodeID++ {
+		l.probes = append(l.probes, StartSession(c, nodeID, probeTimeout, true, hooks))
 	}
 	working, cancel := context.WithCancel(context.Background())
 	l.cancel = cancel
@@ -110,7 +110,7 @@ func (l *Load) Close() {
 	}
 }
 
-// Open spreads the sessions evenly over the boxes, as users' are, and lets them write below a
+// Open spreads the sessions evenly over the nodes, as users' are, and lets them write below a
 // parent.
 func (l *Load) Open(ctx context.Context, parent string) error {
 	var moving sync.WaitGroup
@@ -267,13 +267,13 @@ func (l *Load) create(ctx context.Context, s *Session, a *Account) {
 	}
 }
 
-// probe reads behind a sync, through one box, again and again, without waiting for the answers:
-// what was acknowledged before the question must be in the answer, also when the box was stopped or
+// probe reads behind a sync, through one node, again and again, without waiting for the answers:
+// what was acknowledged before the question must be in the answer, also when the node was stopped or
 // cut off between the two.
-func (l *Load) probe(ctx context.Context, s *Session, box int, random *rand.Rand) {
-	room := make(chan struct{}, probesMax)
-	var asked sync.WaitGroup
-	defer asked.Wait()
+func (l *Load) probe(ctx context.Context, s *Session, nodeID int, random *rand.Rand) {
+	space := make(chan struct{}, probesMax)
+	var requested sync.WaitGroup
+	defer requested.Wait()
 	for ctx.Err() == nil {
 		a := l.ledger.Accounts[random.IntN(len(l.ledger.Accounts))]
 		c, err := s.await(ctx)
@@ -282,12 +282,12 @@ func (l *Load) probe(ctx context.Context, s *Session, box int, random *rand.Rand
 		}
 		floor, at := a.floor(), time.Now()
 		synced, syncErr := c.send(jute.OpSync, 0, (&jute.PathRequest{Path: a.Path}).Append(nil))
-		answer, err := c.send(jute.OpGetData, 0, (&jute.PathWatchRequest{Path: a.Path}).Append(nil))
+		response, err := c.send(jute.OpGetData, 0, (&jute.PathWatchRequest{Path: a.Path}).Append(nil))
 		if syncErr == nil && err == nil {
-			room <- struct{}{}
-			asked.Go(func() {
-				defer func() { <-room }()
-				l.judgeProbe(ctx, synced, answer, a, floor, box, at)
+			space <- struct{}{}
+			requested.Go(func() {
+				defer func() { <-space }()
+				l.judgeProbe(ctx, synced, response, a, floor, nodeID, at)
 			})
 		}
 		boxes.Pause(ctx, probePause)
@@ -295,17 +295,17 @@ func (l *Load) probe(ctx context.Context, s *Session, box int, random *rand.Rand
 }
 
 // judgeProbe compares an answer with what was acknowledged before it was asked for.
-func (l *Load) judgeProbe(ctx context.Context, synced, answer <-chan reply, a *Account, floor, box int, asked time.Time) {
+func (l *Load) judgeProbe(ctx context.Context, synced, response <-chan reply, a *Account, floor, nodeID int, requested time.Time) {
 	var p jute.GetDataResponse
 	if _, err := take(ctx, synced, nil); err != nil {
 		return // the answer of the read is that of one without a sync
 	}
-	if _, err := take(ctx, answer, &p); err != nil {
+	if _, err := take(ctx, response, &p); err != nil {
 		return
 	}
 	l.probed.Add(1)
 	if number, err := strconv.Atoi(string(p.Data)); err != nil || number < floor {
-		l.ledger.Lost("box %d answers a read of %s behind a sync with %q after %v; acknowledged before was %d", box, a.Path, p.Data,
-			time.Since(asked).Round(time.Millisecond), floor)
+		l.ledger.Lost("box %d answers a read of %s behind a sync with %q after %v; acknowledged before was %d", nodeID, a.Path, p.Data,
+			time.Since(requested).Round(time.Millisecond), floor)
 	}
 }

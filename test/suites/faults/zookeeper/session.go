@@ -13,14 +13,14 @@ import (
 )
 
 const (
-	handshakeMax = 200 * time.Millisecond // a box that is stopped takes connections and says nothing
-	roundPause   = 10 * time.Millisecond  // after all boxes refused
+	handshakeMax = 200 * time.Millisecond // a node that is stopped takes connections and says nothing
+	roundPause   = 10 * time.Millisecond  // after all nodes refused
 )
 
 // Hooks are told what happens to a session, on its goroutine. Nil hooks are not called.
 type Hooks struct {
-	// Expired: a box said that the session is gone, so long after its client was last answered by
-	// any box.
+	// Expired: a node said that the session is gone, so long after its client was last answered by
+	// any node.
 	Expired func(session int64, timeout, silent time.Duration)
 	// Connected, Lost and Fired are for histories.
 	Connected func(c *conn, timeout time.Duration)
@@ -29,23 +29,23 @@ type Hooks struct {
 }
 
 // Session is a ZooKeeper client that does what the Java client does, and more quickly: pings in a
-// third of its timeout, a connection that was silent for two thirds is given up, and another box is
+// third of its timeout, a connection that was silent for two thirds is given up, and another node is
 // asked at once. What is measured are the servers. It keeps its session over all connections, and
 // makes a new one when that has expired.
 type Session struct {
-	cluster *boxes.Cluster
-	asked   time.Duration
-	pinned  bool // stays with its first box
-	hooks   Hooks
-	cancel  context.CancelFunc
-	done    chan struct{}
+	cluster   *boxes.Cluster
+	requested time.Duration
+	pinned    bool // stays with its first node
+	hooks     Hooks
+	cancel    context.CancelFunc
+	done      chan struct{}
 
-	lastZxid atomic.Int64
-	heardAt  atomic.Int64 // nanoseconds since began; of the last answer of any box
-	began    time.Time
+	lastZxid   atomic.Int64
+	receivedAt atomic.Int64 // nanoseconds since began; of the last answer of any node
+	began      time.Time
 
 	// The goroutine's own.
-	box      int
+	node     int
 	password []byte
 	timeout  time.Duration
 	turns    int
@@ -53,15 +53,15 @@ type Session struct {
 	mu      sync.Mutex // protects what follows
 	id      int64
 	conn    *conn
-	goal    int           // box to go to next; 0: the one after the last
+	goal    int           // node to go to next; 0: the one after the last
 	changed chan struct{} // closed when conn changes
 }
 
-// StartSession begins with the box that is named.
-func StartSession(c *boxes.Cluster, box int, timeout time.Duration, pinned bool, hooks Hooks) *Session {
+// StartSession begins with the node that is named.
+func StartSession(c *boxes.Cluster, nodeID int, timeout time.Duration, pinned bool, hooks Hooks) *Session {
 	ctx, cancel := context.WithCancel(context.Background())
 	s := &Session{
-		cluster: c, asked: timeout, pinned: pinned, hooks: hooks, cancel: cancel, done: make(chan struct{}), began: time.Now(), box: box,
+		cluster: c, requested: timeout, pinned: pinned, hooks: hooks, cancel: cancel, done: make(chan struct{}), began: time.Now(), node: nodeID,
 		changed: make(chan struct{}),
 	}
 	go func() {
@@ -78,14 +78,14 @@ func (s *Session) ID() int64 {
 	return s.id
 }
 
-// Move lets the session go to a box, and waits until it is there, or another one took it in its
+// Move lets the session go to a node, and waits until it is there, or another one took it in its
 // stead.
-func (s *Session) Move(ctx context.Context, box int) {
+func (s *Session) Move(ctx context.Context, nodeID int) {
 	s.mu.Lock()
 	c, changed := s.conn, s.changed
-	there := c != nil && c.box == box
+	there := c != nil && c.node == nodeID
 	if !there {
-		s.goal = box
+		s.goal = nodeID
 	}
 	s.mu.Unlock()
 	if there || c == nil {
@@ -122,22 +122,22 @@ func (s *Session) keep(ctx context.Context) {
 	}
 }
 
-// turnTo chooses the box that is asked next.
+// turnTo chooses the node that is asked next.
 func (s *Session) turnTo() {
 	if s.pinned {
 		return
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.box = s.box%boxes.Count + 1; s.goal != 0 {
-		s.box, s.goal = s.goal, 0
+	if s.node = s.node%boxes.Count + 1; s.goal != 0 {
+		s.node, s.goal = s.goal, 0
 	}
 }
 
 // connect opens a connection and the session on it.
 func (s *Session) connect(ctx context.Context) (*conn, error) {
 	dialer := net.Dialer{Timeout: handshakeMax}
-	nc, err := dialer.DialContext(ctx, "tcp", s.cluster.Address(s.box))
+	nc, err := dialer.DialContext(ctx, "tcp", s.cluster.Address(s.node))
 	if err != nil {
 		return nil, err
 	}
@@ -145,7 +145,7 @@ func (s *Session) connect(ctx context.Context) (*conn, error) {
 	defer stop()
 	id := s.ID()
 	q := jute.ConnectRequest{
-		LastZxidSeen: s.lastZxid.Load(), TimeoutMs: int32(s.asked.Milliseconds()), SessionID: id, Passwd: s.password, HasReadOnly: true,
+		LastZxidSeen: s.lastZxid.Load(), TimeoutMs: int32(s.requested.Milliseconds()), SessionID: id, Passwd: s.password, HasReadOnly: true,
 	}
 	if id == 0 {
 		q.Passwd = make([]byte, 16)
@@ -170,10 +170,10 @@ func (s *Session) connect(ctx context.Context) (*conn, error) {
 		_ = nc.Close()
 		return nil, err
 	}
-	s.heard()
+	s.received()
 	s.password, s.timeout = append([]byte(nil), p.Passwd...), time.Duration(p.TimeoutMs)*time.Millisecond
 	s.turns++
-	c := &conn{nc: nc, box: s.box, session: p.SessionID, turn: s.turns}
+	c := &conn{nc: nc, node: s.node, session: p.SessionID, turn: s.turns}
 	if s.hooks.Connected != nil {
 		s.hooks.Connected(c, s.timeout)
 	}
@@ -184,7 +184,7 @@ func (s *Session) connect(ctx context.Context) (*conn, error) {
 // expired forgets the session. The zxid is forgotten too, as the Java client's next ZooKeeper
 // object would.
 func (s *Session) expired(id int64) {
-	silent := time.Since(s.began) - time.Duration(s.heardAt.Load())
+	silent := time.Since(s.began) - time.Duration(s.receivedAt.Load())
 	if s.hooks.Expired != nil && id != 0 {
 		s.hooks.Expired(id, s.timeout, silent)
 	}
@@ -194,7 +194,7 @@ func (s *Session) expired(id int64) {
 	s.lastZxid.Store(0)
 }
 
-func (s *Session) heard() { s.heardAt.Store(int64(time.Since(s.began))) }
+func (s *Session) received() { s.receivedAt.Store(int64(time.Since(s.began))) }
 
 func (s *Session) set(c *conn) {
 	s.mu.Lock()
@@ -217,7 +217,7 @@ func (s *Session) serve(ctx context.Context, c *conn) {
 	go func() {
 		defer close(ended)
 		_ = c.read(2*s.timeout/3, func(h jute.ReplyHeader) {
-			s.heard()
+			s.received()
 			if h.Zxid > s.lastZxid.Load() {
 				s.lastZxid.Store(h.Zxid)
 			}
@@ -270,17 +270,17 @@ func (s *Session) Do(ctx context.Context, op jute.OpCode, q jute.Record, p jute.
 }
 
 func do(ctx context.Context, c *conn, op jute.OpCode, q jute.Record, p jute.Record) (jute.ReplyHeader, error) {
-	answer, err := c.send(op, 0, q.Append(nil))
+	response, err := c.send(op, 0, q.Append(nil))
 	if err != nil {
 		return jute.ReplyHeader{}, err
 	}
-	return take(ctx, answer, p)
+	return take(ctx, response, p)
 }
 
 // take waits for an answer.
-func take(ctx context.Context, answer <-chan reply, p jute.Record) (jute.ReplyHeader, error) {
+func take(ctx context.Context, response <-chan reply, p jute.Record) (jute.ReplyHeader, error) {
 	select {
-	case a := <-answer:
+	case a := <-response:
 		if a.err != nil {
 			return a.head, a.err
 		}
@@ -313,13 +313,13 @@ func syncRead(ctx context.Context, c *conn, path string) (p jute.GetDataResponse
 	if err != nil {
 		return p, err
 	}
-	answer, err := c.send(jute.OpGetData, 0, (&jute.PathWatchRequest{Path: path}).Append(nil))
+	response, err := c.send(jute.OpGetData, 0, (&jute.PathWatchRequest{Path: path}).Append(nil))
 	if err != nil {
 		return p, err
 	}
 	if _, err := take(ctx, synced, nil); err != nil {
 		return p, err
 	}
-	_, err = take(ctx, answer, &p)
+	_, err = take(ctx, response, &p)
 	return p, err
 }

@@ -15,7 +15,7 @@ const (
 	sessionsCount = 50
 	warmMin       = 300 * time.Millisecond // of load before the fault
 	warmMax       = 900 * time.Millisecond
-	restMax       = 30 * time.Second // until every write has its outcome, and every box was read
+	restMax       = 30 * time.Second // until every write has its outcome, and every node was read
 )
 
 // Suite is the rounds of one run on one ensemble.
@@ -37,7 +37,7 @@ type Result struct {
 	SilentExpiry int
 }
 
-// NewSuite starts the boxes and the load.
+// NewSuite starts the nodes and the load.
 func NewSuite(ctx context.Context, binary, dir string, seed uint64) (*Suite, error) {
 	s := &Suite{ledger: NewLedger(sessionsCount), results: map[string][]Result{}}
 	var err error
@@ -54,8 +54,8 @@ func (s *Suite) begin(ctx context.Context, binary, dir string, seed uint64) (err
 	if s.cluster, err = boxes.NewCluster(s.network, binary, dir); err != nil {
 		return err
 	}
-	for box := 1; box <= boxes.Count; box++ {
-		if err := s.cluster.Start(box); err != nil {
+	for nodeID := 1; nodeID <= boxes.Count; nodeID++ {
+		if err := s.cluster.Start(nodeID); err != nil {
 			return err
 		}
 	}
@@ -72,7 +72,7 @@ func (s *Suite) Close() error {
 		s.load.Close()
 	}
 	if s.cluster != nil {
-		_ = s.cluster.Close() // a box that a fault has left in a bad state is killed
+		_ = s.cluster.Close() // a node that a fault has left in a bad state is killed
 	}
 	return s.network.Close()
 }
@@ -109,12 +109,12 @@ func (s *Suite) Round(ctx context.Context, kind string, seed uint64) error {
 	if err := s.rest(ctx); err != nil {
 		return err
 	}
-	fault.Name = at.UTC().Format("15:04:05.000 ") + fault.Name // as the boxes' logs say it
+	fault.Name = at.UTC().Format("15:04:05.000 ") + fault.Name // as the nodes' logs say it
 	s.report(kind, seed, fault, s.ledger.Measure(at), whole)
 	return nil
 }
 
-// whole waits until every box is part of the ensemble again, which a sync through it shows, and
+// whole waits until every node is part of the ensemble again, which a sync through it shows, and
 // says how long that took.
 func (s *Suite) whole(ctx context.Context, ended time.Time) (time.Duration, error) {
 	if _, err := s.cluster.Whole(ctx); err != nil {
@@ -136,7 +136,7 @@ func (s *Suite) whole(ctx context.Context, ended time.Time) (time.Duration, erro
 	return time.Since(ended), nil
 }
 
-// rest lets every write come to its outcome and reads everything through every box.
+// rest lets every write come to its outcome and reads everything through every node.
 func (s *Suite) rest(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, restMax)
 	defer cancel()

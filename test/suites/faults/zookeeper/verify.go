@@ -10,42 +10,42 @@ import (
 	"cairn/engine/ensemble/jute"
 )
 
-// verify compares what every box holds with the ledger. Nothing may be under way.
+// verify compares what every node holds with the ledger. Nothing may be under way.
 func (l *Load) verify(ctx context.Context) error {
 	var first []string
 	for i, probe := range l.probes {
-		box := i + 1
-		children, err := l.verifyBox(ctx, probe, box)
+		nodeID := i + 1
+		children, err := l.verifyNode(ctx, probe, nodeID)
 		if err != nil {
-			return fmt.Errorf("read all through box %d: %w", box, err)
+			return fmt.Errorf("read all through box %d: %w", nodeID, err)
 		}
 		if i == 0 {
 			first = children
 		} else if !slices.Equal(first, children) {
-			l.ledger.Lost("box %d and box 1 have other children: %v and %v", box, children, first)
+			l.ledger.Lost("box %d and box 1 have other children: %v and %v", nodeID, children, first)
 		}
 	}
 	l.verifyChildren(first)
 	return nil
 }
 
-// verifyBox reads everything on one connection, behind a sync; when the connection breaks, on the
+// verifyNode reads everything on one connection, behind a sync; when the connection breaks, on the
 // next.
-func (l *Load) verifyBox(ctx context.Context, s *Session, box int) ([]string, error) {
+func (l *Load) verifyNode(ctx context.Context, s *Session, nodeID int) ([]string, error) {
 	for {
-		children, err := l.readBox(ctx, s, box)
+		children, err := l.readNode(ctx, s, nodeID)
 		if !errors.Is(err, errLost) {
 			return children, err
 		}
 	}
 }
 
-func (l *Load) readBox(ctx context.Context, s *Session, box int) ([]string, error) {
+func (l *Load) readNode(ctx context.Context, s *Session, nodeID int) ([]string, error) {
 	c, err := s.await(ctx)
 	if err != nil {
 		return nil, err
 	}
-	where := fmt.Sprintf("box %d: ", box)
+	where := fmt.Sprintf("box %d: ", nodeID)
 	for i, a := range l.ledger.Accounts {
 		p, err := syncRead(ctx, c, a.Path)
 		if errors.Is(err, errLost) || ctx.Err() != nil {

@@ -39,7 +39,7 @@ func (w *world) startCluster(name string, nodes int) *cluster {
 }
 
 func (c *cluster) ensemble(self uint64) *formation.Ensemble {
-	e := &formation.Ensemble{Box: self, Peers: link.Peers{}, Cluster: c.name}
+	e := &formation.Ensemble{NodeID: self, Peers: link.Peers{}, Cluster: c.name}
 	for i, m := range c.machines {
 		id, server := uint64(i+1), quorum.Server{ID: int64(i + 1), Host: m.ip, PeerPort: 25601, ElectionPort: 25602}
 		e.Voters, e.Servers.Servers = append(e.Voters, id), append(e.Servers.Servers, server)

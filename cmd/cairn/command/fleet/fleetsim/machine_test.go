@@ -37,7 +37,7 @@ func (l *location) newMachine(name string, id int) *machine {
 	m := &machine{location: l, name: name, ip: l.addHost(id)}
 	m.config = node.Config{
 		Version: "test", Data: "/data", HTTP: m.ip + ":25600", CPUs: 1, Limits: limits.Derive(256 << 20), ClockTrusted: true,
-		Kafka: &broker.Asked{Listen: m.ip + ":25092", Settings: map[string]string{"offsets.topic.num.partitions": "1"}},
+		Kafka: &broker.OperatorSettings{Listen: m.ip + ":25092", Settings: map[string]string{"offsets.topic.num.partitions": "1"}},
 	}
 	m.config.Limits.ZooKeeper.BallastBytes, m.config.Limits.Storage.JournalBytes = 64<<10, 256<<10
 	m.replaceDisk()

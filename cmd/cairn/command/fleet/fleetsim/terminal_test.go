@@ -47,7 +47,7 @@ func rootCommand() *cobra.Command {
 // getCommand prints the response of an HTTP route, whatever its status.
 func getCommand() *cobra.Command {
 	c := &cobra.Command{Use: "http-get PATH", Args: cobra.ExactArgs(1), RunE: func(c *cobra.Command, args []string) error {
-		at, err := cli.ConsoleOf(c)
+		at, err := cli.HTTPClientOf(c)
 		if err != nil {
 			return err
 		}

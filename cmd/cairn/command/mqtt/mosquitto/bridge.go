@@ -22,7 +22,7 @@ const (
 
 // bridge is a connector that replaces one of Mosquitto's bridges.
 type bridge struct {
-	Place
+	Position
 	api.ConnectorCreation
 }
 
@@ -50,19 +50,19 @@ func (s *Setup) convertBridge(b *section) {
 		err = errors.New("another bridge has that name")
 	}
 	if err != nil {
-		s.note(b.Place, "bridge %.100q is left out: %v", b.word(), err)
+		s.note(b.Position, "bridge %.100q is left out: %v", b.word(), err)
 		return
 	}
 	for _, l := range b.topics {
 		if sendsStatistics(l.words()) {
-			s.note(l.Place, "topic: the connector does not forward the server's own $SYS topics")
+			s.note(l.Position, "topic: the connector does not forward the server's own $SYS topics")
 		}
 		if words := l.words(); len(words) > 2 && words[2] == "2" {
-			s.note(l.Place, "topic: the connector carries QoS 2 as QoS 1, so a broken connection can repeat a message")
+			s.note(l.Position, "topic: the connector carries QoS 2 as QoS 1, so a broken connection can repeat a message")
 		}
 	}
 	settings := api.ConnectorSettings{Type: bridgeType, Config: config}
-	s.bridges = append(s.bridges, bridge{b.Place, api.ConnectorCreation{Name: name, ConnectorSettings: settings, Target: "PAUSED"}})
+	s.bridges = append(s.bridges, bridge{b.Position, api.ConnectorCreation{Name: name, ConnectorSettings: settings, Target: "PAUSED"}})
 }
 
 func (s *Setup) bridgeSettings(b *section) (map[string]string, error) {
@@ -75,7 +75,7 @@ func (s *Setup) bridgeSettings(b *section) (map[string]string, error) {
 	switch state := cmp.Or(o["notification_topic"].value, "$SYS/broker/connection/"+id+"/state"); {
 	case o["notifications"].isSet() && !o["notifications"].isTrue():
 	case !stateTopics().MatchString(state):
-		s.note(b.Place, "the bridge's notifications are left out, because a connector cannot publish to %.200q", state)
+		s.note(b.Position, "the bridge's notifications are left out, because a connector cannot publish to %.200q", state)
 	default:
 		config["mqtt.state.topic"] = state
 		config["mqtt.state.local.only"] = strconv.FormatBool(o["notifications_local_only"].isTrue())
@@ -85,7 +85,7 @@ func (s *Setup) bridgeSettings(b *section) (map[string]string, error) {
 	}
 	if config["mqtt.try.private"] == "false" && config["mqtt.version"] != "5" && slices.ContainsFunc(b.topics, goesBothWays) {
 		delete(config, "mqtt.version") // the connector would be refused with only MQTT 3.1.1
-		s.note(o["try_private"].Place, "try_private: the connector uses MQTT 5, so that topics that go both ways do not return; "+
+		s.note(o["try_private"].Position, "try_private: the connector uses MQTT 5, so that topics that go both ways do not return; "+
 			"if the other broker lacks MQTT 5, the connector needs mqtt.match.echoes=true")
 	}
 	var errs [3]error
@@ -111,10 +111,10 @@ func (s *Setup) convertOption(l line, config map[string]string) {
 	case l.key == "bridge_protocol_version" && l.word() == "mqttv50":
 		config["mqtt.version"] = "5"
 	case l.key == "bridge_protocol_version" && l.word() != "mqttv311":
-		s.note(l.Place, "bridge_protocol_version: the connector uses MQTT 3.1.1 instead of %.20q", l.word())
+		s.note(l.Position, "bridge_protocol_version: the connector uses MQTT 3.1.1 instead of %.20q", l.word())
 	case l.key == "start_type" && l.word() == "automatic":
 	case !slices.Contains(convertedElsewhere, l.key):
-		s.note(l.Place, "%s: %s", l.key, reasonFor(l.key))
+		s.note(l.Position, "%s: %s", l.key, reasonFor(l.key))
 	}
 }
 
@@ -129,7 +129,7 @@ func (s *Setup) bridgeURL(o options) (string, error) {
 		return "", errors.New("it has no address")
 	}
 	if len(addresses) > 1 {
-		s.note(o["address"].Place, "address: the connector uses only the first address")
+		s.note(o["address"].Position, "address: the connector uses only the first address")
 	}
 	host, port := addresses[0], "1883"
 	if colon := strings.LastIndexByte(host, ':'); colon >= 0 {

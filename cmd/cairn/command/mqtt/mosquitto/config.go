@@ -38,7 +38,7 @@ func (c *config) parse(file string, content []byte, main bool) {
 	current := &c.unnamed
 	var bridge *section
 	for at, text := range linesOf(file, content) {
-		l := line{Place: at}
+		l := line{Position: at}
 		l.key, l.value = cutWord(text)
 		l.key = cmp.Or(aliases[l.key], l.key)
 		kind := kindOf(l.key)
@@ -82,11 +82,11 @@ func (c *config) checkValue(l line) bool {
 	_, notNumber := strconv.ParseUint(l.word(), 10, 16)
 	switch {
 	case l.value == "" && kindOf(l.key) != ofServer && !strings.Contains(l.key, "_opt_"):
-		c.block(l.Place, "%s has no value", l.key)
+		c.block(l.Position, "%s has no value", l.key)
 	case slices.Contains(switches, l.key) && !slices.Contains([]string{"true", "false", "1", "0"}, l.word()):
-		c.block(l.Place, "%s is %.40q, want true or false", l.key, l.word())
+		c.block(l.Position, "%s is %.40q, want true or false", l.key, l.word())
 	case (l.key == "listener" || l.key == "port") && notNumber != nil:
-		c.block(l.Place, "%s is %.40q, want a port number", l.key, l.word())
+		c.block(l.Position, "%s is %.40q, want a port number", l.key, l.word())
 	default:
 		return true
 	}
@@ -99,14 +99,14 @@ func (c *config) set(o *options, l line) {
 		*o = options{}
 	}
 	if old := (*o)[l.key]; old.isSet() && strings.HasSuffix(l.key, "_file") && old.value != l.value {
-		c.block(l.Place, "%s is already set in line %d of %s", l.key, old.Line, old.File)
+		c.block(l.Position, "%s is already set in line %d of %s", l.key, old.Line, old.File)
 	}
 	(*o)[l.key] = l
 }
 
 func (c *config) include(l line, main bool) {
 	if !main {
-		c.note(l.Place, "include_dir has no effect outside the main file, in Mosquitto too")
+		c.note(l.Position, "include_dir has no effect outside the main file, in Mosquitto too")
 		return
 	}
 	files, err := c.filesIn(l, ".conf")
@@ -116,7 +116,7 @@ func (c *config) include(l line, main bool) {
 		c.parse(file, content, false)
 	}
 	if err != nil {
-		c.block(l.Place, "include_dir: %v", err)
+		c.block(l.Position, "include_dir: %v", err)
 	}
 }
 
@@ -126,18 +126,18 @@ func (c *config) setGeneral(l line) {
 	switch {
 	case l.key == "per_listener_settings":
 		if c.perListener = l.isTrue(); c.perListener && c.global.options != nil {
-			c.block(l.Place, "per_listener_settings must come before password_file, acl_file and allow_anonymous")
+			c.block(l.Position, "per_listener_settings must come before password_file, acl_file and allow_anonymous")
 		}
 		return
 	case kindOf(l.key) == restricting:
-		c.block(l.Place, "%s restricts clients in a way that cairn cannot; %s", l.key, acceptAdvice)
+		c.block(l.Position, "%s restricts clients in a way that cairn cannot; %s", l.key, acceptAdvice)
 		return
 	case l.key == "max_queued_messages" && notNumber == nil:
 		c.queueMax = int(number)
 	case l.key == "sys_interval" && notNumber == nil:
 		c.sysInterval = time.Duration(number) * time.Second
 	}
-	c.note(l.Place, "%s: %s", l.key, reasonFor(l.key))
+	c.note(l.Position, "%s: %s", l.key, reasonFor(l.key))
 }
 
 // reportUnknown blocks the import if the line may be meant to restrict clients.
@@ -149,8 +149,8 @@ func (c *config) reportUnknown(l line) {
 	lower := strings.ToLower(key)
 	suspect := slices.ContainsFunc([]string{"acl", "anonymous", "password", "plugin", "include"}, func(word string) bool { return strings.Contains(lower, word) })
 	if suspect || spelling.Closest(lower, guardedOptions, 3) != "" {
-		c.block(l.Place, "%.40q is not an option of Mosquitto that cairn knows, followed by a space, and may restrict clients: correct the line; %s", key, acceptAdvice)
+		c.block(l.Position, "%.40q is not an option of Mosquitto that cairn knows, followed by a space, and may restrict clients: correct the line; %s", key, acceptAdvice)
 		return
 	}
-	c.note(l.Place, "%.40q is not an option of Mosquitto that cairn knows", key)
+	c.note(l.Position, "%.40q is not an option of Mosquitto that cairn knows", key)
 }

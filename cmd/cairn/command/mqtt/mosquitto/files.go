@@ -21,7 +21,7 @@ const fileBytesMax = 16 << 20
 
 // line is a line of the configuration or the ACL file: a keyword, and the rest.
 type line struct {
-	Place
+	Position
 	key, value string
 }
 
@@ -31,10 +31,10 @@ var lineEnds = strings.NewReplacer("\r\n", "\n", "\r", "\n")
 func isBlank(r rune) bool { return unicode.IsSpace(r) || r == '\ufeff' }
 
 // linesOf yields a file's lines without the spaces around them. It skips comments and empty lines.
-func linesOf(file string, content []byte) iter.Seq2[Place, string] {
-	return func(yield func(Place, string) bool) {
+func linesOf(file string, content []byte) iter.Seq2[Position, string] {
+	return func(yield func(Position, string) bool) {
 		decoded, _ := plaintext.Decode(content)
-		at := Place{File: file}
+		at := Position{File: file}
 		for text := range strings.SplitSeq(lineEnds.Replace(string(decoded)), "\n") {
 			at.Line++
 			text = strings.TrimFunc(text, isBlank)
@@ -103,7 +103,7 @@ func (s *Setup) readNamed(l line) (file string, content []byte, ok bool) {
 		content, err = readFile(file)
 	}
 	if err != nil {
-		s.block(l.Place, "%s: %v", l.key, err)
+		s.block(l.Position, "%s: %v", l.key, err)
 	}
 	return file, content, err == nil
 }
@@ -141,7 +141,7 @@ func (s *Setup) locate(l line) (string, error) {
 	}
 	for _, moved := range slices.Concat(below, besideDir) {
 		if _, err := os.Stat(moved); err == nil {
-			s.note(l.Place, "%s: %s does not exist, so %s is read instead", l.key, name, moved)
+			s.note(l.Position, "%s: %s does not exist, so %s is read instead", l.key, name, moved)
 			return moved, nil
 		}
 	}

@@ -20,8 +20,8 @@ func (a accessLines) allowsAnonymous() bool {
 	return a.anonymous.isTrue() || (!a.anonymous.isSet() && !a.passwordFile.isSet() && !a.plugin.isSet())
 }
 
-func (l *listener) place() Place {
-	return cmp.Or(l.options["listener"].Place, l.options["port"].Place, l.options["bind_address"].Place)
+func (l *listener) position() Position {
+	return cmp.Or(l.options["listener"].Position, l.options["port"].Position, l.options["bind_address"].Position)
 }
 
 // address returns the listener's host and port. With the port 0, the host is a Unix socket's path.
@@ -71,11 +71,11 @@ func (c *config) accessOf(l *listener) accessLines {
 func (c *config) chooseListeners(port int) accessLines {
 	c.applyPlugins()
 	all := c.named
-	if len(all) == 0 || c.unnamed.place() != (Place{}) {
+	if len(all) == 0 || c.unnamed.position() != (Position{}) {
 		all = slices.Insert(all, 0, &c.unnamed)
 	} else {
 		for _, l := range c.unnamed.options {
-			c.note(l.Place, "%s has no effect without a line `listener PORT` before it in this file", l.key)
+			c.note(l.Position, "%s has no effect without a line `listener PORT` before it in this file", l.key)
 		}
 	}
 	c.listeners = slices.DeleteFunc(slices.Clone(all), func(l *listener) bool {
@@ -83,7 +83,7 @@ func (c *config) chooseListeners(port int) accessLines {
 		return port != 0 && own != strconv.Itoa(port)
 	})
 	if len(c.listeners) == 0 {
-		c.block(Place{}, "the configuration has no listener with the port %d", port)
+		c.block(Position{}, "the configuration has no listener with the port %d", port)
 		return accessLines{}
 	}
 	c.prefer(func(l *listener) bool { return !l.restriction().isSet() })
@@ -93,13 +93,13 @@ func (c *config) chooseListeners(port int) accessLines {
 		c.reportListener(l, chosen)
 	}
 	if chosen.plugin.isSet() {
-		c.block(chosen.plugin.Place, "cairn cannot load a plugin, which may restrict clients; %s", acceptAdvice)
+		c.block(chosen.plugin.Position, "cairn cannot load a plugin, which may restrict clients; %s", acceptAdvice)
 	}
 	c.anonymous = slices.ContainsFunc(c.listeners, func(l *listener) bool {
 		return c.accessOf(l).allowsAnonymous() && !l.restriction().isSet() && !l.options["use_username_as_clientid"].isTrue()
 	})
 	if !slices.ContainsFunc(c.listeners, func(l *listener) bool { return !l.identifies() }) && chosen.passwordFile.isSet() {
-		c.note(chosen.passwordFile.Place, "password_file has no effect, because clients are identified by TLS")
+		c.note(chosen.passwordFile.Position, "password_file has no effect, because clients are identified by TLS")
 		chosen.passwordFile = line{}
 	}
 	return chosen
@@ -117,35 +117,35 @@ func (c *config) reportListener(l *listener, chosen accessLines) {
 	sameFiles := own.passwordFile.value == chosen.passwordFile.value && own.aclFile.value == chosen.aclFile.value && own.plugin.value == chosen.plugin.value
 	switch {
 	case isChosen && !sameFiles:
-		c.block(l.place(), "this listener has other users or ACLs than the first, but cairn has one set for all listeners: choose one with --listener PORT")
+		c.block(l.position(), "this listener has other users or ACLs than the first, but cairn has one set for all listeners: choose one with --listener PORT")
 	case !isChosen && (!sameFiles || own.allowsAnonymous() != chosen.allowsAnonymous()):
-		c.note(l.place(), "the password_file, acl_file and allow_anonymous of this listener are left out, because cairn has one set for all listeners")
+		c.note(l.position(), "the password_file, acl_file and allow_anonymous of this listener are left out, because cairn has one set for all listeners")
 	}
 	switch {
 	case !restriction.isSet():
 	case isChosen && (restriction.key == "mount_point" || (own.passwordFile.isSet() && !l.identifies())):
-		c.block(restriction.Place, "cairn has no %s, so a password would give more than it does now; %s", restriction.key, acceptAdvice)
+		c.block(restriction.Position, "cairn has no %s, so a password would give more than it does now; %s", restriction.key, acceptAdvice)
 	default:
-		c.note(restriction.Place, "cairn has no %s, so the clients of this listener must be reconfigured", restriction.key)
+		c.note(restriction.Position, "cairn has no %s, so the clients of this listener must be reconfigured", restriction.key)
 	}
 	for key, option := range l.options {
 		switch key {
 		case "listener", "port":
 			c.reportAddress(l, option)
 		case "certfile", "keyfile":
-			c.note(option.Place, "%s: set %s = %q on each node", key, map[string]string{"certfile": "mqtt-certificate", "keyfile": "mqtt-key"}[key], option.value)
+			c.note(option.Position, "%s: set %s = %q on each node", key, map[string]string{"certfile": "mqtt-certificate", "keyfile": "mqtt-key"}[key], option.value)
 		case "protocol":
 			if option.word() == "websockets" {
-				c.note(option.Place, "protocol: every MQTT port accepts WebSocket, but web pages on other hosts need the setting mqtt-origins")
+				c.note(option.Position, "protocol: every MQTT port accepts WebSocket, but web pages on other hosts need the setting mqtt-origins")
 			}
 		case "password_file", "acl_file":
 			if all := c.global.options[key]; isChosen && all.isSet() && all.value != option.value {
-				c.block(option.Place, "%s is already set for all listeners in line %d of %s", key, all.Line, all.File)
+				c.block(option.Position, "%s is already set for all listeners in line %d of %s", key, all.Line, all.File)
 			}
 		case "bind_address", "listener_allow_anonymous", "require_certificate", restriction.key:
 		default:
 			if kindOf(key) == ofListener {
-				c.note(option.Place, "%s: %s", key, reasonFor(key))
+				c.note(option.Position, "%s: %s", key, reasonFor(key))
 			}
 		}
 	}
@@ -153,8 +153,8 @@ func (c *config) reportListener(l *listener, chosen accessLines) {
 
 func (c *config) reportAddress(l *listener, option line) {
 	if host, port := l.address(); port == "0" {
-		c.note(option.Place, "%s: cairn does not serve MQTT on a Unix socket", option.key)
+		c.note(option.Position, "%s: cairn does not serve MQTT on a Unix socket", option.key)
 	} else {
-		c.note(option.Place, "%s: add %q to the setting mqtt-listen once Mosquitto has stopped", option.key, net.JoinHostPort(host, port))
+		c.note(option.Position, "%s: add %q to the setting mqtt-listen once Mosquitto has stopped", option.key, net.JoinHostPort(host, port))
 	}
 }

@@ -75,12 +75,12 @@ func (p *planner) planUsers() {
 		case old.Imported == u.parameters:
 			p.PresentUsers++
 		default:
-			p.note(u.Place, "user %q already exists, and keeps its password; to import this one, delete the user first", u.name)
+			p.note(u.Position, "user %q already exists, and keeps its password; to import this one, delete the user first", u.name)
 			continue
 		}
 		p.moved = append(p.moved, u.name)
 		if patterns && strings.Contains(u.name, "/") {
-			p.note(u.Place, "user %q gets no right from a pattern with %%u, because its name has a slash", u.name)
+			p.note(u.Position, "user %q gets no right from a pattern with %%u, because its name has a slash", u.name)
 		}
 	}
 	if p.setup.anonymous {
@@ -130,10 +130,10 @@ func (p *planner) planACLs() {
 		switch {
 		case have[r.MQTTACL], moved[r.User], p.merge && exists, r.Permission == deny && restricted[r.User]:
 		case r.User == everyone && others:
-			p.note(r.Place, "the cluster has other users or passwords than the file, so this applies only to the imported users; --merge applies it to all")
+			p.note(r.Position, "the cluster has other users or passwords than the file, so this applies only to the imported users; --merge applies it to all")
 			users = patternUsers[r.Permission]
 		case r.User != everyone:
-			p.note(r.Place, "the line is left out, because %s", p.whyNotMoved(r.User))
+			p.note(r.Position, "the line is left out, because %s", p.whyNotMoved(r.User))
 			continue
 		}
 		for _, r.User = range users {
@@ -156,10 +156,10 @@ func (p *planner) planACLs() {
 // rules returns the ACL file's rules. Without that file, Mosquitto allows everything, which takes
 // ACLs in a cluster that enforces them.
 func (p *planner) rules() []rule {
-	if p.setup.aclFile != (Place{}) || !p.cluster.EnforcesACLs || len(p.moved) == 0 {
+	if p.setup.aclFile != (Position{}) || !p.cluster.EnforcesACLs || len(p.moved) == 0 {
 		return p.setup.rules
 	}
-	p.note(Place{}, "Mosquitto has no acl_file, so its clients get ACLs that allow every topic")
+	p.note(Position{}, "Mosquitto has no acl_file, so its clients get ACLs that allow every topic")
 	all := func(operation string) rule {
 		return rule{MQTTACL: api.MQTTACL{User: everyone, Permission: allow, Operation: operation, Filter: "#"}}
 	}
@@ -181,7 +181,7 @@ func (p *planner) whyNotMoved(name string) string {
 
 // reportOtherACLs finds the cluster's ACLs that give the moved clients more than Mosquitto does.
 func (p *planner) reportOtherACLs(moved map[string]bool, wanted map[api.MQTTACL]bool) {
-	if p.merge || p.setup.aclFile == (Place{}) {
+	if p.merge || p.setup.aclFile == (Position{}) {
 		return
 	}
 	for _, a := range p.cluster.ACLs {
@@ -190,9 +190,9 @@ func (p *planner) reportOtherACLs(moved map[string]bool, wanted map[api.MQTTACL]
 		switch {
 		case a.Permission == deny || wanted[a] || (a.User != everyone && !moved[a.User]):
 		case len(p.Users) > 0 && !exists && a.User != anonymous:
-			p.block(Place{}, text, a.User, a.Operation, a.Filter)
+			p.block(Position{}, text, a.User, a.Operation, a.Filter)
 		default:
-			p.note(Place{}, text, a.User, a.Operation, a.Filter)
+			p.note(Position{}, text, a.User, a.Operation, a.Filter)
 		}
 	}
 }
@@ -201,10 +201,10 @@ func (p *planner) planBridges() {
 	for _, b := range p.setup.bridges {
 		switch fault := p.cluster.InvalidBridges[b.Name]; {
 		case slices.Contains(p.cluster.Connectors, b.Name):
-			p.note(b.Place, "a connector named %s already exists, and keeps its settings", b.Name)
+			p.note(b.Position, "a connector named %s already exists, and keeps its settings", b.Name)
 			p.PresentBridges++
 		case fault != "":
-			p.note(b.Place, "bridge %q is left out: %s", b.Name, fault)
+			p.note(b.Position, "bridge %q is left out: %s", b.Name, fault)
 		default:
 			p.Bridges = append(p.Bridges, b.ConnectorCreation)
 		}
@@ -214,10 +214,10 @@ func (p *planner) planBridges() {
 func (p *planner) checkCluster() {
 	c := p.cluster
 	if c.Unsupported != "" {
-		p.block(Place{}, "%s", c.Unsupported)
+		p.block(Position{}, "%s", c.Unsupported)
 	}
 	if count := len(c.Users) + len(p.Users); len(p.Users) > 0 && c.UsersMax > 0 && count > int(c.UsersMax) {
-		p.block(Place{}, "the cluster would have %d users, and the limit is %d: give the nodes more memory with --memory", count, c.UsersMax)
+		p.block(Position{}, "the cluster would have %d users, and the limit is %d: give the nodes more memory with --memory", count, c.UsersMax)
 	}
 	if len(c.ACLs)+len(p.ACLs) > int(c.ACLsMax) {
 		p.block(p.setup.aclFile, "the cluster would have more than %d MQTT ACLs: replace the lines of single users with patterns", c.ACLsMax)
@@ -225,9 +225,9 @@ func (p *planner) checkCluster() {
 	switch {
 	case len(c.Users) > 0 || len(p.Users) == 0:
 	case c.LocksCallerOut:
-		p.block(Place{}, "the HTTP port requires a login once a user exists: first run `cairn user create NAME --role admin`, and log in with --user")
+		p.block(Position{}, "the HTTP port requires a login once a user exists: first run `cairn user create NAME --role admin`, and log in with --user")
 	default:
-		p.note(Place{}, "the HTTP port requires a login once a user exists, so create an admin with `cairn user create NAME --role admin`")
+		p.note(Position{}, "the HTTP port requires a login once a user exists, so create an admin with `cairn user create NAME --role admin`")
 	}
 }
 
@@ -245,9 +245,9 @@ func (p *planner) checkListeners() {
 	enable += "`"
 	switch {
 	case !c.Listening:
-		p.block(Place{}, "no node accepts MQTT clients: start one with --mqtt-listen, on another port while Mosquitto runs on the same machine")
+		p.block(Position{}, "no node accepts MQTT clients: start one with --mqtt-listen, on another port while Mosquitto runs on the same machine")
 		return
-	case s.aclFile == Place{}:
+	case s.aclFile == Position{}:
 	case !c.EnforcesACLs:
 		p.block(s.aclFile, "the cluster does not enforce ACLs, so every client could use every topic: create an admin, and run %s", enable)
 	case c.OpenWithoutACLs && len(c.ACLs)+len(p.ACLs) == 0:
@@ -255,21 +255,21 @@ func (p *planner) checkListeners() {
 	}
 	switch {
 	case c.AllowsAnonymous && !s.anonymous:
-		p.block(Place{}, "Mosquitto refuses clients without a login, but the cluster accepts them: start the nodes with --mqtt-login required, or run %s", enable)
+		p.block(Position{}, "Mosquitto refuses clients without a login, but the cluster accepts them: start the nodes with --mqtt-login required, or run %s", enable)
 	case s.anonymous && !c.AllowsAnonymous:
-		p.note(Place{}, "Mosquitto accepts clients without a login, but the cluster refuses them")
-	case s.anonymous && s.passwordFile == (Place{}) && len(c.Users) > 0:
-		p.note(Place{}, "Mosquitto accepts any user name, but the cluster has users, and so refuses clients that send an unknown name")
+		p.note(Position{}, "Mosquitto accepts clients without a login, but the cluster refuses them")
+	case s.anonymous && s.passwordFile == (Position{}) && len(c.Users) > 0:
+		p.note(Position{}, "Mosquitto accepts any user name, but the cluster has users, and so refuses clients that send an unknown name")
 	}
 	secure := func(l *listener) bool { return !plain(l) }
 	switch {
 	case c.RequiresTLS && slices.ContainsFunc(s.listeners, plain):
-		p.note(Place{}, "Mosquitto accepts clients without TLS, but the cluster refuses them; to allow them, run %s", enable)
+		p.note(Position{}, "Mosquitto accepts clients without TLS, but the cluster refuses them; to allow them, run %s", enable)
 	case !c.RequiresTLS && !slices.ContainsFunc(s.listeners, plain):
-		p.note(Place{}, "Mosquitto requires TLS, but the cluster also accepts plain text; `cairn security enable` changes that")
+		p.note(Position{}, "Mosquitto requires TLS, but the cluster also accepts plain text; `cairn security enable` changes that")
 	}
 	if !c.OwnCertificate && slices.ContainsFunc(s.listeners, secure) {
-		p.note(Place{}, "the node has no mqtt-certificate yet, so devices that verify Mosquitto's certificate will reject it")
+		p.note(Position{}, "the node has no mqtt-certificate yet, so devices that verify Mosquitto's certificate will reject it")
 	}
 }
 

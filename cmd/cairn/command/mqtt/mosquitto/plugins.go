@@ -29,7 +29,7 @@ func (c *config) parsePlugin(l line, current *listener) {
 	p := &plugin{line: l, path: l.value}
 	switch _, option, isOption := strings.Cut(l.key, "_opt_"); {
 	case isOption && len(c.plugins) == 0:
-		c.note(l.Place, "%.40s has no effect without a plugin before it", l.key)
+		c.note(l.Position, "%.40s has no effect without a plugin before it", l.key)
 		return
 	case isOption:
 		l.key = option
@@ -56,7 +56,7 @@ func (c *config) applyPlugins() {
 		if i := slices.IndexFunc(c.plugins, func(p *plugin) bool { return p.name == use.word() }); p == nil && i >= 0 {
 			p = c.plugins[i]
 		} else if p == nil {
-			c.block(use.Place, "plugin_use names %.40q, which no plugin_load defines", use.word())
+			c.block(use.Position, "plugin_use names %.40q, which no plugin_load defines", use.word())
 			continue
 		}
 		file := path.Base(strings.ReplaceAll(strings.Trim(p.path, `"`), `\`, "/"))
@@ -64,14 +64,14 @@ func (c *config) applyPlugins() {
 		case "mosquitto_password_file", "mosquitto_acl_file":
 			key := strings.TrimPrefix(kind, "mosquitto_")
 			if p.options[key].value == "" {
-				c.block(p.Place, "this plugin has no plugin_opt_%s after it", key)
+				c.block(p.Position, "this plugin has no plugin_opt_%s after it", key)
 			} else {
 				c.set(&use.by.options, p.options[key])
 			}
 		case "mosquitto_persist_sqlite":
-			c.note(p.Place, "%s: %s", kind, reasonFor("persistence"))
+			c.note(p.Position, "%s: %s", kind, reasonFor("persistence"))
 		default:
-			c.set(&use.by.options, line{p.Place, "plugin", p.path})
+			c.set(&use.by.options, line{p.Position, "plugin", p.path})
 		}
 	}
 }

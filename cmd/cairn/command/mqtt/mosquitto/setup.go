@@ -19,15 +19,15 @@ import (
 	"cairn/engine/api"
 )
 
-// Place is a line of a file. The zero value means the import as a whole.
-type Place struct {
+// Position is a line of a file. The zero value means the import as a whole.
+type Position struct {
 	File string `json:"file,omitempty"`
 	Line int    `json:"line,omitempty"`
 }
 
 // Remark says what is not taken over, and why.
 type Remark struct {
-	Place
+	Position
 	Text string `json:"text"`
 	// Blocks means that nothing may be imported, because a client could gain a right.
 	Blocks bool `json:"blocks,omitempty"`
@@ -43,11 +43,11 @@ func (r Remark) String() string {
 
 type remarks []Remark
 
-func (r *remarks) note(at Place, format string, args ...any) {
+func (r *remarks) note(at Position, format string, args ...any) {
 	*r = append(*r, Remark{at, fmt.Sprintf(format, args...), false})
 }
 
-func (r *remarks) block(at Place, format string, args ...any) {
+func (r *remarks) block(at Position, format string, args ...any) {
 	*r = append(*r, Remark{at, fmt.Sprintf(format, args...), true})
 }
 
@@ -58,7 +58,7 @@ type Setup struct {
 	rules   []rule
 	bridges []bridge
 	// passwordFile and aclFile are the lines that name these files, or zero.
-	passwordFile, aclFile Place
+	passwordFile, aclFile Position
 	anonymous             bool
 	// listeners are those whose clients are moved.
 	listeners []*listener
@@ -70,14 +70,14 @@ type Setup struct {
 }
 
 type user struct {
-	Place
+	Position
 	name, hash string
-	parameters string // access.MosquittoHash.Parameters
+	parameters string // auth.MosquittoHash.Parameters
 }
 
 // rule is one operation of a line of the ACL file.
 type rule struct {
-	Place
+	Position
 	api.MQTTACL
 }
 
@@ -96,7 +96,7 @@ func Read(name string, port int, host string) (*Setup, error) {
 		return nil, fmt.Errorf("%s has no option of Mosquitto: name its configuration, such as /etc/mosquitto/mosquitto.conf", name)
 	}
 	access := c.chooseListeners(port)
-	s.passwordFile, s.aclFile = access.passwordFile.Place, access.aclFile.Place
+	s.passwordFile, s.aclFile = access.passwordFile.Position, access.aclFile.Position
 	if file, content, ok := s.readNamed(access.passwordFile); ok {
 		s.parsePasswords(file, content)
 	}

@@ -261,7 +261,7 @@ func FuzzParsers(f *testing.F) {
 		f.Add([]byte(content))
 	}
 	f.Fuzz(func(t *testing.T, content []byte) {
-		s := &Setup{anonymous: true, aclFile: Place{"acl", 1}}
+		s := &Setup{anonymous: true, aclFile: Position{"acl", 1}}
 		c := &config{Setup: s}
 		c.parse("conf", content, false) // so that it reads no directory
 		c.chooseListeners(0)

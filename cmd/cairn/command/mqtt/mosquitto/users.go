@@ -29,10 +29,10 @@ func (s *Setup) parsePasswords(file string, content []byte) {
 	for at, text := range linesOf(file, content) {
 		name, rest, found := strings.Cut(text, ":")
 		hash, _, _ := strings.Cut(rest, ":")
-		u := user{Place: at, name: strings.TrimFunc(name, isBlank), hash: strings.TrimFunc(hash, isBlank)}
-		parsed, invalid := access.ParseMosquittoHash(u.hash)
+		u := user{Position: at, name: strings.TrimFunc(name, isBlank), hash: strings.TrimFunc(hash, isBlank)}
+		parsed, invalid := auth.ParseMosquittoHash(u.hash)
 		earlier, repeated := first[u.name]
-		switch err := cmp.Or(access.CheckName(u.name), invalid); {
+		switch err := cmp.Or(auth.CheckName(u.name), invalid); {
 		case !found:
 			s.note(at, "the line is not NAME:HASH, so Mosquitto ignores it too")
 		case err != nil:
@@ -55,7 +55,7 @@ func (s *Setup) parsePasswords(file string, content []byte) {
 func (s *Setup) parseACLs(file string, content []byte) {
 	current := anonymous // "" after a name that cairn cannot have
 	for at, text := range linesOf(file, content) {
-		l := line{Place: at}
+		l := line{Position: at}
 		switch l.key, l.value = cutWord(text); {
 		case l.key != "user" && l.key != topicLine && l.key != patternLine:
 			s.block(at, "the line begins with %.40q, want user, topic or pattern", l.key)
@@ -67,7 +67,7 @@ func (s *Setup) parseACLs(file string, content []byte) {
 			s.note(at, "the line is left out with its user")
 		case l.key == topicLine:
 			s.parseRule(l, current)
-		case l.value == everyone || l.value == anonymous || strings.Contains(l.value, ":") || access.CheckName(l.value) != nil:
+		case l.value == everyone || l.value == anonymous || strings.Contains(l.value, ":") || auth.CheckName(l.value) != nil:
 			s.note(at, "no imported user can have the name %.200q", l.value)
 			current = ""
 		default:
@@ -82,7 +82,7 @@ func (s *Setup) parseRule(l line, user string) {
 	if topic == "" {
 		verb, topic = "readwrite", verb
 		if operationsOf[topic] != nil {
-			s.note(l.Place, "the line has no topic, so it allows the topic %q, in Mosquitto too", topic)
+			s.note(l.Position, "the line has no topic, so it allows the topic %q, in Mosquitto too", topic)
 		}
 	}
 	a := api.MQTTACL{User: user, Permission: allow, Filter: topic, Mosquitto: l.key}
@@ -94,18 +94,18 @@ func (s *Setup) parseRule(l line, user string) {
 	}
 	switch reason := inexpressible(topic, a.Filter); {
 	case operationsOf[verb] == nil:
-		s.block(l.Place, "the access is %.40q, want read, write, readwrite or deny", verb)
+		s.block(l.Position, "the access is %.40q, want read, write, readwrite or deny", verb)
 	case !validFilter(topic):
-		s.block(l.Place, "the topic %.200q is invalid: + and # must fill a level, # must be last, and a comment needs a line of its own", topic)
+		s.block(l.Position, "the topic %.200q is invalid: + and # must fill a level, # must be last, and a comment needs a line of its own", topic)
 	case strings.HasPrefix(topic, "$share/"):
-		s.note(l.Place, "the line has no effect, in Mosquitto too: ACLs apply to the topics of messages, without $share and the group")
+		s.note(l.Position, "the line has no effect, in Mosquitto too: ACLs apply to the topics of messages, without $share and the group")
 	case reason != "" && verb == deny:
-		s.block(l.Place, "the topic %s, and the denial must not be left out", reason)
+		s.block(l.Position, "the topic %s, and the denial must not be left out", reason)
 	case reason != "":
-		s.note(l.Place, "the line is left out, because its topic %s", reason)
+		s.note(l.Position, "the line is left out, because its topic %s", reason)
 	default:
 		for _, a.Operation = range operationsOf[verb] {
-			s.rules = append(s.rules, rule{l.Place, a})
+			s.rules = append(s.rules, rule{l.Position, a})
 		}
 	}
 }
@@ -155,5 +155,5 @@ func (s *Setup) mayReadAll(name string) bool {
 		}
 	}
 	byPattern := allowed[patternLine] && !denied[patternLine] && !strings.ContainsAny(name, "+#")
-	return s.aclFile == Place{} || (!denied[topicLine] && (allowed[topicLine] || byPattern))
+	return s.aclFile == Position{} || (!denied[topicLine] && (allowed[topicLine] || byPattern))
 }

@@ -63,5 +63,5 @@ func (h *Holder) Resume(ctx context.Context, p hold.Position) (hold.Position, ho
 
 // Backlog implements task.Holder.
 func (*Holder) Backlog(context.Context) (hold.Backlog, error) {
-	return hold.Backlog{RoomBytes: -1}, nil
+	return hold.Backlog{AvailableBytes: -1}, nil
 }

@@ -29,7 +29,7 @@ func UnusedTopic(view func(func(*znode.Tree)) error, fs vfs.FS, data string) str
 	var partitions []string
 	err := view(func(t *znode.Tree) {
 		if DefaultTopic(t) != "" {
-			partitions, _, _ = t.Children(catalog.PartitionsPath(name), znode.Box())
+			partitions, _, _ = t.Children(catalog.PartitionsPath(name), znode.System())
 		}
 	})
 	dir := path.Join(data, broker.TopicsDir)

@@ -17,7 +17,7 @@ type Launcher struct {
 
 // Run calls f with a child that counts towards a task's lease. stop is for governor.Lease.Watch.
 func (l Launcher) Run(ctx context.Context, lease *governor.Lease, stop func(error), f func(*Process) error) (err error) {
-	p, err := Start(ctx, l.Bytes, lease.Room(false) < 2*l.Bytes)
+	p, err := Start(ctx, l.Bytes, lease.Available(false) < 2*l.Bytes)
 	if err != nil {
 		return err
 	}

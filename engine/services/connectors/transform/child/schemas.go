@@ -36,7 +36,7 @@ func (p *Process) sendSchema(m *message) error {
 // findSchema asks the node. The node waits, or ends the child, while the registry is unavailable.
 func (s *server) findSchema(query steps.SchemaQuery) (schema steps.Schema, _ error) {
 	request, _ := json.Marshal(query) // it has only numbers and strings
-	m, err := s.ask(kindFindSchema, s.fields().bytes(request), kindSchema)
+	m, err := s.request(kindFindSchema, s.fields().bytes(request), kindSchema)
 	if err != nil {
 		return schema, err
 	}

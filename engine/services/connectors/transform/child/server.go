@@ -233,7 +233,7 @@ func (s *server) infer(_ context.Context, call steps.Call) ([]byte, error) {
 	if size := len(call.Body) + len(call.Probe); size > limits.TransformMessageBytesMax-len(call.URL)-64 {
 		return nil, &steps.Rejection{Reason: fmt.Sprintf("the request has %d bytes, and the limit is %d", size, limits.TransformMessageBytesMax)}
 	}
-	m, err := s.ask(kindInfer, s.fields().string(call.URL).int(int64(call.Timeout)).bytes(call.Body).bytes(call.Probe), kindInferred)
+	m, err := s.request(kindInfer, s.fields().string(call.URL).int(int64(call.Timeout)).bytes(call.Body).bytes(call.Probe), kindInferred)
 	if err != nil {
 		return nil, err
 	}
@@ -247,8 +247,8 @@ func (s *server) infer(_ context.Context, call steps.Call) ([]byte, error) {
 	return body, nil
 }
 
-// ask sends a message to the node, and returns its reply.
-func (s *server) ask(request kind, f fields, reply kind) (message, error) {
+// request sends a message to the node, and returns its reply.
+func (s *server) request(request kind, f fields, reply kind) (message, error) {
 	s.send(request, f)
 	if err := s.out.Flush(); err != nil {
 		return message{}, err

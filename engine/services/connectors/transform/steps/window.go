@@ -100,7 +100,7 @@ func (w *windowStage) observe(r *run, it *item) {
 	}
 	s := &e.state
 	s.silent = false
-	if index, late := w.placeItem(s, it, t); !late {
+	if index, late := w.assignItem(s, it, t); !late {
 		w.keys.change(e)
 		if w.closeDue(r, e, it, index, t); len(s.open) == 0 {
 			s.endTimelines() // they are not advanced from here on
@@ -108,11 +108,11 @@ func (w *windowStage) observe(r *run, it *item) {
 	}
 }
 
-func (w *windowStage) placeItem(s *series, it *item, t int64) (index int, late bool) {
+func (w *windowStage) assignItem(s *series, it *item, t int64) (index int, late bool) {
 	if s.upgrade(); w.time == nil {
-		return w.place(s, t, timeMax)
+		return w.timelineOf(s, t, timeMax)
 	}
-	return w.place(s, t, it.Time)
+	return w.timelineOf(s, t, it.Time)
 }
 
 // partOf returns the part of a record that a setting reads: the value if it names a field.
@@ -151,7 +151,7 @@ func (w *windowStage) add(r *run, it *item) error {
 	}
 	e := w.use(r, it, key, t)
 	s := &e.state
-	index, late := w.placeItem(s, it, t)
+	index, late := w.assignItem(s, it, t)
 	s.silent, s.records = false, min(s.records+1, confirmRecords)
 	if late && !s.setBack(t) {
 		return w.refuse(r, it, t, max(s.timelines[0].closed, w.window(t).End))
@@ -169,7 +169,7 @@ func (w *windowStage) use(r *run, it *item, key []byte, t int64) *entry[series] 
 	// A record's own key is in two partitions if those were added before the transform was created.
 	if r.env.Group.KeysMove || len(key) > 0 && it.input > 0 && bytes.Equal(key, it.source.Key) {
 		w.keys.follow(r, key, func(s *series) bool {
-			_, late := w.placeItem(s, it, t)
+			_, late := w.assignItem(s, it, t)
 			return !late
 		}, evict)
 	}

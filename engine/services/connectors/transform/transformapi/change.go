@@ -107,13 +107,13 @@ func (c routes) update(ctx context.Context, in *struct {
 }
 
 // action returns the handler of a route that applies do to a transform of the caller.
-func (c routes) action(do func(ctx context.Context, name string) error) func(context.Context, *TransformName) (api.None, error) {
-	return func(ctx context.Context, in *TransformName) (api.None, error) {
+func (c routes) action(do func(ctx context.Context, name string) error) func(context.Context, *TransformName) (route.None, error) {
+	return func(ctx context.Context, in *TransformName) (route.None, error) {
 		ctx, _, err := c.owning(ctx)
 		if err == nil {
 			err = do(ctx, in.Name)
 		}
-		return api.None{}, problemOf(err)
+		return route.None{}, problemOf(err)
 	}
 }
 

@@ -32,8 +32,8 @@ func (c routes) transforms(ctx context.Context) (all transforms, err error) {
 
 func (all *transforms) describe(caller *transform.Caller, name string, m *transform.Model) v1.Model {
 	out := v1.Model{
-		Name: name, Version: m.Version, Bytes: api.Int64(m.Bytes), SHA256: m.SHA256, Features: int32(m.Features), Outputs: append([]string{}, m.Outputs...), Operators: append([]string{}, m.Operators...),
-		Owner: m.Owner, UploadedMs: api.Int64(m.Uploaded), UsedBy: []string{},
+		Name: name, Version: m.Version, Bytes: route.Int64(m.Bytes), SHA256: m.SHA256, Features: int32(m.Features), Outputs: append([]string{}, m.Outputs...), Operators: append([]string{}, m.Operators...),
+		Owner: m.Owner, UploadedMs: route.Int64(m.Uploaded), UsedBy: []string{},
 	}
 	for i := range all.specs {
 		if all.specs[i].Uses(name) && visible(caller, &all.infos[i]) {
@@ -58,12 +58,12 @@ func (c routes) visibleModels(ctx context.Context) (list []v1.Model, err error) 
 	return list, err
 }
 
-func (c routes) listModels(ctx context.Context, in *api.PageRequest) (api.Page[v1.Model], error) {
+func (c routes) listModels(ctx context.Context, in *route.PageRequest) (route.Page[v1.Model], error) {
 	list, err := c.visibleModels(ctx)
 	if err != nil {
-		return api.Page[v1.Model]{}, err
+		return route.Page[v1.Model]{}, err
 	}
-	return api.Paginate(*in, list, func(m v1.Model) string { return m.Name })
+	return route.Paginate(*in, list, func(m v1.Model) string { return m.Name })
 }
 
 func (c routes) getModel(ctx context.Context, in *TransformName) (v1.Model, error) {
@@ -89,7 +89,7 @@ func (c routes) putModel(ctx context.Context, in *struct {
 		return v1.Model{}, problemOf(err)
 	}
 	if stored.CheckName(in.Name) != nil {
-		return v1.Model{}, api.Invalid("%.120q is not a model's name: use 1 to %d letters, digits, '.', '_' and '-', and do not begin with '.' or '-'",
+		return v1.Model{}, route.Invalid("%.120q is not a model's name: use 1 to %d letters, digits, '.', '_' and '-', and do not begin with '.' or '-'",
 			in.Name, limits.ConnectorNameBytesMax)
 	}
 	all, err := c.transforms(ctx)
@@ -100,7 +100,7 @@ func (c routes) putModel(ctx context.Context, in *struct {
 	return all.describe(caller, in.Name, &m), modelProblemOf(err)
 }
 
-func (c routes) deleteModel(ctx context.Context, in *TransformName) (api.None, error) {
+func (c routes) deleteModel(ctx context.Context, in *TransformName) (route.None, error) {
 	var all transforms
 	caller, err := c.author(ctx)
 	if err == nil {
@@ -109,19 +109,19 @@ func (c routes) deleteModel(ctx context.Context, in *TransformName) (api.None, e
 	if err == nil {
 		err = c.node.DeleteModel(ctx, caller, in.Name, all.specs)
 	}
-	return api.None{}, modelProblemOf(err)
+	return route.None{}, modelProblemOf(err)
 }
 
 func modelProblemOf(err error) error {
 	switch {
 	case errors.Is(err, transform.ErrNoModel):
-		return api.Errorf(http.StatusNotFound, "model_not_found", "%v", err)
+		return route.Errorf(http.StatusNotFound, "model_not_found", "%v", err)
 	case errors.Is(err, transform.ErrInvalidModel):
-		return api.Errorf(http.StatusBadRequest, "invalid_model", "%v", err)
+		return route.Errorf(http.StatusBadRequest, "invalid_model", "%v", err)
 	case errors.Is(err, transform.ErrModelInUse):
-		return api.Errorf(http.StatusConflict, "model_in_use", "%v", err)
+		return route.Errorf(http.StatusConflict, "model_in_use", "%v", err)
 	case errors.Is(err, transform.ErrTooMany):
-		return api.Errorf(http.StatusConflict, "too_many_models", "%v", err)
+		return route.Errorf(http.StatusConflict, "too_many_models", "%v", err)
 	}
 	return problemOf(err)
 }

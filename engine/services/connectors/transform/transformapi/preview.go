@@ -35,7 +35,7 @@ func (c routes) preview(ctx context.Context, in *struct{ Body v1.TransformDraft 
 	}
 	p, err := c.node.Preview(ctx, caller, c.parse(values), input)
 	if p != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
-		return v1.TransformPreview{}, api.Invalid("the preview has not ended within %v; give it fewer records", limits.PreviewTime)
+		return v1.TransformPreview{}, route.Invalid("the preview has not ended within %v; give it fewer records", limits.PreviewTime)
 	} else if err != nil {
 		return v1.TransformPreview{}, problemOf(err)
 	}
@@ -73,16 +73,16 @@ func isKeyStore(setting string) bool { return strings.HasPrefix(setting, "ssl.ke
 func previewInput(ctx context.Context, draft *v1.TransformDraft, from string) (input []transform.Sample, err error) {
 	if draft.Records == nil {
 		if from == "" {
-			return nil, api.Invalid("the request needs records, or a topic in from")
+			return nil, route.Invalid("the request needs records, or a topic in from")
 		}
-		client, err := api.KafkaClient(ctx)
+		client, err := route.KafkaClient(ctx)
 		if err != nil {
 			return nil, err
 		}
 		return transform.Recent(ctx, client, from, int(cmp.Or(draft.Limit, previewRecordsDefault)))
 	}
-	size, now := 0, api.Int64(time.Now().UnixMilli())
-	decode := func(b *api.Bytes) []byte {
+	size, now := 0, route.Int64(time.Now().UnixMilli())
+	decode := func(b *route.Bytes) []byte {
 		data, failure := b.Decode()
 		size, err = size+len(data), cmp.Or(err, failure)
 		return data
@@ -95,7 +95,7 @@ func previewInput(ctx context.Context, draft *v1.TransformDraft, from string) (i
 		input = append(input, transform.Sample{Record: record})
 	}
 	if size > limits.PreviewBytesMax {
-		return nil, api.Errorf(http.StatusRequestEntityTooLarge, "too_large", "the records have %d bytes, and a preview takes %d", size, limits.PreviewBytesMax)
+		return nil, route.Errorf(http.StatusRequestEntityTooLarge, "too_large", "the records have %d bytes, and a preview takes %d", size, limits.PreviewBytesMax)
 	}
 	return input, err
 }
@@ -104,9 +104,9 @@ func outputsOf(samples []transform.Sample) []v1.TransformOutput {
 	list := make([]v1.TransformOutput, len(samples))
 	for i := range samples {
 		s := &samples[i]
-		list[i] = v1.TransformOutput{Topic: s.Topic, Reason: s.Reason, Key: api.NewBytes(s.Key), Value: api.NewBytes(s.Value), Headers: []v1.TransformHeader{}, TimestampMs: api.Int64(s.Time), Partition: s.Partition, Offset: api.Int64(s.Offset)}
+		list[i] = v1.TransformOutput{Topic: s.Topic, Reason: s.Reason, Key: route.NewBytes(s.Key), Value: route.NewBytes(s.Value), Headers: []v1.TransformHeader{}, TimestampMs: route.Int64(s.Time), Partition: s.Partition, Offset: route.Int64(s.Offset)}
 		for _, h := range s.Headers {
-			list[i].Headers = append(list[i].Headers, v1.TransformHeader{Key: h.Key, Value: api.NewBytes(h.Value)})
+			list[i].Headers = append(list[i].Headers, v1.TransformHeader{Key: h.Key, Value: route.NewBytes(h.Value)})
 		}
 	}
 	return list

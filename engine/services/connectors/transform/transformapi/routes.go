@@ -33,36 +33,36 @@ type routes struct {
 }
 
 // Routes adds the routes to the table.
-func Routes(t *api.Table, runtime *connect.Runtime, node *transform.Node) {
+func Routes(t *route.Table, runtime *connect.Runtime, node *transform.Node) {
 	c := routes{runtime, node, transform.Type(nil)}
-	route := func(id, method, path, summary string) api.Route {
-		r := api.Route{ID: id, Method: method, Path: path, Summary: summary, Tag: "Transforms", Access: api.Kafka}
+	newRoute := func(id, method, path, summary string) route.Route {
+		r := route.Route{ID: id, Method: method, Path: path, Summary: summary, Tag: "Transforms", Access: route.Kafka}
 		if method != http.MethodGet {
 			r.Timeout = changeTimeout
 		}
 		return r
 	}
 	const one, model = "/transforms/{name}", "/models/{name}"
-	api.Handle(t, route("listTransforms", http.MethodGet, "/transforms", "List the transforms that the caller may see"), c.list)
-	r := route("createTransform", http.MethodPost, "/transforms", "Create a transform, which runs with the caller's ACLs")
+	route.Handle(t, newRoute("listTransforms", http.MethodGet, "/transforms", "List the transforms that the caller may see"), c.list)
+	r := newRoute("createTransform", http.MethodPost, "/transforms", "Create a transform, which runs with the caller's ACLs")
 	r.Status = http.StatusCreated
-	api.Handle(t, r, c.create)
-	api.Handle(t, route("getTransform", http.MethodGet, one, "Get a transform's definition and progress"), c.get)
-	api.Handle(t, route("updateTransform", http.MethodPatch, one, "Change a transform, which keeps its position"), c.update)
-	api.Handle(t, route("deleteTransform", http.MethodDelete, one, "Delete a transform, with its position and state"), c.action(runtime.Delete))
-	api.Handle(t, route("pauseTransform", http.MethodPost, one+"/pause", "Pause a transform"), c.action(c.pause))
-	api.Handle(t, route("resumeTransform", http.MethodPost, one+"/resume", "Resume a paused transform, or restart a failed one"), c.action(c.resume))
-	api.Handle(t, route("acknowledgeTransform", http.MethodPost, one+"/acknowledge", "Clear the findings about a transform's lost or altered records"), c.action(runtime.Acknowledge))
-	r = route("previewTransform", http.MethodPost, "/transform-previews", "Run steps on given or recent records, and write nothing")
+	route.Handle(t, r, c.create)
+	route.Handle(t, newRoute("getTransform", http.MethodGet, one, "Get a transform's definition and progress"), c.get)
+	route.Handle(t, newRoute("updateTransform", http.MethodPatch, one, "Change a transform, which keeps its position"), c.update)
+	route.Handle(t, newRoute("deleteTransform", http.MethodDelete, one, "Delete a transform, with its position and state"), c.action(runtime.Delete))
+	route.Handle(t, newRoute("pauseTransform", http.MethodPost, one+"/pause", "Pause a transform"), c.action(c.pause))
+	route.Handle(t, newRoute("resumeTransform", http.MethodPost, one+"/resume", "Resume a paused transform, or restart a failed one"), c.action(c.resume))
+	route.Handle(t, newRoute("acknowledgeTransform", http.MethodPost, one+"/acknowledge", "Clear the findings about a transform's lost or altered records"), c.action(runtime.Acknowledge))
+	r = newRoute("previewTransform", http.MethodPost, "/transform-previews", "Run steps on given or recent records, and write nothing")
 	r.Timeout, r.BodyBytesMax = limits.PreviewTime, 2*limits.PreviewBytesMax
-	api.Handle(t, r, c.preview)
+	route.Handle(t, r, c.preview)
 
-	api.Handle(t, route("listModels", http.MethodGet, "/models", "List the models that the caller may see"), c.listModels)
-	api.Handle(t, route("getModel", http.MethodGet, model, "Describe a model"), c.getModel)
-	r = route("putModel", http.MethodPut, model, "Upload an ONNX model, or replace it in the running transforms")
+	route.Handle(t, newRoute("listModels", http.MethodGet, "/models", "List the models that the caller may see"), c.listModels)
+	route.Handle(t, newRoute("getModel", http.MethodGet, model, "Describe a model"), c.getModel)
+	r = newRoute("putModel", http.MethodPut, model, "Upload an ONNX model, or replace it in the running transforms")
 	r.Timeout, r.BodyBytesMax, r.Consumes = uploadTimeout, limits.ModelBytesMax, []string{"application/octet-stream"}
-	api.Handle(t, r, c.putModel)
-	api.Handle(t, route("deleteModel", http.MethodDelete, model, "Delete a model that no transform uses"), c.deleteModel)
+	route.Handle(t, r, c.putModel)
+	route.Handle(t, newRoute("deleteModel", http.MethodDelete, model, "Delete a model that no transform uses"), c.deleteModel)
 }
 
 // TransformName is the input of a route for one transform or model.
@@ -71,7 +71,7 @@ type TransformName struct {
 }
 
 func (c routes) caller(ctx context.Context) *transform.Caller {
-	who := api.CallerOf(ctx)
+	who := route.CallerOf(ctx)
 	return new(c.node.CallerOf(&who.Principal, who.Role))
 }
 
@@ -85,11 +85,11 @@ func (c routes) author(ctx context.Context) (*transform.Caller, error) {
 func problemOf(err error) error {
 	wrong := settings.SettingErrors(err)
 	problem := func(status int, code string) error {
-		p := api.Errorf(status, code, "%v", err)
+		p := route.Errorf(status, code, "%v", err)
 		var lines []string
 		for _, e := range wrong {
 			field := fieldOf(e.Setting)
-			p.Details, lines = append(p.Details, api.ProblemDetail{Location: "body." + field, Message: e.Message}), append(lines, field+": "+e.Message)
+			p.Details, lines = append(p.Details, route.ProblemDetail{Location: "body." + field, Message: e.Message}), append(lines, field+": "+e.Message)
 			p.Message = strings.Join(lines, "\n")
 		}
 		return p
@@ -102,13 +102,13 @@ func problemOf(err error) error {
 	case len(wrong) > 0:
 		return problem(http.StatusBadRequest, "invalid_transform")
 	case errors.Is(err, connect.ErrNotFound):
-		return api.Errorf(http.StatusNotFound, "transform_not_found", "no such transform")
+		return route.Errorf(http.StatusNotFound, "transform_not_found", "no such transform")
 	case errors.Is(err, connect.ErrExists):
-		return api.Errorf(http.StatusConflict, "transform_exists", "a transform or a connector of this name already exists")
+		return route.Errorf(http.StatusConflict, "transform_exists", "a transform or a connector of this name already exists")
 	case errors.Is(err, connect.ErrReadOnly):
 		return problem(http.StatusConflict, "transform_read_only")
 	case errors.Is(err, connect.ErrUnavailable), errors.Is(err, transform.ErrOutdated):
-		return api.WithStatus(http.StatusServiceUnavailable, err)
+		return route.WithStatus(http.StatusServiceUnavailable, err)
 	}
 	return err
 }

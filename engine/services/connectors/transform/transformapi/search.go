@@ -22,8 +22,8 @@ func (c routes) predicate(ctx context.Context, topic, expr string) (records.Pred
 	return func(ctx context.Context, f func(records.Test) error) (*records.Warnings, error) {
 		warnings, err := run(ctx, f)
 		if fault, ok := errors.AsType[transform.FilterError](err); ok {
-			p := api.Errorf(http.StatusBadRequest, "invalid_filter", "%v", fault)
-			p.Details = []api.ProblemDetail{{Location: "query.jq", Message: string(fault)}}
+			p := route.Errorf(http.StatusBadRequest, "invalid_filter", "%v", fault)
+			p.Details = []route.ProblemDetail{{Location: "query.jq", Message: string(fault)}}
 			return nil, p
 		}
 		return warnings, err

@@ -46,15 +46,15 @@ func (c routes) parse(settings map[string]string) settings.Config {
 	return config
 }
 
-func (c routes) list(ctx context.Context, in *api.PageRequest) (api.Page[v1.Transform], error) {
+func (c routes) list(ctx context.Context, in *route.PageRequest) (route.Page[v1.Transform], error) {
 	caller := c.caller(ctx)
 	all, err := c.runtime.Statuses(ctx)
 	if err != nil {
-		return api.Page[v1.Transform]{}, problemOf(err)
+		return route.Page[v1.Transform]{}, problemOf(err)
 	}
 	all = slices.DeleteFunc(all, func(s connect.Status) bool { return !visible(caller, &s.Info) })
-	page, err := api.Paginate(*in, all, func(s connect.Status) string { return s.Name })
-	out := api.Page[v1.Transform]{Items: make([]v1.Transform, len(page.Items)), Next: page.Next, Total: page.Total}
+	page, err := route.Paginate(*in, all, func(s connect.Status) string { return s.Name })
+	out := route.Page[v1.Transform]{Items: make([]v1.Transform, len(page.Items)), Next: page.Next, Total: page.Total}
 	ctx, cancel := context.WithTimeout(ctx, progressTimeout)
 	defer cancel()
 	var reads sync.WaitGroup
@@ -86,7 +86,7 @@ func (c routes) get(ctx context.Context, in *TransformName) (v1.Transform, error
 func (c routes) describe(ctx context.Context, caller *transform.Caller, status *connect.Status) v1.Transform {
 	s := c.specOf(&status.Info)
 	t := v1.Transform{
-		Name: status.Name, From: s.From, To: s.To, DeadLetters: s.DeadLetters, Start: "earliest", CommitIntervalMs: api.Int64(s.Interval.Milliseconds()),
+		Name: status.Name, From: s.From, To: s.To, DeadLetters: s.DeadLetters, Start: "earliest", CommitIntervalMs: route.Int64(s.Interval.Milliseconds()),
 		Routes: []string{}, StepTypes: []string{}, Models: []string{}, Anomalies: []v1.TransformAnomaly{},
 		Creator: s.Creator.User, Editable: caller.Owns(s.Creator), Files: append([]int32{}, status.Files...), State: string(status.Target),
 	}
@@ -109,8 +109,8 @@ func (c routes) describe(ctx context.Context, caller *transform.Caller, status *
 	t.Findings = findingsOf(findings)
 	if p, err := c.node.Progress(ctx, status.Name, status.Instance, &s); err == nil {
 		t.Progress = &v1.TransformProgress{
-			Lag: api.Int64(p.Lag), Read: api.Int64(p.Read), Written: api.Int64(p.Written), Filtered: api.Int64(p.Filtered), Errors: api.Int64(p.Errors), Late: api.Int64(p.Late),
-			Evicted: api.Int64(p.Evicted), Anomalies: api.Int64(p.Anomalies), Lost: api.Int64(p.Lost), CommittedMs: api.Int64(p.CommittedMs),
+			Lag: route.Int64(p.Lag), Read: route.Int64(p.Read), Written: route.Int64(p.Written), Filtered: route.Int64(p.Filtered), Errors: route.Int64(p.Errors), Late: route.Int64(p.Late),
+			Evicted: route.Int64(p.Evicted), Anomalies: route.Int64(p.Anomalies), Lost: route.Int64(p.Lost), CommittedMs: route.Int64(p.CommittedMs),
 		}
 	}
 	return t

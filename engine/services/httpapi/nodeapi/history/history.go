@@ -31,7 +31,7 @@ type Kafka struct {
 type Deps struct {
 	Clock   clock.Clock
 	Metrics *observe.Metrics
-	Machine func() strain.Machine
+	Machine func() pressure.Machine
 	// Kafka is nil if Kafka is disabled.
 	Kafka func() Kafka
 }

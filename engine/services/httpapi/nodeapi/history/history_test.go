@@ -20,8 +20,8 @@ func value(s Sample, name string) float64 {
 func TestHistoryKeepsTheLast24Hours(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
-		h := New(Deps{Clock: clock.System(), Metrics: observe.Discard().Metrics, Machine: func() strain.Machine {
-			return strain.Machine{Heat: []strain.Heat{{Celsius: -1}, {Celsius: time.Since(began).Minutes()}}}
+		h := New(Deps{Clock: clock.System(), Metrics: observe.Discard().Metrics, Machine: func() pressure.Machine {
+			return pressure.Machine{Heat: []pressure.Heat{{Celsius: -1}, {Celsius: time.Since(began).Minutes()}}}
 		}})
 		h.Start()
 		defer h.Close()
@@ -41,7 +41,7 @@ func TestHistoryKeepsTheLast24Hours(t *testing.T) {
 func TestRatesAndLatenciesCoverOneInterval(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		metrics, kafka := observe.Discard().Metrics, Kafka{}
-		h := New(Deps{Clock: clock.System(), Metrics: metrics, Machine: func() strain.Machine { return strain.Machine{} }, Kafka: func() Kafka { return kafka }})
+		h := New(Deps{Clock: clock.System(), Metrics: metrics, Machine: func() pressure.Machine { return pressure.Machine{} }, Kafka: func() Kafka { return kafka }})
 		minute := func(receivedBytes int64, latencies ...float64) {
 			kafka.ReceivedBytes = receivedBytes
 			for _, seconds := range latencies {

@@ -11,7 +11,7 @@ import (
 
 // BenchmarkFullHistory reports the memory of the samples after two days.
 func BenchmarkFullHistory(b *testing.B) {
-	h := New(Deps{Clock: clock.System(), Metrics: observe.Discard().Metrics, Machine: func() strain.Machine { return strain.Machine{} }})
+	h := New(Deps{Clock: clock.System(), Metrics: observe.Discard().Metrics, Machine: func() pressure.Machine { return pressure.Machine{} }})
 	for range 2 * samplesMax {
 		h.Record()
 	}

@@ -29,13 +29,13 @@ var Metrics = [...]Metric{
 	{"zookeeper_writes", "1/s", func(n, b *reading) float64 { return n.rate(b, n.writes.count()-b.writes.count()) }},
 	{"zookeeper_write_p99", "seconds", func(n, b *reading) float64 { return n.writes.quantile(b.writes, 0.99) }},
 	{"disk_used", "ratio", func(n, _ *reading) float64 {
-		return highest(n.machine.Disks, func(d strain.Disk) float64 { return 1 - float64(d.Free)/float64(d.Total) })
+		return highest(n.machine.Disks, func(d pressure.Disk) float64 { return 1 - float64(d.Free)/float64(d.Total) })
 	}},
 	{"flash_life_used", "ratio", func(n, _ *reading) float64 {
-		return highest(n.machine.Flash, func(f strain.Flash) float64 { return known(f.UsedPercent > 0, float64(f.UsedPercent)/100) })
+		return highest(n.machine.Flash, func(f pressure.Flash) float64 { return known(f.UsedPercent > 0, float64(f.UsedPercent)/100) })
 	}},
 	{"temperature", "celsius", func(n, _ *reading) float64 {
-		return highest(n.machine.Heat, func(h strain.Heat) float64 { return h.Celsius })
+		return highest(n.machine.Heat, func(h pressure.Heat) float64 { return h.Celsius })
 	}},
 	{"memory_own", "bytes", func(n, _ *reading) float64 { return known(n.machine.Own > 0, float64(n.machine.Own)) }},
 	{"memory_available", "bytes", func(n, _ *reading) float64 { return known(n.machine.Total > 0, float64(n.machine.Available)) }},
@@ -44,7 +44,7 @@ var Metrics = [...]Metric{
 // reading is the state of all sources at one time.
 type reading struct {
 	at                     time.Duration
-	machine                strain.Machine
+	machine                pressure.Machine
 	kafka                  Kafka
 	hasKafka               bool
 	produce, reads, writes histogram

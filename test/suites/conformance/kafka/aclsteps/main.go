@@ -42,7 +42,7 @@ func main() {
 		fail(err)
 	}
 	out := bufio.NewWriter(os.Stdout)
-	s := sequence{random: rand.New(rand.NewPCG(seed, 0)), say: func(fields ...any) {
+	s := sequence{random: rand.New(rand.NewPCG(seed, 0)), report: func(fields ...any) {
 		_, _ = fmt.Fprintln(out, strings.Join(texts(fields), "\t"))
 	}}
 	for range steps {
@@ -67,7 +67,7 @@ func texts(fields []any) (list []string) {
 
 type sequence struct {
 	random *rand.Rand
-	say    func(fields ...any)
+	report func(fields ...any)
 	config acl.Config
 	set    acl.Set
 	acls   []acl.Binding // those in set, which are named by their places: 0, 1, …
@@ -84,13 +84,13 @@ func (s *sequence) step() {
 		if s.random.IntN(2) == 0 {
 			s.config.SuperUsers = []string{pick(s, principals)}
 		}
-		s.say("config", strings.Join(s.config.SuperUsers, ";"), s.config.AllowIfNone)
+		s.report("config", strings.Join(s.config.SuperUsers, ";"), s.config.AllowIfNone)
 		s.made++
 	case n < 20:
 		s.add()
 	case n < 38 && len(s.acls) > 0:
 		i := s.random.IntN(len(s.acls))
-		s.say("remove", s.ids[i])
+		s.report("remove", s.ids[i])
 		s.set = s.set.Without(s.acls[i])
 		s.acls, s.ids = slices.Delete(s.acls, i, i+1), slices.Delete(s.ids, i, i+1)
 	case n < 45:
@@ -98,12 +98,12 @@ func (s *sequence) step() {
 	case n < 50:
 		who, address := s.client()
 		t, o := pick(s, []acl.ResourceType{acl.Topic, acl.Group}), s.operation()
-		s.say("any", who.Principal, address, o, t, s.set.JudgeAny(&who, o, t))
+		s.report("any", who.Principal, address, o, t, s.set.JudgeAny(&who, o, t))
 	default:
 		who, address := s.client()
 		t, o := pick(s, types), s.operation()
 		name := s.name(t)
-		s.say("may", who.Principal, address, o, t, name, s.set.Judge(&who, o, t, name).Allowed())
+		s.report("may", who.Principal, address, o, t, name, s.set.Judge(&who, o, t, name).Allowed())
 	}
 }
 
@@ -136,7 +136,7 @@ func (s *sequence) add() {
 		return
 	}
 	s.made++
-	s.say("add", s.made, b.Type, b.Pattern, b.Name, b.Principal, b.Host, b.Operation, b.Permission)
+	s.report("add", s.made, b.Type, b.Pattern, b.Name, b.Principal, b.Host, b.Operation, b.Permission)
 	s.set, s.acls, s.ids = s.set.With(b), append(s.acls, b), append(s.ids, s.made)
 }
 
@@ -164,7 +164,7 @@ func (s *sequence) list() {
 		found = append(found, s.ids[slices.Index(s.acls, b)])
 	}
 	slices.Sort(found)
-	s.say("list", f.Type, f.Pattern, orNull(f.Name), orNull(f.Principal), orNull(f.Host), f.Operation, f.Permission, strings.Trim(fmt.Sprint(found), "[]"))
+	s.report("list", f.Type, f.Pattern, orNull(f.Name), orNull(f.Principal), orNull(f.Host), f.Operation, f.Permission, strings.Trim(fmt.Sprint(found), "[]"))
 }
 
 func orNull(text *string) string {

@@ -18,22 +18,22 @@ func main() {
 	topic := flag.String("topic", "", "topic to read")
 	group := flag.String("group", "", "consumer group to join")
 	lines := flag.Int("lines", 0, "how many records to read")
-	patience := flag.Duration("patience", 2*time.Minute, "how long to wait for all of them")
+	timeout := flag.Duration("patience", 2*time.Minute, "how long to wait for all of them")
 	flag.Parse()
-	if err := read(*bootstrap, *topic, *group, *lines, *patience); err != nil {
+	if err := read(*bootstrap, *topic, *group, *lines, *timeout); err != nil {
 		fmt.Fprintln(os.Stderr, "reader:", err)
 		os.Exit(1)
 	}
 }
 
-func read(bootstrap, topic, group string, lines int, patience time.Duration) error {
+func read(bootstrap, topic, group string, lines int, timeout time.Duration) error {
 	client, err := kgo.NewClient(kgo.SeedBrokers(bootstrap), kgo.ConsumeTopics(topic), kgo.ConsumerGroup(group),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.DisableAutoCommit())
 	if err != nil {
 		return err
 	}
 	defer client.Close()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	out := bufio.NewWriterSize(os.Stdout, 1<<20)
 	for n := 0; n < lines; {

@@ -21,12 +21,12 @@ type conn struct {
 	xid int32
 }
 
-// patience is how long an answer may take.
-const patience = 30 * time.Second
+// timeout is how long an answer may take.
+const timeout = 30 * time.Second
 
 // dial opens a session from an address, over TLS where the client has a certificate.
 func dial(from string, s server, subject string, certificates map[string]tls.Certificate) (*conn, error) {
-	d := &net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(from)}, Timeout: patience}
+	d := &net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(from)}, Timeout: timeout}
 	port := s.port
 	if subject != "" {
 		port = s.securePort
@@ -49,7 +49,7 @@ func dial(from string, s server, subject string, certificates map[string]tls.Cer
 }
 
 func (c *conn) exchange(frame []byte) ([]byte, error) {
-	if err := c.SetDeadline(time.Now().Add(patience)); err != nil {
+	if err := c.SetDeadline(time.Now().Add(timeout)); err != nil {
 		return nil, err
 	}
 	if _, err := c.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(frame))), frame...)); err != nil {
@@ -83,8 +83,8 @@ func (c *conn) request(op jute.OpCode, body []byte) (jute.ReplyHeader, *jute.Rea
 	return h, r, r.Err()
 }
 
-// ask gives the answer to a request as text, without times and transaction numbers.
-func (c *conn) ask(op jute.OpCode, body []byte) (string, jute.Code, error) {
+// req gives the answer to a request as text, without times and transaction numbers.
+func (c *conn) req(op jute.OpCode, body []byte) (string, jute.Code, error) {
 	h, r, err := c.request(op, body)
 	if err != nil {
 		return "", h.Err, err
@@ -146,8 +146,8 @@ func (c *conn) login(namePassword string) (jute.Code, error) {
 	if err != nil {
 		return 0, err
 	}
-	question := string(r.Buffer())
-	_, nonce, _ := strings.Cut(question, `nonce="`)
+	request := string(r.Buffer())
+	_, nonce, _ := strings.Cut(request, `nonce="`)
 	nonce, _, _ = strings.Cut(nonce, `"`)
 	hash := func(text string) string {
 		sum := md5.Sum([]byte(text))
@@ -157,8 +157,8 @@ func (c *conn) login(namePassword string) (jute.Code, error) {
 	const realm, uri = "zk-sasl-md5", "zookeeper/zk-sasl-md5"
 	session := hash(name+":"+realm+":"+password) + ":" + nonce + ":mine"
 	proof := hexed(hexed(session) + ":" + nonce + ":00000001:mine:auth:" + hexed("AUTHENTICATE:"+uri))
-	answer := fmt.Sprintf(`charset=utf-8,username="%s",realm="%s",nonce="%s",nc=00000001,cnonce="mine",digest-uri="%s",maxbuf=65536,response=%s,qop=auth`,
+	response := fmt.Sprintf(`charset=utf-8,username="%s",realm="%s",nonce="%s",nc=00000001,cnonce="mine",digest-uri="%s",maxbuf=65536,response=%s,qop=auth`,
 		name, realm, nonce, uri, proof)
-	h, _, err := c.request(jute.OpSASL, jute.AppendBuffer(nil, []byte(answer)))
+	h, _, err := c.request(jute.OpSASL, jute.AppendBuffer(nil, []byte(response)))
 	return h.Err, err
 }

@@ -181,15 +181,15 @@ func (j *judge) step() error {
 		return nil
 	}
 	op, body := j.request()
-	var said [2]string
+	var reported [2]string
 	var code jute.Code
 	for i, c := range p.conns {
-		if said[i], code, err = c.ask(op, body); err != nil {
-			said[i] = "the end of the connection"
+		if reported[i], code, err = c.req(op, body); err != nil {
+			reported[i] = "the end of the connection"
 		}
 	}
-	if said[0] != said[1] {
-		return fmt.Errorf("%s asks %v %q\nserver 1 says %s\nserver 2 says %s", p.who, op, body, said[0], said[1])
+	if reported[0] != reported[1] {
+		return fmt.Errorf("%s asks %v %q\nserver 1 says %s\nserver 2 says %s", p.who, op, body, reported[0], reported[1])
 	}
 	j.codes[code]++
 	if err != nil || code == jute.AuthFailed {

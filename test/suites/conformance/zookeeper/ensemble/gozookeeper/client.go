@@ -65,7 +65,7 @@ type shaken struct {
 // Offsets in the frames of the handshake, the length included.
 const (
 	requestZxid, requestSession, requestPassword = 8, 20, 32
-	answerPassword, answerBytes                  = 24, 40
+	responsePassword, responseBytes              = 24, 40
 )
 
 func (h *shaken) dial(network, address string, timeout time.Duration) (net.Conn, error) {
@@ -113,13 +113,13 @@ func (c *handshake) Write(b []byte) (int, error) {
 
 func (c *handshake) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
-	if len(c.got) >= answerBytes {
+	if len(c.got) >= responseBytes {
 		return n, err
 	}
 	c.of.mu.Lock()
 	defer c.of.mu.Unlock()
-	if c.got = append(c.got, b[:n]...); len(c.got) >= answerBytes {
-		copy(c.of.granted[:], c.got[answerPassword:])
+	if c.got = append(c.got, b[:n]...); len(c.got) >= responseBytes {
+		copy(c.of.granted[:], c.got[responsePassword:])
 	} else if err != nil {
 		c.of.refused++
 	}

@@ -196,7 +196,7 @@ func reconfigsRefused(s *servers, _ string) error {
 	if err != nil {
 		return err
 	}
-	stranger, err := s.open(followers[0])
+	unauthenticated, err := s.open(followers[0])
 	if err != nil {
 		return err
 	}
@@ -213,21 +213,21 @@ func reconfigsRefused(s *servers, _ string) error {
 		return fmt.Sprintf("server.%d=127.0.0.1:11%03d:11%03d:participant;127.0.0.1:11%03d", n, n, n+100, n+200)
 	}
 	for _, refused := range []struct {
-		name string
-		ask  func() (*zk.Stat, error)
-		is   func(error) bool
+		name    string
+		request func() (*zk.Stat, error)
+		is      func(error) bool
 	}{
-		{"NoAuth", func() (*zk.Stat, error) { return stranger.IncrementalReconfig(nil, []string{"4"}, -1) }, is(zk.ErrNoAuth)},
+		{"NoAuth", func() (*zk.Stat, error) { return unauthenticated.IncrementalReconfig(nil, []string{"4"}, -1) }, is(zk.ErrNoAuth)},
 		{"BadVersion", func() (*zk.Stat, error) { return c.IncrementalReconfig(nil, []string{"4"}, version-1) }, is(zk.ErrBadVersion)},
 		{"BadArguments", func() (*zk.Stat, error) { return c.IncrementalReconfig([]string{"server.9=nonsense"}, nil, -1) }, is(zk.ErrBadArguments)},
 		{"NewConfigNoQuorum", func() (*zk.Stat, error) { return c.Reconfig([]string{kept, far(8), far(9)}, -1) }, func(err error) bool { return err != nil && strings.Contains(err.Error(), "-13") }},
 	} {
 		var got error
-		answered := func() bool {
-			_, got = refused.ask()
+		responded := func() bool {
+			_, got = refused.request()
 			return !lost(got) && (got == nil || !strings.Contains(got.Error(), "-14")) // no other change is under way
 		}
-		if err := until(refused.name, answered); err != nil {
+		if err := until(refused.name, responded); err != nil {
 			return err
 		}
 		if !refused.is(got) {

@@ -16,11 +16,11 @@ var voters = []int{1, 2, 3}
 
 // servers gives orders to servers.py, and knows the clients that a check has opened.
 type servers struct {
-	mu      sync.Mutex // one order at a time
-	conn    net.Conn
-	answers *bufio.Reader
-	address map[int]string
-	clients []*client
+	mu        sync.Mutex // one order at a time
+	conn      net.Conn
+	responses *bufio.Reader
+	address   map[int]string
+	clients   []*client
 }
 
 func dialServers(address string) (*servers, error) {
@@ -28,7 +28,7 @@ func dialServers(address string) (*servers, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &servers{conn: conn, answers: bufio.NewReader(conn), address: map[int]string{}}
+	s := &servers{conn: conn, responses: bufio.NewReader(conn), address: map[int]string{}}
 	text, err := s.order("clients")
 	for _, word := range strings.Fields(text) {
 		number, address, _ := strings.Cut(word, "=")
@@ -44,15 +44,15 @@ func (s *servers) order(words ...any) (string, error) {
 	if _, err := fmt.Fprintln(s.conn, words...); err != nil {
 		return "", err
 	}
-	line, err := s.answers.ReadString('\n')
+	line, err := s.responses.ReadString('\n')
 	if err != nil {
 		return "", err
 	}
-	status, answer, _ := strings.Cut(strings.TrimSpace(line), " ")
+	status, response, _ := strings.Cut(strings.TrimSpace(line), " ")
 	if status != "ok" {
-		return "", fmt.Errorf("%v: %s", words, answer)
+		return "", fmt.Errorf("%v: %s", words, response)
 	}
-	return answer, nil
+	return response, nil
 }
 
 // orders gives several, in order.

@@ -16,14 +16,14 @@ import (
 )
 
 // sections lists the HTTP routes of all components, in the order of the index page.
-func (n *Node) sections() []console.Section {
-	all := []console.Section{n.health.MetricsSection(), n.endpoints.Section()}
+func (n *Node) sections() []httpserver.Section {
+	all := []httpserver.Section{n.health.MetricsSection(), n.endpoints.Section()}
 	all = append(all, n.health.Sections()...)
 	all = append(all, admin.Cluster(n.cluster, n.ensemble, n.health.Conditions)...)
 	all = append(all, admin.Rebalance(n.broker)...)
 	all = append(all, admin.Scrub(n.scrub)...)
 	all = slices.Concat(all, n.accounts.Sections(), admin.Security(n.security), n.backups.Sections())
-	all = append(admin.AfterElections(metastore.NewGate(n.ensemble.Status), all), console.Profiles())
+	all = append(admin.AfterElections(metastore.NewGate(n.ensemble.Status), all), httpserver.Profiles())
 	all = append(all, n.deps.Sections...)
 	if n.zookeeper != nil {
 		all = append(all, admin.ZooKeeper(n.zookeeper.Server().Admin(), n.spool.UploadBytesMax())...)
@@ -31,8 +31,8 @@ func (n *Node) sections() []console.Section {
 	return append(all, n.services.Load().Sections()...)
 }
 
-// openConsole opens the Unix socket and the HTTP port.
-func (n *Node) openConsole() error {
+// openHTTPServer opens the Unix socket and the HTTP port.
+func (n *Node) openHTTPServer() error {
 	sections := n.sections()
 	n.openSocket(sections)
 	if n.cfg.HTTP == "" {
@@ -46,13 +46,13 @@ func (n *Node) openConsole() error {
 	if err != nil {
 		return &ListenError{"http-listen", n.cfg.HTTP, err}
 	}
-	n.console.Store(c)
+	n.httpServer.Store(c)
 	return nil
 }
 
 // openSocket serves the Unix socket, and the Kafka connections that other nodes forward from their
 // own Unix sockets. The node continues if the socket cannot be opened.
-func (n *Node) openSocket(sections []console.Section) {
+func (n *Node) openSocket(sections []httpserver.Section) {
 	deps := local.Deps{RequiresLogin: n.requiresLogin}
 	if n.zookeeper != nil {
 		deps.ServeZooKeeper = n.zookeeper.Server().ServeLocal
@@ -67,7 +67,7 @@ func (n *Node) openSocket(sections []console.Section) {
 	n.serveSocket(sections, deps)
 }
 
-func (n *Node) serveSocket(sections []console.Section, deps local.Deps) {
+func (n *Node) serveSocket(sections []httpserver.Section, deps local.Deps) {
 	if n.deps.Socket == nil {
 		return
 	}
@@ -93,14 +93,14 @@ func (n *Node) openPrometheus() error {
 	if f == nil || f.MetricsAddress == "" || f.MetricsAddress == n.cfg.HTTP {
 		return nil
 	}
-	if _, err := n.serveHTTP(f.MetricsAddress, []console.Section{n.health.MetricsSection()}); err != nil {
+	if _, err := n.serveHTTP(f.MetricsAddress, []httpserver.Section{n.health.MetricsSection()}); err != nil {
 		n.deps.Observer.Log.Warn("cannot serve metrics on metricsProvider.httpPort", "address", f.MetricsAddress, "error", err)
 	}
 	return nil
 }
 
 // serveHTTP is like openHTTP, for a listener that closes with the node.
-func (n *Node) serveHTTP(address string, sections []console.Section) (*console.Console, error) {
+func (n *Node) serveHTTP(address string, sections []httpserver.Section) (*httpserver.Server, error) {
 	c, err := n.openHTTP(address, sections)
 	if err == nil {
 		n.onClose("http server on "+address, c.Close)
@@ -109,7 +109,7 @@ func (n *Node) serveHTTP(address string, sections []console.Section) (*console.C
 }
 
 // openHTTP opens an HTTP listener with the given routes.
-func (n *Node) openHTTP(address string, sections []console.Section) (*console.Console, error) {
+func (n *Node) openHTTP(address string, sections []httpserver.Section) (*httpserver.Server, error) {
 	cfg := n.httpConfig(address, sections)
 	n.accounts.EnableTLS(&cfg)
 	if n.deps.Socket != nil {
@@ -117,17 +117,17 @@ func (n *Node) openHTTP(address string, sections []console.Section) (*console.Co
 	}
 	cfg.Closed, cfg.LoginRequired = n.cfg.HTTPLogin, func() bool { return n.policy.Get().Active() }
 	cfg.Refused = n.deps.Observer.Metrics.Counter("cairn_http_logins_refused_total").Inc
-	cfg.Passwords = access.NewPasswords(n.accounts.Users, func() time.Duration { return n.deps.Clock.Now().Mono })
+	cfg.Passwords = auth.NewPasswords(n.accounts.Users, func() time.Duration { return n.deps.Clock.Now().Mono })
 	if n.appliance() != nil && n.cfg.Secret != nil && address == n.cfg.HTTP {
 		rescue.AcceptSecret(&cfg, n.joinSecret)
 	}
-	return console.Open(cfg)
+	return httpserver.Open(cfg)
 }
 
 // httpConfig describes an HTTP listener without TLS and logins.
-func (n *Node) httpConfig(address string, sections []console.Section) console.Config {
-	return console.Config{
-		Door:     door.Config{Address: address, Listen: n.deps.Listen, Logins: n.logins, Log: n.deps.Observer.Log},
+func (n *Node) httpConfig(address string, sections []httpserver.Section) httpserver.Config {
+	return httpserver.Config{
+		Listener: listen.Config{Address: address, Listen: n.deps.Listen, Logins: n.logins, Log: n.deps.Observer.Log},
 		Sections: sections, HostNames: n.hostNames,
 	}
 }

@@ -1,4 +1,4 @@
-package api
+package route
 
 import (
 	"context"
@@ -98,7 +98,7 @@ func TestCountValuesNeverCountsTooFew(t *testing.T) {
 func TestSessionsExpireAndAreLimited(t *testing.T) {
 	var s sessions
 	add := func(name string, now time.Duration) string {
-		return tokenOf(s.add(session{user: access.Vouched(name)}, now))
+		return tokenOf(s.add(session{user: auth.External(name)}, now))
 	}
 	valid := func(token string, now time.Duration) bool { _, ok := s.use(token, now); return ok }
 	idle, busy := add("idle", 0), add("busy", 0)
@@ -130,8 +130,8 @@ func TestSessionsExpireAndAreLimited(t *testing.T) {
 // handlerWith returns an API that admits every caller.
 func handlerWith(routes func(*Table)) http.Handler {
 	a := New(Config{Routes: routes}, Deps{Log: observe.Discard().Log, Now: func() time.Duration { return 0 }})
-	return a.Handler(func(*console.Section, *http.Request, console.Claim) (console.Login, *console.Refusal) {
-		return console.Login{}, nil
+	return a.Handler(func(*httpserver.Section, *http.Request, httpserver.Claim) (httpserver.Login, *httpserver.Refusal) {
+		return httpserver.Login{}, nil
 	})
 }
 

@@ -1,4 +1,4 @@
-// Package lobby runs the bootstrap phase of a machine that is not in a cluster yet. It exchanges
+// Package bootstrap runs the bootstrap phase of a machine that is not in a cluster yet. It exchanges
 // status with other machines that have the same join secret, and drives the protocol of package
 // formation until the machine has joined an existing cluster or bootstrapped a new one.
 //
@@ -6,7 +6,7 @@
 // join a proposed cluster, the promise is on disk before any other machine learns of it. The
 // package must not know how machines are discovered or dialed: the caller supplies functions for
 // both.
-package lobby
+package bootstrap
 
 import (
 	"cmp"
@@ -53,25 +53,25 @@ type Config struct {
 	// Expect is the number of machines that bootstrap a cluster. With 0, this machine only waits
 	// for an existing cluster.
 	Expect int
-	// Own describes this machine. Told is true if the operator configured the address in Own.
+	// Own describes this machine. Configured is true if the operator configured the address in Own.
 	// Otherwise that address is replaced by the address at which other machines see this machine.
-	Own  formation.Machine
-	Told bool
+	Own        formation.Machine
+	Configured bool
 	// Port is this machine's inter-node port.
 	Port int
 	// Known lists configured addresses of other machines.
 	Known []string
 }
 
-// Deps holds the lobby's external dependencies.
+// Deps holds the phase's external dependencies.
 type Deps struct {
 	Runtime mailbox.Runtime
 	FS      vfs.FS
 	Random  io.Reader
 	Log     *slog.Logger
-	// Ask sends a request to the machine at an address. It must call the done callback exactly
+	// Request sends a request to the machine at an address. It must call the done callback exactly
 	// once, from any goroutine.
-	Ask func(address string, request []byte, done func(answer []byte, err error))
+	Request func(address string, request []byte, done func(response []byte, err error))
 	// Find starts one search for other machines. It may report addresses to its callback until the
 	// next search starts. If Find is nil, there is no discovery.
 	Find func(found func(address string))
@@ -79,22 +79,22 @@ type Deps struct {
 	// address at which it sees this machine. If the function is nil, the address in Config.Own is
 	// used.
 	Own func() string
-	// Done is called once, on the lobby's goroutine, with the outcome or a fatal error. It must not
+	// Done is called once, on the phase's goroutine, with the outcome or a fatal error. It must not
 	// block.
 	Done func(formation.Outcome, error)
 }
 
-// Lobby is the bootstrap phase of one machine.
-type Lobby struct {
-	box *mailbox.Mailbox[message]
+// Phase is the bootstrap phase of one machine.
+type Phase struct {
+	inbox *mailbox.Mailbox[message]
 }
 
-// message is an input to the lobby's goroutine: a request, a response, a discovered address, or a
-// call of Lobby.Waits or Lobby.Again.
+// message is an input to the phase's goroutine: a request, a response, a discovered address, or a
+// call of Phase.Waits or Phase.Again.
 type message struct {
-	status  *formation.Standing
+	status  *formation.Status
 	address string
-	asked   bool // this is the result of polling the address; status is nil if there was no response
+	polled  bool // this is the result of polling the address; status is nil if there was no response
 	reply   func([]byte)
 	waits   func(string)
 	again   bool // joining the discovered cluster failed; resume waiting
@@ -103,29 +103,29 @@ type message struct {
 type owner struct {
 	cfg        Config
 	deps       Deps
-	l          *Lobby
-	rules      *formation.Founding
+	l          *Phase
+	rules      *formation.Bootstrap
 	kept       []byte // the current content of formation.json
 	candidates map[string]*candidate
-	first      map[string]answered // by machine key
+	first      map[string]lastResponse // by machine key
 	nextFind   time.Duration
 	pause      time.Duration // current interval between searches
 	done       bool
-	told       string
+	logged     string
 }
 
-// answered holds the address and time of a machine's last response.
-type answered struct {
+// lastResponse holds the address and time of a machine's last response.
+type lastResponse struct {
 	address string
 	at      time.Duration
 }
 
 // candidate is the polling state of an address at which a machine may be listening.
 type candidate struct {
-	given    bool
-	asking   bool
-	next     time.Duration
-	answered time.Duration // time of the last response, or of discovery
+	given       bool
+	inFlight    bool
+	next        time.Duration
+	respondedAt time.Duration // time of the last response, or of discovery
 }
 
 // Protected describes formation.json to package smallfile, which verifies and repairs the file.
@@ -152,52 +152,52 @@ func Read(fs vfs.FS, dir string) (formation.Kept, error) {
 }
 
 // Open starts the bootstrap phase.
-func Open(cfg Config, deps Deps) (*Lobby, error) {
+func Open(cfg Config, deps Deps) (*Phase, error) {
 	kept, err := Read(deps.FS, cfg.Dir)
 	if err != nil {
 		return nil, err
 	}
-	o := &owner{cfg: cfg, deps: deps, l: &Lobby{}, candidates: map[string]*candidate{}, first: map[string]answered{}}
+	o := &owner{cfg: cfg, deps: deps, l: &Phase{}, candidates: map[string]*candidate{}, first: map[string]lastResponse{}}
 	now := deps.Runtime.Clock().Now()
-	o.rules = formation.NewFounding(cfg.Expect, cfg.Own, cfg.Told, cfg.Port, kept, now.Mono)
+	o.rules = formation.NewBootstrap(cfg.Expect, cfg.Own, cfg.Configured, cfg.Port, kept, now.Mono)
 	if o.kept, err = json.Marshal(o.rules.Kept()); err != nil {
 		return nil, err
 	}
 	for _, address := range cfg.Known {
 		o.candidates[address] = &candidate{given: true}
 	}
-	o.l.box = mailbox.New(deps.Runtime, "lobby", inboxMax, o)
-	o.l.box.Wake()
+	o.l.inbox = mailbox.New(deps.Runtime, "lobby", inboxMax, o)
+	o.l.inbox.Wake()
 	return o.l, nil
 }
 
-// Answer handles a status request from the machine at the given host. It calls the reply callback
-// once, from any goroutine, unless the lobby closes first. The callback receives nil if there is no
+// HandleStatus handles a status request from the machine at the given host. It calls the reply callback
+// once, from any goroutine, unless the phase ends first. The callback receives nil if there is no
 // response.
-func (l *Lobby) Answer(host string, request []byte, reply func([]byte)) {
-	var s formation.Standing
+func (l *Phase) HandleStatus(host string, request []byte, reply func([]byte)) {
+	var s formation.Status
 	if err := json.Unmarshal(request, &s); err != nil {
 		reply(nil)
 		return
 	}
 	at := cmp.Or(s.At, net.JoinHostPort(host, strconv.Itoa(s.Port)))
-	if l.box.Send(message{status: &s, address: at, reply: reply}) != nil {
+	if l.inbox.Send(message{status: &s, address: at, reply: reply}) != nil {
 		reply(nil)
 	}
 }
 
 // Waits passes a description of what the machine is waiting for to the done callback.
-func (l *Lobby) Waits(done func(string)) {
-	if l.box.Send(message{waits: done}) != nil {
+func (l *Phase) Waits(done func(string)) {
+	if l.inbox.Send(message{waits: done}) != nil {
 		done("")
 	}
 }
 
 // Again resumes waiting after an attempt to join has failed.
-func (l *Lobby) Again() { l.box.Post(message{again: true}) }
+func (l *Phase) Again() { l.inbox.Post(message{again: true}) }
 
-// Close stops the lobby.
-func (l *Lobby) Close() { l.box.Close() }
+// Close ends the bootstrap phase.
+func (l *Phase) Close() { l.inbox.Close() }
 
 // Step implements mailbox.Owner.
 func (o *owner) Step(now clock.Now, batch []message) (wake time.Duration) {
@@ -213,12 +213,12 @@ func (o *owner) Step(now clock.Now, batch []message) (wake time.Duration) {
 	}
 	for _, m := range batch { // reply only after the state is on disk
 		if m.reply != nil {
-			m.reply(o.standing(now.Mono, m.address))
+			m.reply(o.status(now.Mono, m.address))
 		}
 	}
-	o.ask(now.Mono)
-	if waits := o.rules.Waits(now.Mono); waits != o.told && !o.done {
-		o.told = waits
+	o.poll(now.Mono)
+	if waits := o.rules.Waits(now.Mono); waits != o.logged && !o.done {
+		o.logged = waits
 		o.deps.Log.Info("waiting to form or join a cluster", "for", waits)
 	}
 	return now.Mono + pollInterval/4
@@ -232,13 +232,13 @@ func (o *owner) take(now time.Duration, m message) {
 	case m.again:
 		o.done = false
 		return
-	case m.status == nil && !m.asked:
+	case m.status == nil && !m.polled:
 		o.addCandidate(now, m.address)
 		return
 	}
 	if m.status == nil {
 		p := o.candidateAt(m.address)
-		p.next, p.asking = now+pollInterval, false
+		p.next, p.inFlight = now+pollInterval, false
 		return
 	}
 	o.addCandidate(now, m.address)
@@ -249,10 +249,10 @@ func (o *owner) take(now time.Duration, m message) {
 		// responds at another address.
 		pause = slowPollInterval
 	} else {
-		o.first[m.status.Key] = answered{m.address, now}
+		o.first[m.status.Key] = lastResponse{m.address, now}
 	}
-	o.candidateAt(m.address).recordContact(now, pause, m.asked)
-	o.rules.Hear(now, m.address, *m.status)
+	o.candidateAt(m.address).recordContact(now, pause, m.polled)
+	o.rules.Receive(now, m.address, *m.status)
 	for _, address := range m.status.Others {
 		o.addCandidate(now, address)
 	}
@@ -269,15 +269,15 @@ func (o *owner) candidateAt(address string) *candidate {
 
 // recordContact notes that a status has arrived from the address, in either a request or a
 // response, and schedules the next poll.
-func (p *candidate) recordContact(now, pause time.Duration, asked bool) {
-	p.next, p.asking = now+pause, p.asking && !asked
-	p.answered = now
+func (p *candidate) recordContact(now, pause time.Duration, requested bool) {
+	p.next, p.inFlight = now+pause, p.inFlight && !requested
+	p.respondedAt = now
 }
 
 // addCandidate adds an address to poll.
 func (o *owner) addCandidate(now time.Duration, address string) {
 	if o.candidates[address] == nil && len(o.candidates) < addressMax {
-		o.candidates[address] = &candidate{answered: now}
+		o.candidates[address] = &candidate{respondedAt: now}
 	}
 }
 
@@ -314,9 +314,9 @@ func (o *owner) end(out formation.Outcome, err error) {
 	}
 }
 
-// standing returns this machine's encoded status, for sending to the machine at the given address.
-func (o *owner) standing(now time.Duration, to string) []byte {
-	s := o.rules.Standing(now)
+// status returns this machine's encoded status, for sending to the machine at the given address.
+func (o *owner) status(now time.Duration, to string) []byte {
+	s := o.rules.Status(now)
 	s.You = to
 	b, err := json.Marshal(s)
 	if err != nil {
@@ -325,30 +325,30 @@ func (o *owner) standing(now time.Duration, to string) []byte {
 	return b
 }
 
-// ask polls every address that is due, and starts a search for more machines if one is due.
-func (o *owner) ask(now time.Duration) {
+// poll polls every address that is due, and starts a search for more machines if one is due.
+func (o *owner) poll(now time.Duration) {
 	if o.deps.Find != nil && now >= o.nextFind {
 		o.pause = min(max(2*o.pause, findPause), findMax)
 		o.nextFind = now + o.pause
-		o.deps.Find(func(address string) { _ = o.l.box.Send(message{address: address}) })
+		o.deps.Find(func(address string) { _ = o.l.inbox.Send(message{address: address}) })
 	}
 	for _, address := range slices.Sorted(maps.Keys(o.candidates)) {
 		p := o.candidates[address]
-		if !p.given && now-p.answered > forgetMax {
+		if !p.given && now-p.respondedAt > forgetMax {
 			delete(o.candidates, address)
 			continue
 		}
-		if p.asking || now < p.next {
+		if p.inFlight || now < p.next {
 			continue
 		}
-		p.asking = true
-		o.deps.Ask(address, o.standing(now, address), func(b []byte, err error) {
-			m := message{address: address, asked: true}
-			var s formation.Standing
+		p.inFlight = true
+		o.deps.Request(address, o.status(now, address), func(b []byte, err error) {
+			m := message{address: address, polled: true}
+			var s formation.Status
 			if err == nil && json.Unmarshal(b, &s) == nil {
 				m.status = &s
 			}
-			o.l.box.Post(m)
+			o.l.inbox.Post(m)
 		})
 	}
 }

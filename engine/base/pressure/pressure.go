@@ -1,9 +1,9 @@
-// Package strain classifies resource pressure on a machine: disk space, disk latency, memory,
+// Package pressure classifies resource pressure on a machine: disk space, disk latency, memory,
 // temperature, flash wear and supply voltage. A resource under pressure is at level Low or Failing.
 // Each finding has a text that says how cairn reacts and what an operator can do.
 //
 // The package is pure: the caller supplies the measurements and the time.
-package strain
+package pressure
 
 import (
 	"fmt"

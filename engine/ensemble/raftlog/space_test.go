@@ -47,14 +47,14 @@ func TestAFullDeviceEndsNoLog(t *testing.T) {
 		stuff(t, filepath.Join(dir, "others"))
 		for err = write(); err == nil; err = write() {
 		}
-		if !errors.Is(err, ErrNoRoom) || l.Failed() != nil {
+		if !errors.Is(err, ErrNoSpace) || l.Failed() != nil {
 			t.Fatalf("at the end: %v, %v", err, l.Failed())
 		}
 		if index < 20 || l.BallastLacks() == 0 {
 			t.Fatalf("only %d entries, and the ballast lacks %d", index, l.BallastLacks())
 		}
 		for range 3 { // what waits stays in its order
-			if err := write(); !errors.Is(err, ErrNoRoom) {
+			if err := write(); !errors.Is(err, ErrNoSpace) {
 				t.Fatal(err)
 			}
 		}
@@ -67,7 +67,7 @@ func TestAFullDeviceEndsNoLog(t *testing.T) {
 		l, r, err = Open(cfg, Deps{FS: vfs.OS()}, none)
 		must(t, err)
 		index = uint64(len(r.Entries))
-		if err := write(); !errors.Is(err, ErrNoRoom) {
+		if err := write(); !errors.Is(err, ErrNoSpace) {
 			t.Fatal(err)
 		}
 		must(t, os.Remove(filepath.Join(dir, "others")))

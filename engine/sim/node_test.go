@@ -35,16 +35,16 @@ import (
 	"cairn/platform/vfs"
 )
 
-// box is one box over all its processes.
-type box struct {
+// nodeID is one node over all its processes.
+type nodeID struct {
 	w    *world
 	id   uint64
 	dir  string
 	life int // counts directories
 	wall wallClock
 	proc *process // nil while it is down
-	// forming is its process while it belongs to no cluster.
-	forming *process
+	// bootstrap is its process while it belongs to no cluster.
+	bootstrap *process
 	// off means that it is not restarted until singleFault.switchOn.
 	off bool
 	// paused: its process stands still, as if stopped by a signal.
@@ -57,7 +57,7 @@ type box struct {
 	mem      *vfs.Mem
 }
 
-// wallClock is the world's monotonic clock with a wall time of the box's own.
+// wallClock is the world's monotonic clock with a wall time of the node's own.
 type wallClock struct {
 	*clock.Virtual
 	off time.Duration
@@ -72,9 +72,9 @@ func (c *wallClock) Now() clock.Now {
 	return now
 }
 
-// process is one life of a box.
+// process is one life of a node.
 type process struct {
-	box     *box
+	nodeID  *nodeID
 	dead    bool // what it says reaches nobody any more
 	group   *mailbox.Group
 	jobs    *stallable // the runtime around group
@@ -82,10 +82,10 @@ type process struct {
 	disk    *vfs.Plan
 	doomed  bool // a fault of its disk was planned
 	node    *node.Node
-	node.Rooms
-	link  *link
-	doors map[int]*door // by port
-	left  string        // a directory to be removed when it is closed
+	node.Components
+	link      *link
+	listeners map[int]*listener // by port
+	left      string            // a directory to be removed when it is closed
 	// logDir is nil until a replica is open.
 	logDir *seglog.Dir
 	// syncCuts are asked at each sync whether the power fails. cutAt is the file at which it did.
@@ -115,19 +115,19 @@ const tick = 500 * time.Millisecond
 // voterAwayMax is short, so that votes move within a run.
 const voterAwayMax = time.Second
 
-// open starts the box's process: the constructor that the binary calls, on the world's clock, disks
+// open starts the node's process: the constructor that the binary calls, on the world's clock, disks
 // and network.
-func (b *box) open() {
-	if b.w.founding != nil {
+func (b *nodeID) open() {
+	if b.w.bootstrap != nil {
 		b.form()
 	} else {
 		b.start()
 	}
 }
 
-func (w *world) newProcess(b *box) *process {
+func (w *world) newProcess(b *nodeID) *process {
 	w.net.forget(b.id)
-	p := &process{box: b, disk: vfs.NewPlan(), doors: map[int]*door{}}
+	p := &process{nodeID: b, disk: vfs.NewPlan(), listeners: map[int]*listener{}}
 	p.group = w.sched.Group(&b.wall)
 	p.jobs = &stallable{Group: p.group, p: p}
 	w.single.prepare(p)
@@ -136,7 +136,7 @@ func (w *world) newProcess(b *box) *process {
 
 // deps is the process's outside.
 func (p *process) deps() node.Deps {
-	b, w := p.box, p.box.w
+	b, w := p.nodeID, p.nodeID.w
 	var seed [32]byte
 	binary.LittleEndian.PutUint64(seed[:], w.rand().Uint64())
 	return node.Deps{
@@ -147,7 +147,7 @@ func (p *process) deps() node.Deps {
 }
 
 // start starts the node.
-func (b *box) start() {
+func (b *nodeID) start() {
 	w := b.w
 	p := w.newProcess(b)
 	n, err := w.single.open(p, w.nodeConfig(b))
@@ -158,7 +158,7 @@ func (b *box) start() {
 		w.failf("box %d does not open: %v", b.id, err)
 		return
 	}
-	p.node, p.Rooms = n, n.Rooms(w.t)
+	p.node, p.Components = n, n.Components(w.t)
 	if _, err := p.Ensemble.Subscribe("/", func(batch ensemble.Batch) {
 		if !p.dead {
 			w.applied(b, batch)
@@ -170,18 +170,18 @@ func (b *box) start() {
 	w.trace("box %d opens", b.id)
 }
 
-// dataDir is where a box believes to have everything; its raft log alone lies on files of the
+// dataDir is where a node believes to have everything; its raft log alone lies on files of the
 // operating system.
 const dataDir = "/box"
 
-// nodeConfig is what the box is told to be.
-func (w *world) nodeConfig(b *box) node.Config {
+// nodeConfig is what the node is told to be.
+func (w *world) nodeConfig(b *nodeID) node.Config {
 	servers := w.servers()
 	cfg := node.Config{
 		Version: "sim", Data: dataDir, CPUs: 2, Limits: w.limits, DiskTimeout: cmp.Or(w.cfg.diskTimeout, diskTimeout),
 		ZooKeeper: &node.ZooKeeper{Listen: fmt.Sprintf("10.0.0.%d:%d", b.id, zookeeperPort), LinearizableReads: w.linearizable},
 		Ensemble: &formation.Ensemble{
-			Box: b.id, Voters: w.voters, Learners: w.learners, Servers: servers, Cluster: "sim", Peers: boxlink.Peers{}, Listen: "a link of the world's",
+			NodeID: b.id, Voters: w.voters, Learners: w.learners, Servers: servers, Cluster: "sim", Peers: boxlink.Peers{}, Listen: "a link of the world's",
 			Admit: w.admits,
 		},
 	}
@@ -190,11 +190,11 @@ func (w *world) nodeConfig(b *box) node.Config {
 			cfg.Ensemble.Peers[uint64(s.ID)] = []string{s.PeerAddress()}
 		}
 	}
-	if w.founding != nil {
-		cfg.Ensemble, cfg.Secret = nil, &w.founding.secret
+	if w.bootstrap != nil {
+		cfg.Ensemble, cfg.Secret = nil, &w.bootstrap.secret
 	}
 	if w.kafka != nil {
-		cfg.Kafka = &broker.Asked{Listen: fmt.Sprintf("10.0.0.%d:%d", b.id, kafkaPort), Settings: map[string]string{
+		cfg.Kafka = &broker.OperatorSettings{Listen: fmt.Sprintf("10.0.0.%d:%d", b.id, kafkaPort), Settings: map[string]string{
 			"offsets.topic.num.partitions": strconv.Itoa(offsetsPartitions), "transaction.state.log.num.partitions": "2", "cairn.rebalance.away.ms": "3000",
 		}}
 	}
@@ -235,8 +235,8 @@ func (w *world) nodeConfig(b *box) node.Config {
 	return cfg.With(w.t, adjust)
 }
 
-// observer puts what a box logs into the trace, where all of it is kept.
-func (w *world) observer(b *box) *observe.Observer {
+// observer puts what a node logs into the trace, where all of it is kept.
+func (w *world) observer(b *nodeID) *observe.Observer {
 	if w.lines == nil {
 		return observe.Discard()
 	}
@@ -249,10 +249,10 @@ func (w *world) observer(b *box) *observe.Observer {
 	return observe.New(slog.New(handler))
 }
 
-// logged is a box's log.
+// logged is a node's log.
 type logged struct {
 	w *world
-	b *box
+	b *nodeID
 }
 
 // Write implements io.Writer.
@@ -287,14 +287,14 @@ func (p *process) close() {
 		return
 	}
 	p.closing = true
-	w := p.box.w
+	w := p.nodeID.w
 	w.ending = append(w.ending, p)
 	go func() {
 		err := p.node.Close()
 		w.sched.Pass()
 		defer w.sched.Pass()
 		if err != nil && !p.dead && !p.faulty() && !errors.Is(err, vfs.ErrNoSpace) {
-			w.failf("box %d does not close: %v", p.box.id, err)
+			w.failf("box %d does not close: %v", p.nodeID.id, err)
 		}
 		p.closed = true
 	}()
@@ -304,20 +304,20 @@ func (p *process) close() {
 	w.sched.Pass()
 }
 
-// end is the end of the process: its connections end, and the box is down. told: its kernel says so
+// end is the end of the process: its connections end, and the node is down. told: its kernel says so
 // to the others.
-func (b *box) end(told bool) *process {
+func (b *nodeID) end(reported bool) *process {
 	p := b.proc
 	p.dead, b.proc, b.power = true, nil, nil
 	p.group.Pause(false)
 	p.group.Delay = nil
 	p.jobs.thaw()
 	for _, x := range b.w.wires {
-		if x.box == b {
-			x.crash(told)
+		if x.node == b {
+			x.crash(reported)
 		}
 	}
-	b.w.net.ended(p, told)
+	b.w.net.ended(p, reported)
 	if k := b.w.kafka; k != nil {
 		k.journals.ended(p)
 	}
@@ -325,15 +325,15 @@ func (b *box) end(told bool) *process {
 }
 
 // kill is kill -9: the directory stays as it was written.
-func (b *box) kill() { b.crash(powercut.Tail{}, powercut.Damage{}, true) }
+func (b *nodeID) kill() { b.crash(powercut.Tail{}, powercut.Damage{}, true) }
 
-// crash ends the process and gives the box what it leaves on its disk.
-func (b *box) crash(tail powercut.Tail, d powercut.Damage, told bool) {
+// crash ends the process and gives the node what it leaves on its disk.
+func (b *nodeID) crash(tail powercut.Tail, d powercut.Damage, reported bool) {
 	if b.proc == nil {
 		return
 	}
-	b.w.trace("box %d ends: %v told %v", b.id, d, told)
-	p := b.end(told)
+	b.w.trace("box %d ends: %v told %v", b.id, d, reported)
+	p := b.end(reported)
 	b.life++
 	next := filepath.Join(b.w.dir, fmt.Sprintf("box%d.%d", b.id, b.life))
 	if err := powercut.Copy(b.dir, next, tail, d); err != nil {
@@ -342,7 +342,7 @@ func (b *box) crash(tail powercut.Tail, d powercut.Damage, told bool) {
 	if k := b.w.kafka; k != nil && !b.w.cfg.single {
 		k.journals.checkEntries(b, p)
 	}
-	if told {
+	if reported {
 		b.mem = b.mem.CrashAll()
 	} else {
 		b.mem = b.mem.Crash(b.w.rand())
@@ -362,7 +362,7 @@ type powerCut struct {
 	deadline time.Duration
 }
 
-func (b *box) armPowerCut() {
+func (b *nodeID) armPowerCut() {
 	if b.proc == nil || b.power != nil {
 		return
 	}
@@ -370,7 +370,7 @@ func (b *box) armPowerCut() {
 }
 
 // watchPower cuts the power when a flush has just been written, or when there was none for long.
-func (b *box) watchPower() {
+func (b *nodeID) watchPower() {
 	if b.power == nil || b.proc == nil {
 		return
 	}
@@ -397,7 +397,7 @@ func (b *box) watchPower() {
 	b.crash(tail, d, false)
 }
 
-func (b *box) countSegments() int {
+func (b *nodeID) countSegments() int {
 	names, err := filepath.Glob(filepath.Join(b.dir, "wal", strings.Repeat("?", 20)))
 	if err != nil {
 		b.w.failf("%v", err)
@@ -405,8 +405,8 @@ func (b *box) countSegments() int {
 	return len(names)
 }
 
-// stop is an orderly end: the box hands over what it leads, and closes.
-func (b *box) stop(then func()) {
+// stop is an orderly end: the node hands over what it leads, and closes.
+func (b *nodeID) stop(then func()) {
 	if b.proc == nil || b.stopping {
 		return
 	}
@@ -416,7 +416,7 @@ func (b *box) stop(then func()) {
 }
 
 // pause stops the process for a while, as a signal does, or a hypervisor.
-func (b *box) pause(for_ time.Duration) {
+func (b *nodeID) pause(for_ time.Duration) {
 	if b.proc == nil || b.paused {
 		return
 	}
@@ -431,8 +431,8 @@ func (b *box) pause(for_ time.Duration) {
 	})
 }
 
-// tree is what the box holds, for the last judgement.
-func (b *box) tree(visit func(path string, data []byte, stat jute.Stat)) error {
+// tree is what the node holds, for the last judgement.
+func (b *nodeID) tree(visit func(path string, data []byte, stat jute.Stat)) error {
 	return b.proc.Ensemble.View(func(t *znode.Tree, _ *ensemble.Watches) {
 		t.Walk("/", func(path string, data []byte, stat jute.Stat) bool {
 			visit(path, data, stat)

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// The ports of a box's doors.
+// The ports of a node's doors.
 const (
 	zookeeperPort = 2181
 	kafkaPort     = 9092
@@ -15,8 +15,8 @@ const (
 // backlogMax is how many connections wait to be accepted.
 const backlogMax = 128
 
-// door is a listener in the world.
-type door struct {
+// listener is a listener in the world.
+type listener struct {
 	address netip.AddrPort
 	backlog chan *pipe
 	closed  chan struct{}
@@ -25,19 +25,19 @@ type door struct {
 // listen is the process's Deps.Listen.
 func (p *process) listen(_, address string) (net.Listener, error) {
 	if strings.HasPrefix(address, ":") {
-		address = boxAddress(p.box.id).Addr().String() + address
+		address = nodeAddress(p.nodeID.id).Addr().String() + address
 	}
 	at, err := netip.ParseAddrPort(address)
 	if err != nil {
 		return nil, err
 	}
-	d := &door{address: at, backlog: make(chan *pipe, backlogMax), closed: make(chan struct{})}
-	p.doors[int(at.Port())] = d
+	d := &listener{address: at, backlog: make(chan *pipe, backlogMax), closed: make(chan struct{})}
+	p.listeners[int(at.Port())] = d
 	return d, nil
 }
 
 // connect puts a connection before the door.
-func (d *door) connect(p *pipe) error {
+func (d *listener) connect(p *pipe) error {
 	select {
 	case <-d.closed:
 		return errRefused
@@ -53,7 +53,7 @@ func (d *door) connect(p *pipe) error {
 }
 
 // Accept implements net.Listener.
-func (d *door) Accept() (net.Conn, error) {
+func (d *listener) Accept() (net.Conn, error) {
 	select {
 	case <-d.closed:
 		return nil, net.ErrClosed
@@ -68,7 +68,7 @@ func (d *door) Accept() (net.Conn, error) {
 }
 
 // Close implements net.Listener.
-func (d *door) Close() error {
+func (d *listener) Close() error {
 	select {
 	case <-d.closed:
 	default:
@@ -78,4 +78,4 @@ func (d *door) Close() error {
 }
 
 // Addr implements net.Listener.
-func (d *door) Addr() net.Addr { return net.TCPAddrFromAddrPort(d.address) }
+func (d *listener) Addr() net.Addr { return net.TCPAddrFromAddrPort(d.address) }

@@ -1,11 +1,11 @@
-// Package ui serves the web console, a single-page application that is a client of /api/v1.
+// Package console serves the web console, a single-page application that is a client of /api/v1.
 //
 // The TypeScript source is in _web, which Go's tools ignore. Its build writes the gzipped files in
 // dist, which are committed, so that building cairn needs no Node.js. The files are public: they hold
 // no data of the cluster.
 //
 // The package has no state and starts no goroutine. It must not copy a file to the heap.
-package ui
+package console
 
 import (
 	"compress/gzip"
@@ -38,10 +38,10 @@ func Open(service.Config, *service.Env) (service.Service, error) {
 }
 
 // Sections returns the HTTP routes of the web console.
-func Sections() []console.Section {
-	return []console.Section{
-		{Path: prefix, Title: "the web console", For: console.Everybody, Handler: http.HandlerFunc(serve)},
-		{Path: strings.TrimSuffix(prefix, "/"), For: console.Everybody, Handler: http.HandlerFunc(addSlash)},
+func Sections() []httpserver.Section {
+	return []httpserver.Section{
+		{Path: prefix, Title: "the web console", For: httpserver.Everybody, Handler: http.HandlerFunc(serve)},
+		{Path: strings.TrimSuffix(prefix, "/"), For: httpserver.Everybody, Handler: http.HandlerFunc(addSlash)},
 	}
 }
 

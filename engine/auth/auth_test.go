@@ -1,4 +1,4 @@
-package access
+package auth
 
 import (
 	"context"
@@ -94,21 +94,21 @@ func TestNonceThatIsSaidTwice(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		answer, _, err := l.Step([]byte("n,,n=anna,r=mine"))
+		response, _, err := l.Step([]byte("n,,n=anna,r=mine"))
 		if err != nil {
 			t.Fatal(err)
 		}
-		f := strings.Split(string(answer), ",")
+		f := strings.Split(string(response), ",")
 		ok := !strings.HasPrefix(final, "c=eSws")
 		final += strings.TrimPrefix(f[0], "r=")
-		if _, who, err := l.Step([]byte(final + ",p=" + proofOf(t, "correct horse", "n=anna,r=mine,"+string(answer)+","+final, f[1]))); (who != nil) != ok {
+		if _, who, err := l.Step([]byte(final + ",p=" + proofOf(t, "correct horse", "n=anna,r=mine,"+string(response)+","+final, f[1]))); (who != nil) != ok {
 			t.Errorf("%q: %v", final, err)
 		}
 	}
 	l, _ := u.Begin(ScramSHA256, netip.Addr{}, 0)
-	answer, _, _ := l.Step([]byte("n,,n=anna,r=mine"))
-	f := strings.Split(string(answer), ",")
-	if _, who, err := l.Step([]byte("c=biws,r=mine,p=" + proofOf(t, "correct horse", "n=anna,r=mine,"+string(answer)+",c=biws,r=mine", f[1]))); who != nil || !IsRefusal(err) {
+	response, _, _ := l.Step([]byte("n,,n=anna,r=mine"))
+	f := strings.Split(string(response), ",")
+	if _, who, err := l.Step([]byte("c=biws,r=mine,p=" + proofOf(t, "correct horse", "n=anna,r=mine,"+string(response)+",c=biws,r=mine", f[1]))); who != nil || !IsRefusal(err) {
 		t.Errorf("without the server's nonce: %v %v", who, err)
 	}
 }
@@ -133,7 +133,7 @@ func proofOf(t *testing.T, password, fields, salt string) string {
 }
 
 // attempt logs in as a client does, and returns what the client was told before it sent its proof.
-func attempt(t *testing.T, u *Users, mechanism, name, password string) (told string, who *Client, err error) {
+func attempt(t *testing.T, u *Users, mechanism, name, password string) (reported string, who *Client, err error) {
 	t.Helper()
 	l, err := u.Begin(mechanism, netip.Addr{}, 0)
 	if err != nil {
@@ -149,21 +149,21 @@ func attempt(t *testing.T, u *Users, mechanism, name, password string) (told str
 	}
 	c := client.NewConversation()
 	first, _ := c.Step("")
-	answer, who, err := l.Step([]byte(first))
+	response, who, err := l.Step([]byte(first))
 	if who != nil || err != nil {
 		t.Fatalf("%s as %q: %v %v after one message", mechanism, name, who, err)
 	}
-	final, err := c.Step(string(answer))
+	final, err := c.Step(string(response))
 	if err != nil {
 		t.Fatal(err)
 	}
-	told = string(answer)
-	if answer, who, err = l.Step([]byte(final)); err == nil {
-		if _, cerr := c.Step(string(answer)); cerr != nil || !c.Valid() {
+	reported = string(response)
+	if response, who, err = l.Step([]byte(final)); err == nil {
+		if _, cerr := c.Step(string(response)); cerr != nil || !c.Valid() {
 			t.Errorf("%s: the client does not take the server's proof: %v", mechanism, cerr)
 		}
 	}
-	return told, who, err
+	return reported, who, err
 }
 
 func TestWhoLogsIn(t *testing.T) {
@@ -233,8 +233,8 @@ func TestNobodyLooksLikeAUser(t *testing.T) {
 		t.Fatal(err)
 	}
 	saltOf := func(u *Users, name string) string {
-		told, _, _ := attempt(t, u, ScramSHA256, name, "whatever")
-		_, s, _ := strings.Cut(told, ",")
+		reported, _, _ := attempt(t, u, ScramSHA256, name, "whatever")
+		_, s, _ := strings.Cut(reported, ",")
 		return s
 	}
 	if a, b := saltOf(u, "bert"), saltOf(other, "bert"); a != b || a == saltOf(u, "carl") {
@@ -299,7 +299,7 @@ func TestCertificatesOfUsers(t *testing.T) {
 	if _, err := u.NewCertificates(ctx, "bert", false); !errors.Is(err, ErrUnknown) {
 		t.Errorf("for nobody: %v", err)
 	}
-	if v := Vouched("anna"); !u.Is(v) || u.RoleOf(v) != NoRole {
+	if v := External("anna"); !u.Is(v) || u.RoleOf(v) != NoRole {
 		t.Error("whom another authority vouches for has a user's role")
 	}
 }
@@ -319,10 +319,10 @@ func TestGuessesAreNotComputed(t *testing.T) {
 		_, _, err = l.Step([]byte("\x00anna\x00" + password))
 		return err
 	}
-	wrong := func(heard int) {
+	wrong := func(received int) {
 		t.Helper()
 		for i := range failuresMax + 1 {
-			if err := guess("wrong horse"); errors.Is(err, errRateLimited) != (i >= heard) {
+			if err := guess("wrong horse"); errors.Is(err, errRateLimited) != (i >= received) {
 				t.Errorf("guess %d: %v", i, err)
 			}
 		}
@@ -362,16 +362,16 @@ func TestAccessTokens(t *testing.T) {
 		"":                                                 "malformed OAUTHBEARER message",
 	} {
 		l := u.BeginToken(check)
-		answer, who, err := l.Step([]byte(message))
+		response, who, err := l.Step([]byte(message))
 		switch {
 		case want == "anna":
-			if err != nil || who == nil || who.Name != "anna" || !u.Is(*who) || !l.Ends.Equal(ends) || len(answer) > 0 {
+			if err != nil || who == nil || who.Name != "anna" || !u.Is(*who) || !l.Ends.Equal(ends) || len(response) > 0 {
 				t.Errorf("%q: %v %v", message, who, err)
 			}
 		case want == "told":
 			_, again, aerr := l.Step([]byte{1})
-			if string(answer) != invalidToken || err != nil || who != nil || again != nil || !IsRefusal(aerr) || !strings.Contains(aerr.Error(), "is expired") {
-				t.Errorf("%q: %s %v, then %v", message, answer, err, aerr)
+			if string(response) != invalidToken || err != nil || who != nil || again != nil || !IsRefusal(aerr) || !strings.Contains(aerr.Error(), "is expired") {
+				t.Errorf("%q: %s %v, then %v", message, response, err, aerr)
 			}
 		case !IsRefusal(err) || !strings.Contains(err.Error(), want):
 			t.Errorf("%q: %v %v, want %s", message, who, err, want)

@@ -14,20 +14,20 @@ import (
 	"cairn/test/nodes/box"
 )
 
-// createPatience is how long a topic of thousands of partitions may take to be led.
-const createPatience = 4 * time.Minute
+// createTimeout is how long a topic of thousands of partitions may take to be led.
+const createTimeout = 4 * time.Minute
 
-// boxes is one box, or several that are one cluster.
-type boxes []*box.Box
+// nodes is one node, or several that are one cluster.
+type nodes []*box.Node
 
-// startBoxes starts so many boxes with their data below dir, and waits until all are ready. The
+// startNodes starts so many nodes with their data below dir, and waits until all are ready. The
 // caller kills them.
-func (b *bench) startBoxes(dir string, count int) (boxes, error) {
+func (b *bench) startNodes(dir string, count int) (nodes, error) {
 	joined, err := box.Join(b.cairn, dir, count)
 	if err != nil {
 		return nil, err
 	}
-	all := boxes(joined)
+	all := nodes(joined)
 	if err := all.start(b.ctx); err != nil {
 		all.kill()
 		return nil, err
@@ -35,9 +35,9 @@ func (b *bench) startBoxes(dir string, count int) (boxes, error) {
 	return all, nil
 }
 
-// start starts every box and waits until all are ready.
-func (s boxes) start(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, startPatience)
+// start starts every node and waits until all are ready.
+func (s nodes) start(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	for _, one := range s {
 		if err := one.Spawn(); err != nil {
@@ -52,7 +52,7 @@ func (s boxes) start(ctx context.Context) error {
 	return nil
 }
 
-func (s boxes) kill() {
+func (s nodes) kill() {
 	for _, one := range s {
 		if one.Running() {
 			one.Kill()
@@ -60,7 +60,7 @@ func (s boxes) kill() {
 	}
 }
 
-func (s boxes) pids() []int {
+func (s nodes) pids() []int {
 	var all []int
 	for _, one := range s {
 		all = append(all, one.PID())
@@ -69,15 +69,15 @@ func (s boxes) pids() []int {
 }
 
 // name is for the rows of the table.
-func (s boxes) name() string {
+func (s nodes) name() string {
 	if len(s) == 1 {
 		return "one box"
 	}
 	return fmt.Sprintf("%d boxes", len(s))
 }
 
-// client asks all boxes, whichever is there.
-func (s boxes) client() (*kgo.Client, error) {
+// client asks all nodes, whichever is there.
+func (s nodes) client() (*kgo.Client, error) {
 	var seeds []string
 	for _, one := range s {
 		seeds = append(seeds, one.Kafka)
@@ -85,18 +85,18 @@ func (s boxes) client() (*kgo.Client, error) {
 	return kgo.NewClient(kgo.SeedBrokers(seeds...))
 }
 
-// createTopic makes a topic with a replica of every partition on every box, and returns after how
+// createTopic makes a topic with a replica of every partition on every node, and returns after how
 // long all its leaders answer.
-func (s boxes) createTopic(ctx context.Context, topic string, partitions int) (time.Duration, error) {
+func (s nodes) createTopic(ctx context.Context, topic string, partitions int) (time.Duration, error) {
 	client, err := s.client()
 	if err != nil {
 		return 0, err
 	}
 	defer client.Close()
-	ctx, cancel := context.WithTimeout(ctx, createPatience)
+	ctx, cancel := context.WithTimeout(ctx, createTimeout)
 	defer cancel()
 	admin := kadm.NewClient(client)
-	admin.SetTimeoutMillis(int32(createPatience.Milliseconds()))
+	admin.SetTimeoutMillis(int32(createTimeout.Milliseconds()))
 	begin := time.Now()
 	_, err = admin.CreateTopic(ctx, int32(partitions), int16(len(s)), nil, topic)
 	if err != nil && !errors.Is(err, kerr.TopicAlreadyExists) { // the client asks again where the controller has moved meanwhile
@@ -117,13 +117,13 @@ func (s boxes) createTopic(ctx context.Context, topic string, partitions int) (t
 }
 
 // deleteTopic deletes a topic.
-func (s boxes) deleteTopic(ctx context.Context, topic string) error {
+func (s nodes) deleteTopic(ctx context.Context, topic string) error {
 	client, err := s.client()
 	if err != nil {
 		return err
 	}
 	defer client.Close()
-	ctx, cancel := context.WithTimeout(ctx, startPatience)
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	if _, err := kadm.NewClient(client).DeleteTopic(ctx, topic); err != nil {
 		return fmt.Errorf("delete topic %s: %w", topic, err)
@@ -132,13 +132,13 @@ func (s boxes) deleteTopic(ctx context.Context, topic string) error {
 }
 
 // leaders are the addresses of the brokers that lead a topic's partitions, in their order.
-func (s boxes) leaders(ctx context.Context, topic string) ([]string, error) {
+func (s nodes) leaders(ctx context.Context, topic string) ([]string, error) {
 	client, err := s.client()
 	if err != nil {
 		return nil, err
 	}
 	defer client.Close()
-	ctx, cancel := context.WithTimeout(ctx, startPatience)
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	metadata, err := kadm.NewClient(client).Metadata(ctx, topic)
 	if err != nil {
@@ -168,8 +168,8 @@ type costs struct {
 	open     int // files of logs: descriptors and mappings
 }
 
-// costs of all boxes.
-func (s boxes) costs() (sum costs, err error) {
+// costs of all nodes.
+func (s nodes) costs() (sum costs, err error) {
 	for _, pid := range s.pids() {
 		cpu, err := measure.CPU(pid)
 		if err != nil {

@@ -10,7 +10,7 @@ import (
 	"cairn/engine/api/fleet/order"
 )
 
-// The results of Orders.Standing.
+// The results of Orders.State.
 const (
 	Current = "current" // the site has run all orders, and still matches its file
 	Waiting = "waiting" // an order is on its way or under way
@@ -55,9 +55,9 @@ func (o Orders) Unfinished(kind string) *Sent {
 	return nil
 }
 
-// Standing compares a site with its orders, and explains any result but Current. The result is "" if
+// State compares a site with its orders, and explains any result but Current. The result is "" if
 // the site accepts no orders, or if nothing is known against it and Held is nil.
-func (o Orders) Standing() (standing, reason string) {
+func (o Orders) State() (status, reason string) {
 	if o.Report == nil || o.Report.OrderSerial == nil {
 		return "", ""
 	}

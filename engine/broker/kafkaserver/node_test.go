@@ -23,10 +23,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// dialBox is another box's connection, as the link would hand it over.
-func (r *rig) dialBox(broker int32) *client {
+// dialNode is another node's connection, as the link would hand it over.
+func (r *rig) dialNode(broker int32) *client {
 	r.t.Helper()
-	near, err := r.openBox(broker)
+	near, err := r.openNode(broker)
 	if err != nil {
 		r.t.Fatal(err)
 	}
@@ -35,7 +35,7 @@ func (r *rig) dialBox(broker int32) *client {
 	return &client{t: r.t, conn: near}
 }
 
-func (r *rig) openBox(broker int32) (net.Conn, error) {
+func (r *rig) openNode(broker int32) (net.Conn, error) {
 	l, err := timetest.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return nil, err
@@ -49,7 +49,7 @@ func (r *rig) openBox(broker int32) (net.Conn, error) {
 	if err != nil {
 		return nil, errors.Join(err, near.Close())
 	}
-	go r.Server.ServeBox(far, broker)
+	go r.Server.ServeNode(far, broker)
 	return near, nil
 }
 
@@ -59,14 +59,14 @@ type leaders struct {
 	of *rig
 }
 
-func (l leaders) Vouch(_ int32, vouchers []fetcher.Voucher) {
-	for _, v := range vouchers {
+func (l leaders) ReportDurable(_ int32, durableOffsets []fetcher.DurableOffset) {
+	for _, v := range durableOffsets {
 		name := l.of.catalog.Current().TopicByID(catalog.UUID(v.Topic)).Name
-		l.of.replica(name, v.Partition).Vouch(v.Member, v.Epoch, v.Offset)
+		l.of.replica(name, v.Partition).SetDurableOffset(v.Member, v.Epoch, v.Offset)
 	}
 }
 
-// follower is a second box's replica of partition 0 of a topic that the rig leads.
+// follower is a second node's replica of partition 0 of a topic that the rig leads.
 func (r *rig) follower(topic string, on *rig, f *fetcher.Fetcher) *replica.Replica {
 	r.t.Helper()
 	id := r.topic(topic, 1)
@@ -86,12 +86,12 @@ func (r *rig) follower(topic string, on *rig, f *fetcher.Fetcher) *replica.Repli
 	return rep
 }
 
-// A second box follows through the same Fetch that clients use: what is produced with acks=all is
-// answered when that box has vouched for it, also of a topic that comes while the follower's
+// A second node follows through the same Fetch that clients use: what is produced with acks=all is
+// answered when that node has vouched for it, also of a topic that comes while the follower's
 // question waits, and long before that wait is over.
 func TestAFollowerOverTheWire(t *testing.T) {
 	first, second := newRig(t), newRig(t)
-	brokers := remote.New(remote.Config{FrameBytesMax: 16 << 20}, remote.Deps{Open: first.openBox})
+	brokers := remote.New(remote.Config{FrameBytesMax: 16 << 20}, remote.Deps{Open: first.openNode})
 	t.Cleanup(brokers.Close)
 	f := fetcher.New(fetcher.Config{BrokerID: 2, WaitMax: time.Hour, WaitPending: time.Hour}, fetcher.Deps{
 		Runtime: mailbox.NewThreads(clock.System()), Leaders: leaders{brokers, first}})
@@ -115,14 +115,14 @@ func TestAFollowerOverTheWire(t *testing.T) {
 				case <-done:
 					over = true
 				case <-time.After(time.Millisecond):
-					f.Vouched(followers[n])
+					f.DurableChanged(followers[n])
 				}
 			}
 		}
 		leader := first.replica(topic, 0).View()
 		first.wait("the follower to have it all", func() bool { return followers[n].View().End == leader.End })
-		if leader.HighWatermark != 10 || followers[n].View().Vouches != 10 {
-			t.Fatalf("%s: high watermark %d, the follower vouches for %d", topic, leader.HighWatermark, followers[n].View().Vouches)
+		if leader.HighWatermark != 10 || followers[n].View().DurableOffset != 10 {
+			t.Fatalf("%s: high watermark %d, the follower vouches for %d", topic, leader.HighWatermark, followers[n].View().DurableOffset)
 		}
 	}
 }
@@ -150,7 +150,7 @@ func TestAFollowerFetchesToTheEnd(t *testing.T) {
 	r.replica("t", 0).Lead(1, partition.Membership{Epoch: 1, Replicas: []partition.Member{second}, InSync: []int32{rigBroker, 2}},
 		func(int32, error) {})
 	r.wait("two in sync", func() bool { return r.replica("t", 0).View().InSync == 2 })
-	producer, consumer, follower := r.dial(), r.dial(), r.dialBox(2)
+	producer, consumer, follower := r.dial(), r.dial(), r.dialNode(2)
 	producer.produceAcks(1, "t", 0, "a")
 	req := fetchRequest("t", 0, 0)
 	req.ReplicaID = 2
@@ -170,7 +170,7 @@ func TestAFollowerFetchesToTheEnd(t *testing.T) {
 	if p := receive(follower, 11, kmsg.NewPtrFetchResponse()).Topics[0].Partitions[0]; !slices.Equal(valuesOf(t, p.RecordBatches), []string{"b"}) {
 		t.Fatalf("a follower that waited was given %v", valuesOf(t, p.RecordBatches))
 	}
-	r.replica("t", 0).Vouch(second, 1, 2)
+	r.replica("t", 0).SetDurableOffset(second, 1, 2)
 	if p := receive(consumer, 11, kmsg.NewPtrFetchResponse()).Topics[0].Partitions[0]; !slices.Equal(valuesOf(t, p.RecordBatches), []string{"a", "b"}) || p.HighWatermark != 2 {
 		t.Fatalf("a consumer that waited was given %v, high watermark %d", valuesOf(t, p.RecordBatches), p.HighWatermark)
 	}
@@ -209,7 +209,7 @@ func TestThrottledLeader(t *testing.T) {
 		r.apply(catalog.Batch{Changes: []catalog.Change{{
 			Kind: catalog.Created, Path: catalog.DefaultBrokerConfigPath(), Data: catalog.EncodeConfig(map[string]string{"leader.replication.throttled.rate": "2000"}),
 		}}})
-		producer, follower := r.dial(), r.dialBox(2)
+		producer, follower := r.dial(), r.dialNode(2)
 		value := strings.Repeat("x", 900)
 		for range 6 {
 			producer.produceAcks(1, "t", 0, value)

@@ -1,4 +1,4 @@
-package console
+package httpserver
 
 import (
 	"fmt"
@@ -12,9 +12,9 @@ import (
 	"cairn/platform/listen"
 )
 
-func opened(t *testing.T, sections []Section) *Console {
+func opened(t *testing.T, sections []Section) *Server {
 	t.Helper()
-	c, err := Open(Config{Door: door.Config{Address: "127.0.0.1:0", Listen: net.Listen, Log: slog.New(slog.DiscardHandler)}, Sections: sections})
+	c, err := Open(Config{Listener: listen.Config{Address: "127.0.0.1:0", Listen: net.Listen, Log: slog.New(slog.DiscardHandler)}, Sections: sections})
 	if err != nil {
 		t.Fatal(err)
 	}

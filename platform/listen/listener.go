@@ -1,4 +1,4 @@
-// Package door provides the listener and accept loop that all servers of a node use. A Door
+// Package listen provides the listener and accept loop that all servers of a node use. A Listener
 // (listener):
 //
 //   - listens, and rebinds to another address when the configuration changes;
@@ -6,9 +6,9 @@
 //   - runs the handshake that authenticates the client;
 //   - starts a goroutine for each connection.
 //
-// A Door owns its listening socket and its accept goroutines. The server owns a connection from the
-// call of its serve function until that function returns. A Door is independent of any protocol.
-package door
+// A Listener owns its listening socket and its accept goroutines. The server owns a connection from the
+// call of its serve function until that function returns. A Listener is independent of any protocol.
+package listen
 
 import (
 	"cmp"
@@ -30,25 +30,25 @@ import (
 	"cairn/platform/observe"
 )
 
-// Config configures a Door.
+// Config configures a Listener.
 type Config struct {
 	// What is the term that log messages use for a connection of this listener, such as "Kafka
 	// connection".
 	What string
 	// Address is the host:port to listen on. Port 0 selects any free port. If Address is empty, the
-	// Door does not listen.
+	// Listener does not listen.
 	Address string
 	// Listen opens a listening socket. It may return discovery.ErrNotYet if no network interface
 	// has the address yet.
 	Listen func(network, address string) (net.Listener, error)
-	// Places holds the connection limits. Several listeners may share one Places.
-	Places *Places
+	// Slots holds the connection limits. Several listeners may share one Slots.
+	Slots *Slots
 	// Priority says how near the process may be to its limit on open files when a TCP connection is
 	// accepted.
 	Priority descriptors.Priority
 	// Open means that the listener requires no authentication. Its connections count as
 	// authenticated from the start, so the limit on unauthenticated connections
-	// (Places.StrangersMax) does not apply.
+	// (Slots.UnauthenticatedMax) does not apply.
 	Open bool
 	// Closed, if not nil, is called for each new connection. If it returns true, Open does not apply.
 	Closed func() bool
@@ -59,9 +59,9 @@ type Config struct {
 	// Logins, if not nil, is the CPU budget for the listener's logins. The context of Handshake then
 	// carries the connection's admission.Login.
 	Logins *admission.Budget
-	// Patient leaves a burst of connections in the kernel's backlog, instead of evicting clients that
+	// QueueBursts leaves a burst of connections in the kernel's backlog, instead of evicting clients that
 	// have only just connected. It has no effect during a flood of silent peers.
-	Patient bool
+	QueueBursts bool
 	// Refused is called with the reason when a limit refuses a connection. It may be nil. The
 	// refusal is logged in any case.
 	Refused func(Reason)
@@ -73,8 +73,8 @@ type Config struct {
 // otherwise. The handshake must return when ctx is done.
 type Handshake func(ctx context.Context, c net.Conn) (net.Conn, *x509.Certificate, error)
 
-// Guest is an accepted connection.
-type Guest struct {
+// Conn is an accepted connection.
+type Conn struct {
 	Conn net.Conn
 	// From is the remote IP address without its zone. It is invalid for connections other than TCP.
 	From netip.Addr
@@ -83,28 +83,28 @@ type Guest struct {
 	// Login is nil without Config.Logins.
 	Login *admission.Login
 
-	// Turn is the connection's sequence number, in order of acceptance.
-	Turn uint64
+	// Sequence is the connection's sequence number, in order of acceptance.
+	Sequence uint64
 
-	places     *Places
+	slots      *Slots
 	acceptedAt time.Time
-	// known is true once the connection is authenticated and counts against Places.Max. Places.mu
+	// known is true once the connection is authenticated and counts against Slots.Max. Slots.mu
 	// protects known, protected and unauthenticatedEntry.
 	known                bool
-	protected            bool          // the limits of Login apply instead of Places.StrangersMax
+	protected            bool          // the limits of Login apply instead of Slots.UnauthenticatedMax
 	unauthenticatedEntry *list.Element // entry in the list of unauthenticated connections, or nil
 	raw                  net.Conn
 }
 
-// Door is a listener with its accept loop. It applies connection limits, and can be rebound to
+// Listener is a listener with its accept loop. It applies connection limits, and can be rebound to
 // another address while it runs.
-type Door struct {
+type Listener struct {
 	cfg     Config
-	serve   func(*Guest)
+	serve   func(*Conn)
 	ctx     context.Context // cancels handshakes and retry delays
 	stop    context.CancelFunc
 	began   time.Time
-	refused observe.Seldom
+	refused observe.LogLimiter
 	logins  *admission.Queue
 
 	accepting sync.WaitGroup // the accept loops and the rebind goroutine
@@ -119,24 +119,24 @@ type Door struct {
 	closed   bool
 }
 
-// ErrClosed is returned by a Door that has been closed.
+// ErrClosed is returned by a Listener that has been closed.
 var ErrClosed = errors.New("the listener is closed")
 
-// New returns a Door that is not listening yet. The Door calls serve on a new goroutine for each
+// New returns a Listener that is not listening yet. The Listener calls serve on a new goroutine for each
 // connection, and closes the connection when serve returns.
-func New(cfg Config, serve func(*Guest)) *Door {
-	if cfg.Places == nil {
-		cfg.Places = &Places{}
+func New(cfg Config, serve func(*Conn)) *Listener {
+	if cfg.Slots == nil {
+		cfg.Slots = &Slots{}
 	}
-	d := &Door{cfg: cfg, serve: serve, began: time.Now(), want: cfg.Address}
+	d := &Listener{cfg: cfg, serve: serve, began: time.Now(), want: cfg.Address}
 	d.ctx, d.stop = context.WithCancel(context.Background())
-	d.logins = cfg.Logins.Queue(d.ctx, cmp.Or(cfg.Places.unauthenticatedMax(), cfg.Places.Max, math.MaxInt))
+	d.logins = cfg.Logins.Queue(d.ctx, cmp.Or(cfg.Slots.unauthenticatedMax(), cfg.Slots.Max, math.MaxInt))
 	return d
 }
 
 // Start begins accepting connections on the current address, and on any address that the listener
 // is moved to later.
-func (d *Door) Start() {
+func (d *Listener) Start() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.started = true
@@ -146,8 +146,8 @@ func (d *Door) Start() {
 	d.follow()
 }
 
-// Address returns the listen address, or nil if the Door is not listening.
-func (d *Door) Address() net.Addr {
+// Address returns the listen address, or nil if the Listener is not listening.
+func (d *Listener) Address() net.Addr {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.listener == nil {
@@ -158,7 +158,7 @@ func (d *Door) Address() net.Addr {
 
 // Close stops listening and cancels the handshakes in progress. Connections that are already being
 // served stay open; Wait waits for them.
-func (d *Door) Close() error {
+func (d *Listener) Close() error {
 	d.mu.Lock()
 	l := d.listener
 	d.listener, d.closed = nil, true
@@ -173,10 +173,10 @@ func (d *Door) Close() error {
 }
 
 // Wait blocks until the handlers of all connections have returned. Call Close first.
-func (d *Door) Wait() { d.serving.Wait() }
+func (d *Listener) Wait() { d.serving.Wait() }
 
 // acceptFrom starts an accept loop that runs until l is closed. mu must be held.
-func (d *Door) acceptFrom(l net.Listener) {
+func (d *Listener) acceptFrom(l net.Listener) {
 	d.accepting.Go(func() { d.accept(l) })
 }
 
@@ -186,7 +186,7 @@ const (
 	pauseMax = time.Second
 )
 
-func (d *Door) accept(l net.Listener) {
+func (d *Listener) accept(l net.Listener) {
 	pause := time.Duration(0)
 	for {
 		d.logins.Throttle(l)
@@ -217,19 +217,19 @@ const (
 )
 
 // awaitSpace delays the next accept while too many logins wait, or while it would evict a client that
-// has only just connected. The latter applies only while other logins wait, or as Config.Patient says,
+// has only just connected. The latter applies only while other logins wait, or as Config.QueueBursts says,
 // so silent peers cannot keep the listener idle.
-func (d *Door) awaitSpace() {
-	for d.ctx.Err() == nil && (d.logins.Busy() || d.cfg.Patient && !d.cfg.Places.flooded()) && d.cfg.Places.wouldEvictWithin(firstMessageTime) {
+func (d *Listener) awaitSpace() {
+	for d.ctx.Err() == nil && (d.logins.Busy() || d.cfg.QueueBursts && !d.cfg.Slots.flooded()) && d.cfg.Slots.wouldEvictWithin(firstMessageTime) {
 		time.Sleep(spacePoll)
 	}
 	d.logins.AwaitSpace()
 }
 
-// Admit serves a connection, which need not come from this Door's socket. If a limit is reached, it
+// Admit serves a connection, which need not come from this Listener's socket. If a limit is reached, it
 // closes the connection.
-func (d *Door) Admit(c net.Conn) {
-	g := &Guest{Conn: c, raw: c, From: addressOf(c), places: d.cfg.Places, acceptedAt: time.Now()}
+func (d *Listener) Admit(c net.Conn) {
+	g := &Conn{Conn: c, raw: c, From: addressOf(c), slots: d.cfg.Slots, acceptedAt: time.Now()}
 	if tcp, ok := c.(*net.TCPConn); ok && d.cfg.Priority.Check(tcp) != nil {
 		_ = c.Close() // nothing was written
 		if d.cfg.Refused != nil {
@@ -238,7 +238,7 @@ func (d *Door) Admit(c net.Conn) {
 		d.logRefusal(g, "descriptors", descriptors.ErrExhausted)
 		return
 	}
-	if reason, most := g.places.enter(g, d.cfg.Open && (d.cfg.Closed == nil || !d.cfg.Closed())); reason != "" {
+	if reason, most := g.slots.enter(g, d.cfg.Open && (d.cfg.Closed == nil || !d.cfg.Closed())); reason != "" {
 		_ = c.Close() // nothing was written
 		if d.cfg.Refused != nil {
 			d.cfg.Refused(reason)
@@ -248,7 +248,7 @@ func (d *Door) Admit(c net.Conn) {
 	}
 	g.Login = d.logins.Login(c, g.protect)
 	d.serving.Go(func() {
-		defer g.places.leave(g)
+		defer g.slots.leave(g)
 		// the handler has finished writing, so a close error does not matter
 		defer func() { _ = g.Conn.Close() }()
 		err := d.handshake(g)
@@ -257,8 +257,8 @@ func (d *Door) Admit(c net.Conn) {
 		}
 		if reason := g.Login.Close(); reason != nil {
 			err = reason
-		} else if g.places.wasEvicted(g) {
-			err = fmt.Errorf("more than %d connections are unauthenticated, so the oldest was closed", g.places.unauthenticatedMax())
+		} else if g.slots.wasEvicted(g) {
+			err = fmt.Errorf("more than %d connections are unauthenticated, so the oldest was closed", g.slots.unauthenticatedMax())
 		}
 		if err != nil {
 			d.logRefusal(g, kindOf(err), err)
@@ -280,7 +280,7 @@ func kindOf(err error) string {
 	return text
 }
 
-func (d *Door) handshake(g *Guest) error {
+func (d *Listener) handshake(g *Conn) error {
 	if d.cfg.Handshake == nil {
 		return nil
 	}
@@ -295,7 +295,7 @@ func (d *Door) handshake(g *Guest) error {
 }
 
 // logRefusal logs why a connection was refused. Repeats of the same kind are rate-limited.
-func (d *Door) logRefusal(g *Guest, kind string, err error) {
+func (d *Listener) logRefusal(g *Conn, kind string, err error) {
 	if times, due := d.refused.Due(kind, time.Since(d.began)); due {
 		d.cfg.Log.Warn(d.cfg.What+" refused", "remote", g.raw.RemoteAddr().String(), "reason", err, "times", times)
 	}

@@ -1,4 +1,4 @@
-package carry
+package dump
 
 import (
 	"bytes"
@@ -395,7 +395,7 @@ func TestExportAndImport(t *testing.T) {
 	}
 }
 
-// What belongs to the boxes alone does not come in, and is said.
+// What belongs to the nodes alone does not come in, and is said.
 func TestReservedPaths(t *testing.T) {
 	b := znode.NewBackup(9, 0)
 	for _, p := range []string{"/", "/cairn", "/cairn/kafka", "/cairns", "/zookeeper"} {

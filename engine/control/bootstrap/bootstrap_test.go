@@ -1,4 +1,4 @@
-package lobby
+package bootstrap
 
 import (
 	"encoding/json"
@@ -30,7 +30,7 @@ type lan struct {
 type machine struct {
 	at  string
 	fs  vfs.FS
-	l   *Lobby // nil while it is off
+	l   *Phase // nil while it is off
 	set *formation.Set
 }
 
@@ -54,7 +54,7 @@ func (n *lan) on(at string) *machine {
 			return at
 		},
 		Runtime: n.s, FS: m.fs, Random: rand.NewChaCha8(seed), Log: observe.Discard().Log,
-		Ask: func(address string, question []byte, done func([]byte, error)) { n.carry(m, address, question, done) },
+		Request: func(address string, request []byte, done func([]byte, error)) { n.carry(m, address, request, done) },
 		Find: func(found func(string)) {
 			for other := range n.machines {
 				found(other) // itself too, as multicast does
@@ -76,7 +76,7 @@ func (n *lan) on(at string) *machine {
 
 var errLost = errors.New("lost")
 
-func (n *lan) carry(from *machine, to string, question []byte, done func([]byte, error)) {
+func (n *lan) carry(from *machine, to string, request []byte, done func([]byte, error)) {
 	l := from.l
 	n.s.Spawn("question", func() {}, func() {
 		other := n.machines[to]
@@ -84,8 +84,8 @@ func (n *lan) carry(from *machine, to string, question []byte, done func([]byte,
 			done(nil, errLost)
 			return
 		}
-		other.l.Answer(from.at[:len(from.at)-len(":9601")], question, func(answer []byte) {
-			n.s.Spawn("answer", func() {}, func() { done(answer, nil) })
+		other.l.HandleStatus(from.at[:len(from.at)-len(":9601")], request, func(response []byte) {
+			n.s.Spawn("answer", func() {}, func() { done(response, nil) })
 		})
 	})
 }
@@ -154,22 +154,22 @@ func TestAnswersToNonsense(t *testing.T) {
 	n := &lan{t: t, s: s, machines: map[string]*machine{}}
 	m := n.on("192.0.2.1:9601")
 	defer n.off(m)
-	for _, question := range []string{
+	for _, request := range []string{
 		"", "{", "{}", `{"key":"k","port":-1}`, `{"key":"k","port":9601,"begun":true}`, `{"key":"k","port":9601,"refused":true}`,
 		`{"key":"k","port":9601,"promised":{"id":"x"}}`, `{"key":"k","port":9601,"floor":18446744073709551615}`, `{"key":"k","port":1,"you":"here"}`,
 		`{"key":"k","port":9601,"at":"not an address"}`, `{"key":"k","port":9601,"others":["nowhere","a:b:c"]}`,
 	} {
-		answered := false
-		m.l.Answer("192.0.2.9", []byte(question), func(b []byte) {
-			answered = true
-			var st formation.Standing
+		responded := false
+		m.l.HandleStatus("192.0.2.9", []byte(request), func(b []byte) {
+			responded = true
+			var st formation.Status
 			if b != nil && (json.Unmarshal(b, &st) != nil || st.Check() != nil) {
-				t.Errorf("%s is answered with %s", question, b)
+				t.Errorf("%s is answered with %s", request, b)
 			}
 		})
 		s.RunFor(time.Second)
-		if !answered {
-			t.Errorf("%s is not answered", question)
+		if !responded {
+			t.Errorf("%s is not answered", request)
 		}
 	}
 }

@@ -1,12 +1,12 @@
-// Package console is the node's HTTP server. The code that assembles the node gives it sections
-// (routes), each with a path and a handler. The console serves them with limits on connections,
+// Package httpserver is the node's HTTP server. The code that assembles the node gives it sections
+// (routes), each with a path and a handler. The server serves them with limits on connections,
 // header size, body size and time. Once the cluster has users, it authenticates and authorizes each
 // request (login.go). It always protects the routes from web pages of other sites (browser.go).
 // HTTP and HTTPS share one port (sniff.go).
 //
 // It imports no component of the node and does not know what a section does. Its only goroutines
 // are those of net/http, and Close stops them.
-package console
+package httpserver
 
 import (
 	"context"
@@ -38,20 +38,20 @@ type Section struct {
 	Here string
 	// StreamBytesMax, if not 0, makes this a streaming route and is its maximum body size. A
 	// request to a streaming route has no overall timeout, as long as data keeps flowing. With 0,
-	// the console's default limits on size and time apply.
+	// the server's default limits on size and time apply.
 	StreamBytesMax int64
 	// Router, if not nil, replaces Handler with one that has many routes. That handler limits the
 	// body itself, and must call the Gate before it serves a request.
 	Router Router
 }
 
-// Config configures a console.
+// Config configures a server.
 type Config struct {
-	// Door provides the listen address, the listen function and the logger.
-	Door     door.Config
+	// Listener provides the listen address, the listen function and the logger.
+	Listener listen.Config
 	Sections []Section
 	// Passwords authenticates the cluster's users; nil disables authentication.
-	Passwords *access.Passwords
+	Passwords *auth.Passwords
 	// Closed requires clients on other machines to log in even before the cluster's first user
 	// exists. Such clients are therefore locked out until a user is created.
 	Closed bool
@@ -70,7 +70,7 @@ type Config struct {
 	// only plain HTTP.
 	TLS func() *tls.Config
 	// Certificate maps a client certificate to a user; nil disables certificate logins.
-	Certificate func(tls.ConnectionState) (*access.Client, error)
+	Certificate func(tls.ConnectionState) (*auth.Client, error)
 	// AdminByKey, if not nil, reports whether a connection's TLS handshake has made its client an admin
 	// for a path.
 	AdminByKey func(c *tls.Conn, path string) bool
@@ -79,14 +79,14 @@ type Config struct {
 	HostNames func() []string
 }
 
-// Console is a running HTTP server.
-type Console struct {
+// Server is a running HTTP server.
+type Server struct {
 	server  *http.Server
 	address net.Addr
 	served  chan error
 }
 
-// Limits of the server. The console is meant for operators and monitoring on the local network, not
+// Limits of the server. The server is meant for operators and monitoring on the local network, not
 // for the internet.
 const (
 	headerBytesMax = 16 << 10
@@ -101,10 +101,10 @@ const (
 )
 
 // Open starts an HTTP server for the configured routes.
-func Open(cfg Config) (*Console, error) {
-	at := cfg.Door
-	at.What, at.Priority, at.Places = "HTTP connection", descriptors.Operator, &door.Places{Max: connectionsMax, StrangersMax: unauthenticatedMax}
-	accepted, err := door.NewQueue(at)
+func Open(cfg Config) (*Server, error) {
+	at := cfg.Listener
+	at.What, at.Priority, at.Slots = "HTTP connection", descriptors.Operator, &listen.Slots{Max: connectionsMax, UnauthenticatedMax: unauthenticatedMax}
+	accepted, err := listen.NewQueue(at)
 	if err != nil {
 		return nil, err
 	}
@@ -126,7 +126,7 @@ func Open(cfg Config) (*Console, error) {
 	if !slices.ContainsFunc(cfg.Sections, func(s Section) bool { return s.Path == "/" && s.Router != nil }) {
 		mux.Handle("/{$}", guard.protect(&Section{For: Everybody}, index(cfg.Sections)))
 	}
-	c := &Console{
+	c := &Server{
 		address: accepted.Addr(),
 		served:  make(chan error, 1),
 		server: &http.Server{
@@ -193,12 +193,12 @@ func (f *stream) Write(p []byte) (int, error) {
 	return f.ResponseWriter.Write(p)
 }
 
-// Addr returns the address on which the console listens.
-func (c *Console) Addr() net.Addr { return c.address }
+// Addr returns the address on which the server listens.
+func (c *Server) Addr() net.Addr { return c.address }
 
 // Close stops listening, gives requests in progress one second to finish, and returns when the
 // server has stopped.
-func (c *Console) Close() error {
+func (c *Server) Close() error {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
 	if c.server.Shutdown(ctx) != nil {

@@ -10,24 +10,24 @@ import (
 	"cairn/platform/descriptors"
 )
 
-// QuestionBytesMax is the maximum size of a request or response of Link.Ask and Join. It is small
+// RequestBytesMax is the maximum size of a request or response of Link.Request and Join. It is small
 // because nodes outside the cluster may send such requests too, and must not be able to use much
 // memory.
-const QuestionBytesMax = 64 << 10
+const RequestBytesMax = 64 << 10
 
-// askTimeout limits one request and its response.
-const askTimeout = 5 * time.Second
+// requestTimeout limits one request and its response.
+const requestTimeout = 5 * time.Second
 
 var errNoResponse = errors.New("the node sent an empty response")
 
-// Ask sends a request to another node and returns the response. It can block for several seconds,
+// Request sends a request to another node and returns the response. It can block for several seconds,
 // so call it on a separate goroutine.
-func (l *Link) Ask(p Protocol, to uint64, request []byte) ([]byte, error) {
+func (l *Link) Request(p Protocol, to uint64, request []byte) ([]byte, error) {
 	if l.supersedes(to) {
 		return nil, ErrSuperseded
 	}
 	throughTunnel := func(kind byte) ([]byte, error) {
-		b, err := l.tunnel.ask(kind, p, to, request)
+		b, err := l.tunnel.request(kind, p, to, request)
 		if err != nil {
 			return nil, fmt.Errorf("send request to node %d: %w", to, err)
 		}
@@ -39,7 +39,7 @@ func (l *Link) Ask(p Protocol, to uint64, request []byte) ([]byte, error) {
 		}
 		return throughTunnel(tunnelRequest)
 	}
-	c, err := l.dialDedicated(laneID{to, p, kindAsk})
+	c, err := l.dialDedicated(laneID{to, p, kindRequest})
 	if descriptors.Lacked(err) {
 		return throughTunnel(tunnelExhausted)
 	}
@@ -47,7 +47,7 @@ func (l *Link) Ask(p Protocol, to uint64, request []byte) ([]byte, error) {
 		return nil, fmt.Errorf("send request to node %d: %w", to, err)
 	}
 	defer c.Close()
-	_ = c.SetDeadline(time.Now().Add(l.extend(askTimeout)))
+	_ = c.SetDeadline(time.Now().Add(l.extend(requestTimeout)))
 	b, err := exchange(c, request)
 	if err != nil {
 		return nil, fmt.Errorf("send request to node %d at %s: %w", to, c.RemoteAddr(), err)
@@ -60,7 +60,7 @@ func exchange(c net.Conn, request []byte) ([]byte, error) {
 	if err := writeMessage(c, request); err != nil {
 		return nil, err
 	}
-	b, err := readMessage(c, QuestionBytesMax)
+	b, err := readMessage(c, RequestBytesMax)
 	if err == nil && b == nil {
 		err = errNoResponse
 	}
@@ -73,16 +73,16 @@ func writeMessage(c net.Conn, b []byte) error {
 	return err
 }
 
-// serveRequest handles one request sent by Ask.
+// serveRequest handles one request sent by Link.Request.
 func (l *Link) serveRequest(c net.Conn, h hello) {
-	_ = c.SetDeadline(time.Now().Add(l.extend(askTimeout)))
-	request, err := readMessage(c, QuestionBytesMax)
+	_ = c.SetDeadline(time.Now().Add(l.extend(requestTimeout)))
+	request, err := readMessage(c, RequestBytesMax)
 	if err != nil {
 		return
 	}
-	answer := l.handlers[h.protocol].Ask(h.from, request)
-	if len(answer) > QuestionBytesMax {
-		answer = nil
+	response := l.handlers[h.protocol].HandleRequest(h.from, request)
+	if len(response) > RequestBytesMax {
+		response = nil
 	}
-	_ = writeMessage(c, answer) // an error means that the requester has disconnected
+	_ = writeMessage(c, response) // an error means that the requester has disconnected
 }

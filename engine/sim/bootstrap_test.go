@@ -18,30 +18,30 @@ import (
 	"cairn/platform/vfs"
 )
 
-// founding is a run whose boxes know a secret and how many they are, and nothing else. Each waits
+// bootstrap is a run whose nodes know a secret and how many they are, and nothing else. Each waits
 // as `cairn start` does (node.Form), under TLS, over the world's connections. Then it opens as a
 // node.
-type founding struct {
+type bootstrap struct {
 	secret identity.Secret
 	// loss is how many of a hundred connections and findings come to nothing.
 	loss int
-	// unnamed: the boxes listen everywhere, and learn their addresses from each other.
+	// unnamed: the nodes listen everywhere, and learn their addresses from each other.
 	unnamed bool
 }
 
 const (
-	formingPort = "9601"
-	// foundedMax is how long the boxes may take until they serve, from when nothing goes wrong any
+	bootstrapPort = "9601"
+	// foundedMax is how long the nodes may take until they serve, from when nothing goes wrong any
 	// more.
 	foundedMax = 90 * time.Second
-	// powerSpan is from when to when boxes lose power while they found a cluster.
+	// powerSpan is from when to when nodes lose power while they found a cluster.
 	powerSpan = 20 * time.Second
-	// foundingSeeds are how many clusters are founded where nobody asks for a number.
-	foundingSeeds = 3
+	// bootstrapSeeds are how many clusters are founded where nobody asks for a number.
+	bootstrapSeeds = 3
 )
 
-// newFounding gives the boxes keys whose order is that of their numbers, which the founders follow.
-func newFounding(w *world) *founding {
+// newBootstrap gives the nodes keys whose order is that of their numbers, which the founders follow.
+func newBootstrap(w *world) *bootstrap {
 	r := w.rand()
 	random := rand.NewChaCha8([32]byte{byte(w.cfg.seed), byte(w.cfg.seed >> 8), byte(w.cfg.seed >> 16)})
 	s, err := identity.NewSecret(random)
@@ -67,39 +67,39 @@ func newFounding(w *world) *founding {
 	}
 	slices.SortFunc(disks, func(a, b keyed) int { return bytes.Compare(a.key[:], b.key[:]) })
 	for i, id := range w.ids {
-		w.boxes[id].mem = disks[i].mem
+		w.nodes[id].mem = disks[i].mem
 	}
 	for _, id := range w.ids { // nobody has set the clocks yet
-		w.boxes[id].wall.off = w.era().Sub(w.clock.Now().Wall)
+		w.nodes[id].wall.off = w.era().Sub(w.clock.Now().Wall)
 	}
-	return &founding{secret: s, loss: r.IntN(40), unnamed: r.IntN(2) == 0}
+	return &bootstrap{secret: s, loss: r.IntN(40), unnamed: r.IntN(2) == 0}
 }
 
-// listens is where a box listens for the others.
-func (f *founding) listens(b *box) string {
+// listens is where a node listens for the others.
+func (f *bootstrap) listens(b *nodeID) string {
 	if f.unnamed {
-		return ":" + formingPort
+		return ":" + bootstrapPort
 	}
-	return net.JoinHostPort(boxAddress(b.id).Addr().String(), formingPort)
+	return net.JoinHostPort(nodeAddress(b.id).Addr().String(), bootstrapPort)
 }
 
-// form waits until the box belongs to a cluster, and opens it then.
-func (b *box) form() {
+// form waits until the node belongs to a cluster, and opens it then.
+func (b *nodeID) form() {
 	w := b.w
-	if b.forming != nil {
+	if b.bootstrap != nil {
 		return
 	}
 	p := w.newProcess(b)
 	ctx, cancel := context.WithCancel(context.Background())
 	p.giveUp = cancel
-	b.forming = p
+	b.bootstrap = p
 	deps := p.deps()
-	at := net.JoinHostPort(boxAddress(b.id).Addr().String(), formingPort)
+	at := net.JoinHostPort(nodeAddress(b.id).Addr().String(), bootstrapPort)
 	w.trace("box %d waits for a cluster", b.id)
 	go func() {
 		defer cancel()
-		err := node.Form(ctx, w.nodeConfig(b), deps, node.Forming{
-			Secret: w.founding.secret, Expect: len(w.ids), Own: func() string { return at }, Listen: w.founding.listens(b), Find: p.find,
+		err := node.Form(ctx, w.nodeConfig(b), deps, node.BootstrapConfig{
+			Secret: w.bootstrap.secret, Expect: len(w.ids), Own: func() string { return at }, Listen: w.bootstrap.listens(b), Find: p.find,
 			Waits: func(string, func() string) {},
 		})
 		w.sched.Pass()
@@ -108,29 +108,29 @@ func (b *box) form() {
 		if p.dead {
 			return
 		}
-		b.forming = nil
+		b.bootstrap = nil
 		if err != nil {
 			w.failf("box %d founds nothing: %v", b.id, err)
 			return
 		}
 		w.sched.After(0, "founded", func() {
-			if b.proc == nil && b.forming == nil && !w.over {
+			if b.proc == nil && b.bootstrap == nil && !w.over {
 				b.start()
 			}
 		})
 	}()
 }
 
-// endForming is the end of a process that waits for a cluster, by kill or for want of power.
-func (b *box) endForming(told bool) {
-	p := b.forming
+// endBootstrap is the end of a process that waits for a cluster, by kill or for want of power.
+func (b *nodeID) endBootstrap(reported bool) {
+	p := b.bootstrap
 	if p == nil {
 		return
 	}
-	b.w.trace("box %d ends while it waits, told %v", b.id, told)
-	p.dead, b.forming = true, nil
-	b.w.net.ended(p, told)
-	if told {
+	b.w.trace("box %d ends while it waits, told %v", b.id, reported)
+	p.dead, b.bootstrap = true, nil
+	b.w.net.ended(p, reported)
+	if reported {
 		b.mem = b.mem.CrashAll()
 	} else {
 		b.mem = b.mem.Crash(b.w.rand())
@@ -139,34 +139,34 @@ func (b *box) endForming(told bool) {
 	b.w.ending = append(b.w.ending, p)
 }
 
-// find is multicast: it finds the box itself too, and loses some.
+// find is multicast: it finds the node itself too, and loses some.
 func (p *process) find(found func(address string)) {
-	w := p.box.w
+	w := p.nodeID.w
 	for _, id := range w.ids {
-		if w.rand().IntN(100) >= w.founding.loss {
+		if w.rand().IntN(100) >= w.bootstrap.loss {
 			w.sched.After(w.net.latency(), "found", func() {
-				found(net.JoinHostPort(boxAddress(id).Addr().String(), formingPort))
+				found(net.JoinHostPort(nodeAddress(id).Addr().String(), bootstrapPort))
 			})
 		}
 	}
 }
 
-// dial is the process's Deps.Dial: it reaches what listens in another box.
+// dial is the process's Deps.Dial: it reaches what listens in another node.
 func (p *process) dial(ctx context.Context, _, address string) (net.Conn, error) {
 	at, err := netip.ParseAddrPort(address)
 	if err != nil {
 		return nil, err
 	}
-	w := p.box.w
+	w := p.nodeID.w
 	dialled, refused := make(chan net.Conn, 1), make(chan struct{})
 	reach := func() {
 		refuse := func(after time.Duration) { w.sched.After(after, "no connection", func() { close(refused) }) }
-		b := w.boxes[uint64(at.Addr().As4()[3])]
-		if b == nil || ctx.Err() != nil || w.net.state(p.box.id, b.id) != open || b.paused || w.rand().IntN(100) < w.founding.loss {
+		b := w.nodes[uint64(at.Addr().As4()[3])]
+		if b == nil || ctx.Err() != nil || w.net.state(p.nodeID.id, b.id) != open || b.paused || w.rand().IntN(100) < w.bootstrap.loss {
 			refuse(silence)
 			return
 		}
-		c, err := b.answer(p, int(at.Port()))
+		c, err := b.respond(p, int(at.Port()))
 		if err != nil {
 			refuse(0)
 			return
@@ -184,18 +184,18 @@ func (p *process) dial(ctx context.Context, _, address string) (net.Conn, error)
 	}
 }
 
-// answer connects another process with what listens here at a port.
-func (b *box) answer(from *process, port int) (net.Conn, error) {
+// respond connects another process with what listens here at a port.
+func (b *nodeID) respond(from *process, port int) (net.Conn, error) {
 	p := b.proc
-	if b.forming != nil {
-		p = b.forming
+	if b.bootstrap != nil {
+		p = b.bootstrap
 	}
-	if p == nil || p.doors[port] == nil {
+	if p == nil || p.listeners[port] == nil {
 		return nil, errRefused
 	}
 	c := newCable(b.w.net, from, p)
 	b.w.net.cables = append(b.w.net.cables, c)
-	return c.ends[0].pipe, p.doors[port].connect(c.ends[1].pipe)
+	return c.ends[0].pipe, p.listeners[port].connect(c.ends[1].pipe)
 }
 
 // openJoining lets those in that know the secret: the one part of a real link that a founded
@@ -208,30 +208,30 @@ func (l *link) openJoining() {
 		l.port = port
 		port.HandleJoining(l.joining)
 		port.SetKeys(boxlink.Keys{Only: true})
-		err = port.Door().Open()
+		err = port.Listener().Open()
 	}
 	if err != nil {
-		l.n.w.failf("box %d lets nobody join: %v", l.p.box.id, err)
+		l.n.w.failf("box %d lets nobody join: %v", l.p.nodeID.id, err)
 		return
 	}
 	port.Start()
 }
 
-// losePower has boxes lose power, or be killed, while they found a cluster.
+// losePower has nodes lose power, or be killed, while they found a cluster.
 func (w *world) losePower() {
 	for range w.rand().IntN(2 * len(w.ids)) {
 		w.sched.After(time.Duration(w.rand().Int64N(int64(powerSpan))), "power", func() {
-			b := w.boxes[w.ids[w.rand().IntN(len(w.ids))]]
-			told := w.rand().IntN(2) == 0
-			b.endForming(told)
-			b.crash(powercut.Tail{}, powercut.Damage{}, told)
+			b := w.nodes[w.ids[w.rand().IntN(len(w.ids))]]
+			reported := w.rand().IntN(2) == 0
+			b.endBootstrap(reported)
+			b.crash(powercut.Tail{}, powercut.Damage{}, reported)
 			w.restart(b)
 		})
 	}
 }
 
-// Boxes that know a secret and their number, and nothing else, found one cluster while connections
-// fail and boxes lose power. Then clients use it, under all other faults.
+// Nodes that know a secret and their number, and nothing else, found one cluster while connections
+// fail and nodes lose power. Then clients use it, under all other faults.
 func TestFounding(t *testing.T) {
 	eachSeed(t, config{founds: true}, func(w *world, total map[string]int) {
 		total["seconds to found"] += int(w.founded.Seconds())

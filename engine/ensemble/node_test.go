@@ -19,8 +19,8 @@ import (
 	"cairn/platform/vfs"
 )
 
-// box is one box with what it is given.
-type box struct {
+// node is one node with what it is given.
+type node struct {
 	t testing.TB
 	*Ensemble
 	syncer *syncer.Syncer
@@ -35,19 +35,19 @@ func smallLimits() limits.ZooKeeper {
 	return l
 }
 
-func openOn(t testing.TB, rt mailbox.Runtime, random io.Reader, cfg Config) *box {
+func openOn(t testing.TB, rt mailbox.Runtime, random io.Reader, cfg Config) *node {
 	t.Helper()
 	return openTransport(t, rt, random, cfg, nil)
 }
 
-func openTransport(t testing.TB, rt mailbox.Runtime, random io.Reader, cfg Config, transport Transport) *box {
+func openTransport(t testing.TB, rt mailbox.Runtime, random io.Reader, cfg Config, transport Transport) *node {
 	t.Helper()
 	return openDeps(t, cfg, Deps{Runtime: rt, Random: random, Transport: transport})
 }
 
-// openDeps opens on what it is given, a real file system and a syncer of its own. A box whose
+// openDeps opens on what it is given, a real file system and a syncer of its own. A node whose
 // limits do not matter holds no ballast: making and removing it took a third of these tests' time.
-func openDeps(t testing.TB, cfg Config, deps Deps) *box {
+func openDeps(t testing.TB, cfg Config, deps Deps) *node {
 	t.Helper()
 	if cfg.Limits == (limits.ZooKeeper{}) {
 		cfg.Limits = limits.Derive(0).ZooKeeper
@@ -59,11 +59,11 @@ func openDeps(t testing.TB, cfg Config, deps Deps) *box {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &box{t: t, Ensemble: e, syncer: s}
+	return &node{t: t, Ensemble: e, syncer: s}
 }
 
-// openThreads opens on real goroutines and waits until the box serves.
-func openThreads(t testing.TB, cfg Config) *box {
+// openThreads opens on real goroutines and waits until the node serves.
+func openThreads(t testing.TB, cfg Config) *node {
 	t.Helper()
 	b := openOn(t, mailbox.NewThreads(clock.System()), rand.Reader, cfg)
 	b.await()
@@ -71,15 +71,15 @@ func openThreads(t testing.TB, cfg Config) *box {
 	return b
 }
 
-func (b *box) close() {
+func (b *node) close() {
 	if err := b.Close(); err != nil {
 		b.t.Error(err)
 	}
 	b.syncer.Close()
 }
 
-// await waits until the box serves: a read index, and for a new tree its secret.
-func (b *box) await() {
+// await waits until the node serves: a read index, and for a new tree its secret.
+func (b *node) await() {
 	b.t.Helper()
 	deadline := time.Now().Add(2 * time.Minute)
 	for !b.Serving() {
@@ -94,18 +94,18 @@ func (b *box) await() {
 	}
 }
 
-func (b *box) do(e znode.Entry, from Outbox) (znode.Outcome, error) {
-	type answer struct {
+func (b *node) do(e znode.Entry, from Outbox) (znode.Outcome, error) {
+	type response struct {
 		out znode.Outcome
 		err error
 	}
-	c := make(chan answer, 1)
-	b.Propose(Write{Entry: e, From: from}, func(out Applied, err error) { c <- answer{out.Outcome, err} })
+	c := make(chan response, 1)
+	b.Propose(Write{Entry: e, From: from}, func(out Applied, err error) { c <- response{out.Outcome, err} })
 	a := <-c
 	return a.out, a.err
 }
 
-func (b *box) must(e znode.Entry) znode.Outcome {
+func (b *node) must(e znode.Entry) znode.Outcome {
 	b.t.Helper()
 	out, err := b.do(e, nil)
 	if err != nil || out.Err != jute.OK {
@@ -114,7 +114,7 @@ func (b *box) must(e znode.Entry) znode.Outcome {
 	return out
 }
 
-func (b *box) session(out Outbox, timeoutMs int32) Grant {
+func (b *node) session(out Outbox, timeoutMs int32) Grant {
 	b.t.Helper()
 	c := make(chan Grant, 1)
 	b.CreateSession(timeoutMs, out, func(g Grant, err error) {
@@ -126,7 +126,7 @@ func (b *box) session(out Outbox, timeoutMs int32) Grant {
 	return <-c
 }
 
-func (b *box) get(path string) (data string, stat jute.Stat, ok bool) {
+func (b *node) get(path string) (data string, stat jute.Stat, ok bool) {
 	b.t.Helper()
 	err := b.View(func(t *znode.Tree, _ *Watches) {
 		var d []byte
@@ -143,7 +143,7 @@ func create(path, data string, mode jute.CreateMode) jute.Op {
 	return jute.Op{Type: jute.OpCreate, Path: path, Data: []byte(data), ACL: jute.OpenACL(), Flags: int32(mode)}
 }
 
-// op is a write of a session, or of the box itself.
+// op is a write of a session, or of the node itself.
 func op(session int64, op jute.Op) znode.Entry {
 	if session == 0 {
 		return znode.Entry{Kind: znode.KindOp, Flags: znode.FlagInternal, Ops: []jute.Op{op}}
@@ -165,7 +165,7 @@ type outbox struct {
 }
 
 func (o *outbox) Event(e Event) bool {
-	o.say(fmt.Sprintf("%v %s", e.Type, e.Path))
+	o.report(fmt.Sprintf("%v %s", e.Type, e.Path))
 	return !o.full
 }
 
@@ -177,7 +177,7 @@ func (o *outbox) Kill(reason error) {
 	o.killed = reason
 }
 
-func (o *outbox) say(line string) {
+func (o *outbox) report(line string) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.lines = append(o.lines, line)
@@ -197,7 +197,7 @@ func (o *outbox) death() error {
 	return o.killed
 }
 
-// seeded is randomness for boxes under the scheduler.
+// seeded is randomness for nodes under the scheduler.
 func seeded(seed uint64) io.Reader {
 	return mrand.NewChaCha8([32]byte{byte(seed), byte(seed >> 8), byte(seed >> 16), byte(seed >> 24)})
 }

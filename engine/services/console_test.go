@@ -59,7 +59,7 @@ func TestConsoleFilesArePublicInBothEncodings(t *testing.T) {
 			}
 		}
 	}
-	for _, path := range []string{"/ui/missing.js", "/ui/app.js.gz", "/ui/%2e%2e/ui.go"} {
+	for _, path := range []string{"/ui/missing.js", "/ui/app.js.gz", "/ui/%2e%2e/console.go"} {
 		if status, _, _ := c.fetch("GET", path); status == 200 {
 			t.Errorf("%s exists", path)
 		}

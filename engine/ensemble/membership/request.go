@@ -4,8 +4,8 @@ import (
 	"encoding/json"
 )
 
-// Question is a membership request from one node to another. It is sent as JSON.
-type Question struct {
+// Request is a membership request from one node to another. It is sent as JSON.
+type Request struct {
 	Server uint64 `json:"server"`
 	Disk   string `json:"disk"`
 	// Raft is the requester's raft id. It is 0 if the requester has not joined yet.
@@ -35,39 +35,39 @@ type Question struct {
 type Purpose uint8
 
 const (
-	// ForStanding requests the node's membership status.
-	ForStanding Purpose = iota
+	// ForState requests the node's membership status.
+	ForState Purpose = iota
 	// ForPromises requests, at startup, the responder's LogState.
 	ForPromises
 	// ForFence tells a leader whether an absent server has been recovered.
 	ForFence
 )
 
-// Standing is the requester's membership status, according to the responder.
-type Standing string
+// State is the requester's membership status, according to the responder.
+type State string
 
 // The membership statuses.
 const (
-	StandingEmpty    Standing = "empty"    // the responder has not joined an ensemble either
-	StandingFounder  Standing = "founder"  // start as one of the ensemble's initial members
-	StandingMember   Standing = "member"   // start or continue with the id in Answer.Raft
-	StandingWait     Standing = "wait"     // not known yet; retry
-	StandingStranger Standing = "stranger" // the server id is not in the configuration
-	StandingOccupied Standing = "occupied" // another live node already uses this server id
-	StandingOlder    Standing = "older"    // the requester's build is too old to apply the log (Answer.Rules)
-	StandingRemoved  Standing = "removed"  // the requester's raft id was removed
-	StandingForeign  Standing = "foreign"  // the requester's data belongs to another ensemble
+	StateEmpty         State = "empty"    // the responder has not joined an ensemble either
+	StateFounder       State = "founder"  // start as one of the ensemble's initial members
+	StateMember        State = "member"   // start or continue with the id in Response.Raft
+	StateWait          State = "wait"     // not known yet; retry
+	StateUnknownServer State = "stranger" // the server id is not in the configuration
+	StateOccupied      State = "occupied" // another live node already uses this server id
+	StateOlder         State = "older"    // the requester's build is too old to apply the log (Response.Rules)
+	StateRemoved       State = "removed"  // the requester's raft id was removed
+	StateForeign       State = "foreign"  // the requester's data belongs to another ensemble
 )
 
-// Answer is the response to a Question. It is sent as JSON.
-type Answer struct {
-	Standing Standing `json:"standing"`
-	Disk     string   `json:"disk,omitempty"` // name of the responder's data directory
-	Raft     uint64   `json:"raft,omitempty"` // the requester's raft id
-	Given    uint32   `json:"given,omitempty"`
-	Rules    uint32   `json:"rules,omitempty"`
-	Build    string   `json:"build,omitempty"`    // the responder's cairn version
-	Promised uint64   `json:"promised,omitempty"` // highest index that the requester has acknowledged
+// Response is the response to a Request. It is sent as JSON.
+type Response struct {
+	State    State  `json:"standing"`
+	Disk     string `json:"disk,omitempty"` // name of the responder's data directory
+	Raft     uint64 `json:"raft,omitempty"` // the requester's raft id
+	Given    uint32 `json:"given,omitempty"`
+	Rules    uint32 `json:"rules,omitempty"`
+	Build    string `json:"build,omitempty"`    // the responder's cairn version
+	Promised uint64 `json:"promised,omitempty"` // highest index that the requester has acknowledged
 	// Founders and Learners are the raft ids of the log's initial membership.
 	Founders []uint64 `json:"founders,omitempty"`
 	Learners []uint64 `json:"learners,omitempty"`
@@ -84,11 +84,11 @@ type Answer struct {
 	End uint64 `json:"end,omitempty"`
 	// Leads reports whether the responder is the leader. Older builds omit it.
 	Leads *bool `json:"leads,omitempty"`
-	// Entries is one chunk of the encoded log entries that Question.Entries requested. EntriesBytes
+	// Entries is one chunk of the encoded log entries that Request.Entries requested. EntriesBytes
 	// is the total size of all chunks.
 	Entries      []byte `json:"entries,omitempty"`
 	EntriesBytes int    `json:"entries_bytes,omitempty"`
-	// Log describes the responder's log, if Question.Log asked for it and the responder has one.
+	// Log describes the responder's log, if Request.Log asked for it and the responder has one.
 	Log *LogState `json:"log,omitempty"`
 }
 

@@ -1,4 +1,4 @@
-package door
+package listen
 
 import (
 	"bytes"
@@ -26,7 +26,7 @@ import (
 )
 
 // opened is a door on loopback that accepts.
-func opened(t *testing.T, cfg Config, serve func(*Guest)) *Door {
+func opened(t *testing.T, cfg Config, serve func(*Conn)) *Listener {
 	t.Helper()
 	cfg.What, cfg.Log = "test connection", slog.New(slog.DiscardHandler)
 	if cfg.Listen == nil {
@@ -49,7 +49,7 @@ func opened(t *testing.T, cfg Config, serve func(*Guest)) *Door {
 	return d
 }
 
-func dial(t *testing.T, d *Door) net.Conn {
+func dial(t *testing.T, d *Listener) net.Conn {
 	t.Helper()
 	c, err := net.Dial("tcp", d.Address().String())
 	if err != nil {
@@ -60,7 +60,7 @@ func dial(t *testing.T, d *Door) net.Conn {
 }
 
 // echo answers each byte until the client goes.
-func echo(g *Guest) { _, _ = io.Copy(g.Conn, g.Conn) }
+func echo(g *Conn) { _, _ = io.Copy(g.Conn, g.Conn) }
 
 // served tells whether a connection is answered. One that is refused ends.
 func served(t *testing.T, c net.Conn) bool {
@@ -80,15 +80,15 @@ func served(t *testing.T, c net.Conn) bool {
 func TestPlacesAreBounded(t *testing.T) {
 	for _, test := range []struct {
 		name   string
-		places *Places
+		places *Slots
 		reason Reason
 	}{
-		{"in all", &Places{Max: 2}, Full},
-		{"from one address", &Places{PerAddressMax: 2}, FullAddress},
+		{"in all", &Slots{Max: 2}, Full},
+		{"from one address", &Slots{PerAddressMax: 2}, FullAddress},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			refused := make(chan Reason, 1)
-			d := opened(t, Config{Places: test.places, Refused: func(r Reason) { refused <- r }}, echo)
+			d := opened(t, Config{Slots: test.places, Refused: func(r Reason) { refused <- r }}, echo)
 			first, second := dial(t, d), dial(t, d)
 			if !served(t, first) || !served(t, second) {
 				t.Fatal("there was place for two")
@@ -114,9 +114,9 @@ func TestPlacesAreBounded(t *testing.T) {
 
 // Strangers push out each other, and nobody who belongs here.
 func TestStrangersTakeNoPlaceOfMembers(t *testing.T) {
-	places := &Places{Max: 1, StrangersMax: 2}
+	places := &Slots{Max: 1, UnauthenticatedMax: 2}
 	known := make(chan bool, 8)
-	d := opened(t, Config{Places: places}, func(g *Guest) {
+	d := opened(t, Config{Slots: places}, func(g *Conn) {
 		var b [1]byte
 		for {
 			if _, err := io.ReadFull(g.Conn, b[:]); err != nil {
@@ -186,7 +186,7 @@ func overTLS(t *testing.T) Handshake {
 	}
 }
 
-func dialTLS(t *testing.T, d *Door) *tls.Conn {
+func dialTLS(t *testing.T, d *Listener) *tls.Conn {
 	t.Helper()
 	//nolint:gosec // the test looks at the client's certificate, not at the server's
 	return tls.Client(dial(t, d), &tls.Config{InsecureSkipVerify: true, Certificates: []tls.Certificate{certificate(t, "sensor-7")}})
@@ -194,7 +194,7 @@ func dialTLS(t *testing.T, d *Door) *tls.Conn {
 
 func TestTheHandshakeTellsWhoItIs(t *testing.T) {
 	names := make(chan string, 1)
-	d := opened(t, Config{Handshake: overTLS(t), HandshakeTimeout: 10 * time.Second}, func(g *Guest) {
+	d := opened(t, Config{Handshake: overTLS(t), HandshakeTimeout: 10 * time.Second}, func(g *Conn) {
 		names <- g.Certificate.Subject.CommonName
 		echo(g)
 	})
@@ -226,7 +226,7 @@ func TestSilenceEndsAHandshake(t *testing.T) {
 func TestAbortResets(t *testing.T) {
 	for name, handshake := range map[string]Handshake{"plain": nil, "TLS": overTLS(t)} {
 		t.Run(name, func(t *testing.T) {
-			d := opened(t, Config{Handshake: handshake, HandshakeTimeout: 10 * time.Second}, func(g *Guest) {
+			d := opened(t, Config{Handshake: handshake, HandshakeTimeout: 10 * time.Second}, func(g *Conn) {
 				_, _ = io.ReadFull(g.Conn, make([]byte, 1))
 				Abort(g.Conn)
 			})
@@ -348,8 +348,8 @@ func TestAcceptGoesOnAfterAnError(t *testing.T) {
 // A thousand refused connections are a few lines with a count, and not a thousand.
 func TestRefusedConnectionsDoNotFillTheLog(t *testing.T) {
 	var log bytes.Buffer
-	places := &Places{Max: 1}
-	d := New(Config{What: "test connection", Places: places, Log: slog.New(slog.NewTextHandler(&log, nil))}, echo)
+	places := &Slots{Max: 1}
+	d := New(Config{What: "test connection", Slots: places, Log: slog.New(slog.NewTextHandler(&log, nil))}, echo)
 	near, far := net.Pipe()
 	d.Admit(far)
 	for range 1000 {
@@ -369,9 +369,9 @@ func TestTheLogTellsEachReason(t *testing.T) {
 	var log bytes.Buffer
 	reasons := make(chan error, 1)
 	d := New(Config{
-		What: "test connection", Places: &Places{StrangersMax: 1}, Log: slog.New(slog.NewTextHandler(&log, nil)), HandshakeTimeout: time.Minute,
+		What: "test connection", Slots: &Slots{UnauthenticatedMax: 1}, Log: slog.New(slog.NewTextHandler(&log, nil)), HandshakeTimeout: time.Minute,
 		Handshake: func(_ context.Context, c net.Conn) (net.Conn, *x509.Certificate, error) { return c, nil, <-reasons },
-	}, func(*Guest) {})
+	}, func(*Conn) {})
 	come := func() {
 		_, c := net.Pipe()
 		d.Admit(c)

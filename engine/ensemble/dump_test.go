@@ -17,7 +17,7 @@ import (
 	"cairn/engine/ensemble/znode"
 )
 
-// frames gives the payloads of a backup's frames, as ReadFrames of the box that restores does.
+// frames gives the payloads of a backup's frames, as ReadFrames of the node that restores does.
 func frames(stream []byte) func() ([]byte, error) {
 	b := stream[len(znode.BackupMagic):]
 	return func() ([]byte, error) {
@@ -32,7 +32,7 @@ func frames(stream []byte) func() ([]byte, error) {
 }
 
 // users are the nodes of the users, with all that is stored of them, as text.
-func (b *box) users() string {
+func (b *node) users() string {
 	var lines []string
 	if err := b.View(func(t *znode.Tree, _ *Watches) {
 		t.Walk("/", func(path string, data []byte, stat jute.Stat) bool {
@@ -49,7 +49,7 @@ func (b *box) users() string {
 }
 
 // backUp takes a backup in the simulation.
-func (n *network) backUp(t *testing.T, b *box) ([]byte, BackupInfo) {
+func (n *network) backUp(t *testing.T, b *node) ([]byte, BackupInfo) {
 	t.Helper()
 	var stream bytes.Buffer
 	var info BackupInfo
@@ -93,7 +93,7 @@ func source(t *testing.T, nodes int) []byte {
 }
 
 // What was backed up while clients write is what was acknowledged before, and comes back as it was,
-// on every box. The sessions of all clients end, and what was written since is gone. semantics 32:
+// on every node. The sessions of all clients end, and what was written since is gone. semantics 32:
 // zxids go on above all that were given.
 func TestBackupAndRestoreOfThree(t *testing.T) {
 	net := three(t, 31, limits.ZooKeeper{})
@@ -108,7 +108,7 @@ func TestBackupAndRestoreOfThree(t *testing.T) {
 	if o, err := net.write(t, a, op(g.Session, create("/here", "", jute.Ephemeral)), out); err != nil || o.Err != jute.OK {
 		t.Fatal(o.Err, err)
 	}
-	// The backup is asked of another box than wrote: it has all that was acknowledged.
+	// The backup is asked of another node than wrote: it has all that was acknowledged.
 	stream, info := net.backUp(t, b)
 	want := b.users()
 	if info.Ephemerals != 1 || info.Nodes < 53 {
@@ -120,13 +120,13 @@ func TestBackupAndRestoreOfThree(t *testing.T) {
 	if o, err := net.write(t, a, op(g.Session, jute.Op{Type: jute.OpSetData, Path: "/n1", Data: []byte("later"), Version: -1}), out); err != nil || o.Err != jute.OK {
 		t.Fatal(o.Err, err)
 	}
-	var told []string
+	var reported []string
 	cancel, err := b.Subscribe("/", func(batch Batch) {
 		if batch.Initial {
-			told = nil
+			reported = nil
 		}
 		for _, c := range batch.Changes {
-			told = append(told, c.Path)
+			reported = append(reported, c.Path)
 		}
 	})
 	if err != nil {
@@ -149,9 +149,9 @@ func TestBackupAndRestoreOfThree(t *testing.T) {
 		t.Fatalf("zxid %#x after %#x, %v", zxid, before, failed)
 	}
 	net.s.RunFor(2 * time.Second)
-	for _, box := range []*box{leader, a, b} {
-		if got := box.users(); got != want {
-			t.Errorf("box %d has\n%s\nwant\n%s", box.cfg.Box, got, want)
+	for _, nodeID := range []*node{leader, a, b} {
+		if got := nodeID.users(); got != want {
+			t.Errorf("box %d has\n%s\nwant\n%s", nodeID.cfg.NodeID, got, want)
 		}
 	}
 	if !errors.Is(out.death(), ErrSessionExpired) {
@@ -160,26 +160,26 @@ func TestBackupAndRestoreOfThree(t *testing.T) {
 	if !errors.Is(local.death(), ErrSessionExpired) || b.LocalSessions() != 0 {
 		t.Errorf("a local session: %v", local.death())
 	}
-	if slices.Contains(told, "/later") || !slices.Contains(told, "/n1") || slices.Contains(told, "/here") {
-		t.Errorf("the subscriber knows %v", told)
+	if slices.Contains(reported, "/later") || !slices.Contains(reported, "/n1") || slices.Contains(reported, "/here") {
+		t.Errorf("the subscriber knows %v", reported)
 	}
 	net.alike(t)
 }
 
-// alike compares the boxes' trees.
+// alike compares the nodes' trees.
 func (n *network) alike(t *testing.T) {
 	t.Helper()
 	digests := map[uint64]bool{}
 	for _, id := range n.voters {
-		_ = n.boxes[id].View(func(tr *znode.Tree, _ *Watches) { digests[tr.Digest()] = true })
+		_ = n.nodes[id].View(func(tr *znode.Tree, _ *Watches) { digests[tr.Digest()] = true })
 	}
 	if len(digests) != 1 {
 		t.Errorf("digests %v", digests)
 	}
 }
 
-// Leaders come and go while a restore is under way, messages are lost and boxes restart from their
-// logs and snapshots: it comes to pass on all boxes or on none, and says which.
+// Leaders come and go while a restore is under way, messages are lost and nodes restart from their
+// logs and snapshots: it comes to pass on all nodes or on none, and says which.
 func TestRestoreThroughElections(t *testing.T) {
 	const nodes = 600
 	stream := source(t, nodes)
@@ -200,9 +200,9 @@ func TestRestoreThroughElections(t *testing.T) {
 				}
 				disturbed++
 				victim := net.voters[net.s.Rand().IntN(3)]
-				if b := net.boxes[victim]; b != follower && round%2 == 0 {
+				if b := net.nodes[victim]; b != follower && round%2 == 0 {
 					b.close()
-					net.boxes[victim] = net.open(t, victim, b.cfg.Dir)
+					net.nodes[victim] = net.open(t, victim, b.cfg.Dir)
 				} else {
 					net.cut[victim] = true
 					net.s.RunFor(time.Duration(net.s.Rand().IntN(1500)) * time.Millisecond)
@@ -215,14 +215,14 @@ func TestRestoreThroughElections(t *testing.T) {
 			net.s.RunFor(3 * time.Second)
 			net.alike(t)
 			for _, id := range net.voters {
-				n := strings.Count(net.boxes[id].users(), "/restored/")
+				n := strings.Count(net.nodes[id].users(), "/restored/")
 				switch {
 				case n != 0 && n != nodes,
 					failed == nil && n != nodes,
 					failed != nil && !errors.Is(failed, ErrUncertain) && n != 0:
 					t.Errorf("box %d has %d of %d nodes after %v", id, n, nodes, failed)
 				}
-				_ = net.boxes[id].View(func(tr *znode.Tree, _ *Watches) {
+				_ = net.nodes[id].View(func(tr *znode.Tree, _ *Watches) {
 					if staged, parts := tr.Staged(); failed == nil && staged != 0 {
 						t.Errorf("box %d still has %d parts staged", id, parts)
 					}
@@ -238,7 +238,7 @@ func TestRestoreThroughElections(t *testing.T) {
 	}
 }
 
-// The box that restores loses the others before it hears of the swap, which they have made: it
+// The node that restores loses the others before it hears of the swap, which they have made: it
 // finds out.
 func TestRestoreFindsItsSwap(t *testing.T) {
 	stream := source(t, 50)
@@ -254,9 +254,9 @@ func TestRestoreFindsItsSwap(t *testing.T) {
 	if !net.s.RunUntil(10*time.Second, swapped) || done {
 		t.Fatalf("swapped %v, done %v", swapped(), done)
 	}
-	net.cut[follower.cfg.Box] = true
+	net.cut[follower.cfg.NodeID] = true
 	net.s.RunFor(8 * time.Second)
-	delete(net.cut, follower.cfg.Box)
+	delete(net.cut, follower.cfg.NodeID)
 	net.until(t, "a restore", &done)
 	if failed != nil {
 		t.Error(failed)
@@ -265,7 +265,7 @@ func TestRestoreFindsItsSwap(t *testing.T) {
 	net.alike(t)
 }
 
-// A backup that cannot begin, since this box has lost the others, is given up; so is one that waits
+// A backup that cannot begin, since this node has lost the others, is given up; so is one that waits
 // for another's end.
 func TestBackupWithoutAMajority(t *testing.T) {
 	net := three(t, 66, limits.ZooKeeper{})
@@ -292,7 +292,7 @@ func TestBackupWithoutAMajority(t *testing.T) {
 	}
 }
 
-// A box that lags and is brought a snapshot from behind a restore ends its local sessions too,
+// A node that lags and is brought a snapshot from behind a restore ends its local sessions too,
 // which the restore ended.
 func TestLocalSessionsOfABoxThatMissesTheRestore(t *testing.T) {
 	small := smallLimits()
@@ -305,7 +305,7 @@ func TestLocalSessionsOfABoxThatMissesTheRestore(t *testing.T) {
 		t.Fatal(err)
 	}
 	follower.mu.Unlock()
-	net.cut[follower.cfg.Box] = true
+	net.cut[follower.cfg.NodeID] = true
 	done := false
 	leader.Restore(frames(source(t, 20)), func(_ int64, err error) {
 		if err != nil {
@@ -317,7 +317,7 @@ func TestLocalSessionsOfABoxThatMissesTheRestore(t *testing.T) {
 	for i := range 3000 {
 		net.write(t, leader, op(0, create(fmt.Sprintf("/x%d", i), "", jute.Persistent)), nil)
 	}
-	delete(net.cut, follower.cfg.Box)
+	delete(net.cut, follower.cfg.NodeID)
 	net.served(t)
 	net.s.RunFor(5 * time.Second)
 	if net.snapshots == 0 {
@@ -329,7 +329,7 @@ func TestLocalSessionsOfABoxThatMissesTheRestore(t *testing.T) {
 	net.alike(t)
 }
 
-// A box that is alone is killed at any point of a restore: it has the old tree or the new one.
+// A node that is alone is killed at any point of a restore: it has the old tree or the new one.
 func TestRestoreThroughRestart(t *testing.T) {
 	stream := source(t, 60)
 	olds, news := 0, 0
@@ -339,8 +339,8 @@ func TestRestoreThroughRestart(t *testing.T) {
 		net := newNetwork(s, 1)
 		net.limits = smallLimits()
 		dir := tempDir(t)
-		net.boxes[1] = net.open(t, 1, dir)
-		b := net.boxes[1]
+		net.nodes[1] = net.open(t, 1, dir)
+		b := net.nodes[1]
 		s.RunUntil(10*time.Second, b.Serving)
 		if o, err := net.write(t, b, op(0, create("/old", "", jute.Persistent)), nil); err != nil || o.Err != jute.OK {
 			t.Fatal(o.Err, err)
@@ -356,7 +356,7 @@ func TestRestoreThroughRestart(t *testing.T) {
 			t.Fatal("a box that is closed has not answered")
 		}
 		b = net.open(t, 1, dir)
-		net.boxes[1] = b
+		net.nodes[1] = b
 		s.RunUntil(10*time.Second, b.Serving)
 		old, n := strings.Contains(b.users(), "/old"), strings.Count(b.users(), "/restored/")
 		if old == (n > 0) || n != 0 && n != 60 || failed == nil && n != 60 || failed != nil && !errors.Is(failed, ErrUncertain) && n != 0 {
@@ -413,7 +413,7 @@ func TestRestoreRefusals(t *testing.T) {
 	if err := restore(func() ([]byte, error) { return make([]byte, small.ProposalBytesMax), nil }); !errors.Is(err, ErrTooLarge) {
 		t.Errorf("a frame beyond all bounds: %v", err)
 	}
-	// Two restores at two boxes: the later one wins, and the earlier one is told.
+	// Two restores at two nodes: the later one wins, and the earlier one is told.
 	block := frames(source(t, 5))
 	var first, second error
 	done1, done2 := false, false
@@ -450,7 +450,7 @@ func TestBackupsAndSnapshotsTakeTurns(t *testing.T) {
 		}
 		want := leader.users()
 		// The follower may not have applied the last write yet: it waits for it.
-		for _, b := range []*box{follower, leader} {
+		for _, b := range []*node{follower, leader} {
 			stream, _ := net.backUp(t, b)
 			back, err := znode.ReadBackup(bytes.NewReader(stream), 0)
 			if err != nil {

@@ -30,7 +30,7 @@ func TestStanding(t *testing.T) {
 			Quorum: true, OrderSerial: new(api.Int64(c.reported)), Notes: []string{c.note},
 			Orders: []api.FleetOrder{{Kind: order.Apply, Serial: api.Int64(c.reported), State: c.state, Cause: c.cause}},
 		}}
-		if got, reason := o.Standing(); got != c.want || o.Undone(order.Apply) != c.undone {
+		if got, reason := o.State(); got != c.want || o.Undone(order.Apply) != c.undone {
 			t.Errorf("%s: %s (%s), undone=%t", name, got, reason, o.Undone(order.Apply))
 		}
 	}

@@ -1,4 +1,4 @@
-package strain
+package pressure
 
 import (
 	"maps"
@@ -22,7 +22,7 @@ func TestJudge(t *testing.T) {
 		machine Machine
 		need    Need
 		level   Level
-		says    string
+		reports string
 	}{
 		"nothing known":             {Machine{}, Memory, Enough, ""},
 		"no size of the disk":       {Machine{Disks: []Disk{{Path: "/data"}}}, Space, Enough, ""},
@@ -62,8 +62,8 @@ func TestJudge(t *testing.T) {
 		"low voltage":             {Machine{UnderVoltage: true}, Voltage, Failing, "use a stronger power supply"},
 	} {
 		found := c.machine.Judge()
-		if f := found[c.need]; f.Level != c.level || !strings.Contains(f.Text, c.says) || (f.Text == "") != (f.Level == Enough) {
-			t.Errorf("%s: %+v, want level %d and %q", name, f, c.level, c.says)
+		if f := found[c.need]; f.Level != c.level || !strings.Contains(f.Text, c.reports) || (f.Text == "") != (f.Level == Enough) {
+			t.Errorf("%s: %+v, want level %d and %q", name, f, c.level, c.reports)
 		}
 		for need, f := range found {
 			if need != c.need && f.Level != Enough {
@@ -78,7 +78,7 @@ func TestJudge(t *testing.T) {
 
 // It is shorter at once, and less short only when five looks in a row say so.
 func TestNerve(t *testing.T) {
-	n := &Nerve{}
+	n := &Hysteresis{}
 	for i, c := range []struct {
 		found   Level
 		changed bool
@@ -95,7 +95,7 @@ func TestNerve(t *testing.T) {
 		{Enough, false, Low}, {Enough, false, Low}, {Enough, false, Low}, {Enough, false, Low},
 		{Enough, true, Enough},
 	} {
-		if changed := n.Feel(c.found); changed != c.changed || n.Level != c.is {
+		if changed := n.Observe(c.found); changed != c.changed || n.Level != c.is {
 			t.Fatalf("look %d found %d: changed %v, level %d; want %v, %d", i, c.found, changed, n.Level, c.changed, c.is)
 		}
 	}

@@ -16,9 +16,9 @@ type Tree struct {
 	Isolated bool
 }
 
-// Answer returns the encoded response to another server's membership request, and the action that
+// HandleRequest returns the encoded response to another server's membership request, and the action that
 // the request requires.
-func (m *Members) Answer(q *Question, t Tree) ([]byte, Action) {
+func (m *Members) HandleRequest(q *Request, t Tree) ([]byte, Action) {
 	a, act := m.status(q, t)
 	a.Disk, a.Ensemble, a.End = m.disk.Name, m.disk.Ensemble, m.identity.Ends[q.Ensemble]
 	a.Kin, a.Led = m.relation(q) == relationSame, m.raft.Lead != 0
@@ -35,25 +35,25 @@ func (m *Members) Answer(q *Question, t Tree) ([]byte, Action) {
 	return encode(a), act
 }
 
-func (m *Members) status(q *Question, t Tree) (Answer, Action) {
-	is := func(s Standing) (Answer, Action) { return Answer{Standing: s}, Action{} }
+func (m *Members) status(q *Request, t Tree) (Response, Action) {
+	is := func(s State) (Response, Action) { return Response{State: s}, Action{} }
 	switch {
 	case m.Limbo():
 		return m.respondEmpty(q)
 	case m.relation(q) == relationForeign:
-		return is(StandingForeign)
+		return is(StateForeign)
 	case t.Wrong:
 		// This node's tree differs from the other nodes' trees, so its member list is unreliable.
-		return is(StandingWait)
-	case len(m.roster.Members) == 0 && q.Raft == 0 && m.disk.Heard[q.Server] == q.Disk:
-		return is(StandingFounder)
+		return is(StateWait)
+	case len(m.roster.Members) == 0 && q.Raft == 0 && m.disk.EmptyPeers[q.Server] == q.Disk:
+		return is(StateFounder)
 	case len(m.roster.Members) == 0:
-		return is(StandingWait) // the initial member list is not in the tree yet
+		return is(StateWait) // the initial member list is not in the tree yet
 	// Reject a joining node whose build does not support the tree's rules version (the version of
 	// the semantics with which entries are applied). That node would stop at the first entry that
 	// it applies.
 	case q.Raft == 0 && q.Rules != 0 && q.Rules < t.Rules:
-		return Answer{Standing: StandingOlder, Rules: t.Rules, Build: m.cfg.Build}, Action{}
+		return Response{State: StateOlder, Rules: t.Rules, Build: m.cfg.Build}, Action{}
 	case q.Raft != 0:
 		return m.statusOfStarted(q, t), Action{}
 	}
@@ -61,29 +61,29 @@ func (m *Members) status(q *Question, t Tree) (Answer, Action) {
 }
 
 // statusOfStarted returns the status of a requester that already has a raft id and a log.
-func (m *Members) statusOfStarted(q *Question, t Tree) Answer {
+func (m *Members) statusOfStarted(q *Request, t Tree) Response {
 	member, ok := m.roster.Member(q.Server)
 	switch {
 	case ok && member.Raft == q.Raft: // the requester is a current member
-		return Answer{Standing: StandingWait, Raft: q.Raft, Promised: m.promises.known[q.Raft]}
+		return Response{State: StateWait, Raft: q.Raft, Promised: m.promises.known[q.Raft]}
 	case !t.Serving:
 		// The requester is not in this node's member list, but the list may be stale, so do not
 		// tell the requester that it was removed.
-		return Answer{Standing: StandingWait}
+		return Response{State: StateWait}
 	}
-	return Answer{Standing: StandingRemoved, Raft: q.Raft}
+	return Response{State: StateRemoved, Raft: q.Raft}
 }
 
 // statusOfEmpty returns the status of a requester with an empty data directory.
-func (m *Members) statusOfEmpty(q *Question) (Answer, Action) {
+func (m *Members) statusOfEmpty(q *Request) (Response, Action) {
 	member, ok := m.roster.Member(q.Server)
-	wait := Answer{Standing: StandingWait}
+	wait := Response{State: StateWait}
 	switch {
 	case !ok || member.LeftMs != 0:
 		m.noteApplicant(q)
-		return Answer{Standing: StandingStranger}, Action{}
+		return Response{State: StateUnknownServer}, Action{}
 	case member.Disk == q.Disk:
-		return Answer{Standing: StandingMember, Raft: member.Raft, Founders: m.roster.Founders, Learners: m.roster.FoundingLearners}, Action{}
+		return Response{State: StateMember, Raft: member.Raft, Founders: m.roster.Founders, Learners: m.roster.BootstrapLearners}, Action{}
 	case !m.raft.Ready:
 		return wait, Action{}
 	case member.Disk == "" && !unclaimed(member) && m.raft.Now-m.raft.ReadySince < bootstrapWait:
@@ -96,7 +96,7 @@ func (m *Members) statusOfEmpty(q *Question) (Answer, Action) {
 	// requester. This check skips a raft id that no node has started to use yet: raft reports every
 	// newly added member as alive, so such an id would only seem to be in use.
 	case !unclaimed(member) && m.raft.Lives(member.Raft):
-		return Answer{Standing: StandingOccupied}, Action{}
+		return Response{State: StateOccupied}, Action{}
 	}
 	return wait, m.replaceDisk(q)
 }
@@ -105,16 +105,16 @@ func (m *Members) statusOfEmpty(q *Question) (Answer, Action) {
 // replying that it is empty too, it durably records the random name that identifies the requester's
 // data directory. If the ensemble then bootstraps, that record shows that the requester is one of
 // the initial members.
-func (m *Members) respondEmpty(q *Question) (Answer, Action) {
+func (m *Members) respondEmpty(q *Request) (Response, Action) {
 	if q.Raft != 0 || m.cfg.Salvaging || m.disk.Corrupt {
-		return Answer{Standing: StandingWait}, Action{}
+		return Response{State: StateWait}, Action{}
 	}
-	if m.disk.hear(q.Server, q.Disk) {
+	if m.disk.addEmptyPeer(q.Server, q.Disk) {
 		if err := m.disk.Write(); err != nil {
-			return Answer{Standing: StandingWait}, Action{End: err}
+			return Response{State: StateWait}, Action{End: err}
 		}
 	}
-	return Answer{Standing: StandingEmpty}, Action{}
+	return Response{State: StateEmpty}, Action{}
 }
 
 // applicantTimeout is how long after its last request a server counts as waiting to be added.
@@ -131,7 +131,7 @@ type applicant struct {
 const lineMax = 1024
 
 // noteApplicant records a request from a server that is not a member yet.
-func (m *Members) noteApplicant(q *Question) {
+func (m *Members) noteApplicant(q *Request) {
 	if m.applicants == nil {
 		m.applicants = map[uint64]applicant{}
 	}
@@ -154,7 +154,7 @@ func unclaimed(m quorum.Member) bool { return m.Disk == "" && quorum.Incarnation
 // current raft id has never been used, the directory takes over that id. Otherwise the server gets
 // a new id, which becomes a voter once it has caught up. The old id is removed, so that the entries
 // acknowledged under it, which the new directory lacks, no longer count towards a quorum.
-func (m *Members) replaceDisk(q *Question) Action {
+func (m *Members) replaceDisk(q *Request) Action {
 	if m.changes.proposing {
 		return Action{}
 	}
