@@ -103,7 +103,7 @@ func findingsPage(t *testing.T) string {
 		for _, value := range slices.Sorted(maps.Keys(codes)) {
 			c := codes[value]
 			file := c.at.Filename
-			ofConnector := strings.Contains(file, "services/connect") || (strings.Contains(file, "services/mqttconnect") && !strings.Contains(file, "/recording/"))
+			ofConnector := strings.Contains(file, "services/connect") && !strings.Contains(file, "/recording/")
 			if ofConnector == (i == 1) {
 				p.row(code(value), c.grade, c.meaning)
 			}

@@ -2,7 +2,6 @@ package api
 
 // MQTTImportTarget describes a cluster to a program that plans an import from Mosquitto.
 type MQTTImportTarget struct {
-	Unsupported     string           `json:"unsupported,omitempty" doc:"Why the cluster cannot import anything yet."`
 	Listening       bool             `json:"listening" doc:"Whether any node accepts MQTT clients."`
 	AllowsAnonymous bool             `json:"allows_anonymous" doc:"Whether any MQTT listener accepts clients without a login."`
 	RequiresTLS     bool             `json:"requires_tls" doc:"Whether any MQTT listener refuses clients without TLS."`

@@ -153,10 +153,9 @@ type Deps struct {
 	Certificates Certificates
 	// Removed, if set, reports whether an offline broker was permanently removed from the cluster.
 	Removed func(broker int32) bool
-	// Features returns the latest snapshot of the members' features. It must not block. If it is nil,
-	// only the registered brokers count, and the offline nodes that NotUpgraded, if set, returns.
-	Features    func() feature.Nodes
-	NotUpgraded func() []int32
+	// Features returns the latest snapshot of the members and their features. It must not block. If
+	// it is nil, the registered brokers are taken for all members.
+	Features func() feature.Nodes
 	// UpdateKept, if not nil, is closed once the running version can no longer be rolled back. The
 	// commit journal is not used before, because the previous version may be unable to replay it.
 	UpdateKept <-chan struct{}
@@ -264,7 +263,7 @@ func (b *Broker) openCatalog() error {
 		},
 		controller.Deps{
 			Runtime: b.deps.Runtime, Tree: b.deps.Tree, Catalog: b.catalog, Brokers: brokers{b}, Random: b.deps.Random, Observer: b.deps.Observer,
-			Ensure: b.router.EnsureTopic, Removed: b.deps.Removed, Features: b.Features, ReachedAt: b.deps.ReachedAt,
+			Ensure: b.router.EnsureTopic, Removed: b.deps.Removed, Features: b.deps.Features, ReachedAt: b.deps.ReachedAt,
 		})
 	b.router.Local = b.controller
 	b.onClose("controller", func() error { b.controller.Close(); return nil })
@@ -325,7 +324,7 @@ func (b *Broker) openLogs() error {
 		Runtime: b.deps.Runtime, Observer: b.deps.Observer, Catalog: b.catalog, Dirs: b.dirs.Opened(), Shards: b.shards,
 		GoodClock: b.deps.GoodClock, Led: b.led, Follow: b.followPartition, Offline: b.registration.SetOffline, Opened: b.registration.Register,
 		Care: &b.care, ReadIntact: b.readIntact, LossSettled: b.registration.UpdateAsync,
-		Tree: b.deps.Tree, LogSizes: brokers{b}.logSizes, Features: b.Features,
+		Tree: b.deps.Tree, LogSizes: brokers{b}.logSizes,
 		Contest: brokers{b}.contest, SendFlushed: brokers{b}.sendFlushed,
 	})
 	b.onClose("topics", b.topics.Close)

@@ -3,7 +3,6 @@ package broker
 import (
 	"sync/atomic"
 
-	"cairn/engine/base/feature"
 	"cairn/engine/broker/replica"
 	"cairn/engine/kafka/catalog"
 	"cairn/platform/clock"
@@ -16,8 +15,6 @@ type Private struct {
 	Runtime mailbox.Runtime
 	// KeptClock is Deps.KeptClock.
 	KeptClock func(clock.Now) bool
-	// CheckFeature checks that all nodes support a feature, given its name in a broker's registration.
-	CheckFeature func(feature string) error
 	// Ensure asks the controller to create the topic, unless it exists.
 	Ensure func(topic string, done func(error))
 	// Watch sets the one function that is called after each change of the metadata, and when this
@@ -29,12 +26,6 @@ type Private struct {
 func PrivateOf(b *Broker) Private {
 	return Private{
 		Runtime: b.deps.Runtime, KeptClock: b.deps.KeptClock, Ensure: b.router.EnsureTopic,
-		CheckFeature: func(name string) error {
-			if f, ok := feature.Named(name); ok && b.Catalog().BrokerCount() > 0 {
-				return b.Features().Require(f, feature.KnownNodes)
-			}
-			return b.Catalog().CheckFeature(name, nil)
-		},
 		Watch: func(changed func()) { b.private.changed.Store(&changed) },
 	}
 }

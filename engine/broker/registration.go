@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"net"
 
-	"cairn/engine/base/feature"
 	"cairn/engine/broker/registration"
 	"cairn/engine/kafka/catalog"
 )
@@ -65,17 +64,6 @@ func (d *Deps) features() map[string][2]int16 {
 		features[catalog.Trial] = [2]int16{}
 	}
 	return features
-}
-
-// Features returns the latest snapshot of the members' features. Any goroutine may call it.
-func (b *Broker) Features() feature.Nodes {
-	switch {
-	case b.deps.Features != nil:
-		return b.deps.Features()
-	case b.deps.NotUpgraded != nil:
-		return b.Catalog().Support(b.deps.NotUpgraded())
-	}
-	return b.Catalog().Support(nil)
 }
 
 // updateKept reports whether the running version can no longer be rolled back automatically.

@@ -14,16 +14,12 @@ type ShareReport = shareserver.Report
 // ShareReports returns the reports of this node and of all coordinators, sorted.
 func (b *Broker) ShareReports() []ShareReport { return b.shares.Reports() }
 
-// SuspendedShareGroups returns how many of the share groups that this node coordinates get no
-// records, because another node runs a release without share groups.
-func (b *Broker) SuspendedShareGroups() int { return b.shares.Suspended() }
-
 func (b *Broker) openShares() error {
 	b.shares = shareserver.New(shareserver.Config{ID: b.cfg.ID, Limits: b.cfg.Limits.Group}, shareserver.Deps{
 		Clock: b.deps.Clock, Observer: b.deps.Observer, Catalog: b.catalog.Current, Recent: b.deps.Tree.ReadIndex,
 		Coordinator: b.coordinators.Groups.Submit, Refused: b.coordinators.Budget.Groups.Refused,
 		ListGroups: b.coordinators.Groups.List, Replicas: kafkaserver.LocalReplicas(b.topics),
-		CreateTopics: b.router.CreateTopics, Dial: b.dialBroker, Features: b.Features, AwaitsFuller: b.topics.AwaitsFuller,
+		CreateTopics: b.router.CreateTopics, Dial: b.dialBroker, AwaitsFuller: b.topics.AwaitsFuller,
 	})
 	b.catalog.OnChange(b.shares.MetadataChanged)
 	b.onClose("share groups", func() error { b.shares.Close(); return nil })

@@ -8,7 +8,7 @@ func (n *Node) openBackups() error {
 	if f := n.cfg.zooCfg(); f != nil {
 		cfg.Properties = f.Properties
 	}
-	deps := backup.Deps{Store: n.store, Spool: n.spool, Log: n.deps.Observer.Log, Clock: n.deps.Clock, CheckRelease: n.security.CheckSupported}
+	deps := backup.Deps{Store: n.store, Spool: n.spool, Log: n.deps.Observer.Log, Clock: n.deps.Clock}
 	if n.broker != nil {
 		deps.Kafka = &backup.Kafka{NodeID: n.id.Number, Catalog: n.broker.Catalog, Serve: n.broker.ServeLocal, Protection: n.protection}
 		if n.link != nil {

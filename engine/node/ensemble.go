@@ -39,7 +39,7 @@ func (n *Node) openSpool() (err error) {
 func (n *Node) openEnsemble() error {
 	n.cluster = cluster.New(
 		cluster.Config{NodeID: n.id.Number, Ensemble: n.cfg.Ensemble, State: n.membership, ZooCfg: n.cfg.zooCfg() != nil, Key: n.key, Secret: n.cfg.Secret, Advertise: n.cfg.LinkAdvertise},
-		cluster.Deps{Machine: n.machine(), Clock: n.deps.Clock, Link: n.link, Networks: n.deps.Networks, Find: n.deps.Find, CheckUnused: n.checkUnused, Features: n.memberFeatures})
+		cluster.Deps{Machine: n.machine(), Clock: n.deps.Clock, Link: n.link, Networks: n.deps.Networks, Find: n.deps.Find, CheckUnused: n.checkUnused})
 	deps := n.ensembleDeps()
 	deps.Rack, deps.Paused, deps.Duty = metastore.RackIn, metastore.PausedIn, metastore.DutyIn
 	if n.link != nil {

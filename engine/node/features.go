@@ -1,7 +1,6 @@
 package node
 
 import (
-	"cairn/engine/base/feature"
 	"cairn/engine/control/features"
 )
 
@@ -15,6 +14,3 @@ func (n *Node) openFeatures() (err error) {
 	}
 	return err
 }
-
-// memberFeatures is for components that are created before openFeatures, and call it only afterwards.
-func (n *Node) memberFeatures() feature.Nodes { return n.features.Nodes() }

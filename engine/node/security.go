@@ -34,7 +34,7 @@ func (n *Node) openSecurity() (err error) {
 	}
 	n.security, err = security.Open(cfg, security.Deps{
 		Live: &n.policy, Disk: own.Disk, Ensemble: n.ensemble, Cluster: n.cluster, Accounts: n.accounts, Log: n.deps.Observer.Log, Request: n.raft.Request,
-		Listeners: n.listeners, Features: n.features.Nodes, UpdateKept: n.deps.UpdateKept,
+		Listeners: n.listeners,
 	})
 	if err == nil {
 		n.onClose("security policy", n.security.Close)

@@ -3,21 +3,19 @@ package node
 import (
 	"path/filepath"
 	"strconv"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"cairn/engine/base/feature"
 	"cairn/engine/broker"
-	"cairn/engine/control/accounts"
 	"cairn/engine/storage/seglog"
 	"cairn/platform/vfs"
 )
 
-// An update that is on trial may roll back to a release that would ignore a security policy, or that
-// could not open the data directory.
-func TestPolicyWaitsForAnUpdateOnTrial(t *testing.T) {
+// An update that is on trial may roll back, so its node must not record the features of the update.
+func TestFeaturesWaitForAnUpdateOnTrial(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(t *testing.T) {
 		s, kept := newServers(t, 3), make(chan struct{})
@@ -33,27 +31,14 @@ func TestPolicyWaitsForAnUpdateOnTrial(t *testing.T) {
 		for id := range s.nodes {
 			s.ready(id)
 		}
-		s.eventually("an admin exists", func() bool {
-			return s.nodes[1].accounts.CreateUser(inTime(t), accounts.UserChange{Name: "anna", Password: "a-test-password", Role: "admin"}) == nil
-		})
-		recorded := func() bool {
-			data, _ := updated.store.Read("/cairn/features/3")
-			return len(data) > 0
-		}
-
-		_, err = s.nodes[1].security.Enable(inTime(t), SecurityEnabling{})
-		if err == nil || !strings.Contains(err.Error(), "node 3 has just been updated") {
-			t.Fatalf("enable during the trial: %v", err)
-		}
-		if recorded() {
-			t.Fatal("a version on trial has recorded its support, so the policy could be enabled while it rolls back")
+		seen := func() feature.Node { return s.nodes[1].features.Nodes().Node(3) }
+		s.eventually("node 3 has a record", func() bool { return seen().Record.Exists && seen().Trial })
+		if got := seen().Objection(feature.Floor, feature.KnownNodes); got != feature.OnTrial {
+			t.Fatalf("during the trial, the objection is %d: %+v", got, seen())
 		}
 
 		close(kept)
-		s.eventually("node 3 records its support", recorded)
-		if change, err := s.nodes[1].security.Enable(inTime(t), SecurityEnabling{}); err != nil || !change.Applied {
-			t.Fatalf("enable after the trial: %+v, %v", change, err)
-		}
+		s.eventually("node 3 records its features", func() bool { return seen().Record.Features == feature.All() && !seen().Trial })
 	})
 }
 

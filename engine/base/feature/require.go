@@ -90,13 +90,6 @@ func (nodes Nodes) Supports(f Feature, offline OfflinePolicy) bool {
 	return nodes.Require(f, offline) == nil
 }
 
-// Runs reports whether one node is online and supports a feature now, even if it is on trial. That
-// is enough for sending it a new kind of request.
-func (nodes Nodes) Runs(id int32, f Feature) bool {
-	n := nodes.Node(id)
-	return n.Online && n.Running.Has(f)
-}
-
 // Node returns a member. An unknown node is offline and has no record.
 func (nodes Nodes) Node(id int32) Node {
 	for _, n := range nodes {
@@ -107,23 +100,13 @@ func (nodes Nodes) Node(id int32) Node {
 	return Node{ID: id}
 }
 
-// Probed returns the node with the result of a probe for one feature, which replaces its record and
-// its registration. Probes are for features of releases that do not record all that they support.
-func (n Node) Probed(f Feature, supported bool) Node {
-	n.Running, n.Record.Features = n.Running&^Of(f), n.Record.Features&^Of(f)
-	if supported {
-		n.Running, n.Record.Features = n.Running|Of(f), n.Record.Features|Of(f)
-	}
-	return n
-}
-
 // Objection returns why this node prevents the use of a feature, or 0.
 func (n Node) Objection(f Feature, offline OfflinePolicy) Reason {
 	recorded := n.Record.Features.Has(f)
 	switch {
 	case n.Online && !n.Running.Has(f):
 		return Older
-	case n.Online && n.Trial && !recorded && !table[f].rollbackSafe:
+	case n.Online && n.Trial && !recorded:
 		return OnTrial
 	case n.Online, recorded, offline == OnlineNodes:
 		return 0

@@ -32,10 +32,6 @@ type Kafka struct {
 	// RequestBytesPerConnectionMax limits the memory of one connection's pipelined requests: their
 	// buffers and the state of each request. A single request is always admitted.
 	RequestBytesPerConnectionMax int64
-	// PipelineMax was the maximum number of in-flight Produce requests per connection.
-	//
-	// Deprecated: PipelineMax has no effect. RequestBytesPerConnectionMax limits the pipeline.
-	PipelineMax int
 	// BulkyMax limits how many requests with potentially huge responses, such as Metadata or
 	// ListGroups, are served at once. Such a response can list all of the node's topics, groups or
 	// settings.
@@ -78,7 +74,6 @@ func deriveKafka(memory uint64) Kafka {
 		ConnectionsPerAddressMax:     int(clamp(memory/(64<<10), 256, 20_000)),
 		RequestBytesMax:              requests,
 		RequestBytesPerConnectionMax: clamp(requests/4, 1<<20, 64<<20),
-		PipelineMax:                  128,
 		BulkyMax:                     4,
 		FetchSessionsMax:             1000,
 		FetchSessionPartitionsMax:    int(clamp(memory/(4<<10), 10_000, 500_000)),
@@ -108,9 +103,9 @@ func (k Kafka) check(memory uint64) error {
 		return fmt.Errorf("the Kafka connection limit (%d) must be at least the limit per address (%d), and both must be positive", k.ConnectionsMax, k.ConnectionsPerAddressMax)
 	case uint64(k.ConnectionsMax)*(12<<10) > memory/2:
 		return fmt.Errorf("%d Kafka connections could use more than half the memory", k.ConnectionsMax)
-	case k.PipelineMax < 1 || k.BulkyMax < 1 || k.FetchSessionsMax < 0 || k.FetchPartitionsMax < 1 || k.ProducePartitionsMax < 1:
-		return fmt.Errorf("the limits on pipelined requests (%d), bulky requests (%d), fetch sessions (%d, may be 0) and partitions per Fetch (%d) or Produce must be positive",
-			k.PipelineMax, k.BulkyMax, k.FetchSessionsMax, k.FetchPartitionsMax)
+	case k.BulkyMax < 1 || k.FetchSessionsMax < 0 || k.FetchPartitionsMax < 1 || k.ProducePartitionsMax < 1:
+		return fmt.Errorf("the limits on bulky requests (%d), fetch sessions (%d, may be 0) and partitions per Fetch (%d) or Produce must be positive",
+			k.BulkyMax, k.FetchSessionsMax, k.FetchPartitionsMax)
 	case k.FollowSessionsMax < 1 || k.FollowSessionPartitionsMax < 1:
 		return fmt.Errorf("the limits on follower fetch sessions (%d) and their partitions (%d) must be positive", k.FollowSessionsMax, k.FollowSessionPartitionsMax)
 	case k.FrameTimeout <= 0 || k.FrameRateMin < 1 || k.StallTimeout <= 0:

@@ -21,7 +21,6 @@ func TestKafkaRelationsHold(t *testing.T) {
 		"all the memory":          func(k *Kafka) { k.RequestBytesMax = 1 << 30 },
 		"no connections":          func(k *Kafka) { k.ConnectionsMax = 0 },
 		"too many connections":    func(k *Kafka) { k.ConnectionsMax = 1 << 20 },
-		"no pipeline":             func(k *Kafka) { k.PipelineMax = 0 },
 		"no follower":             func(k *Kafka) { k.FollowSessionsMax = 0 },
 		"no patience":             func(k *Kafka) { k.StallTimeout = 0 },
 	} {

@@ -21,8 +21,8 @@ func named(name *string) acl.Filter {
 }
 
 // leading is a room whose controller works.
-func leading(t *testing.T) *freeSpace {
-	r := newSpace(1, Config{})
+func leading(t *testing.T) *rig {
+	r := newRig(1, Config{})
 	r.tree.Register(catalog.Registration{Path: catalog.BrokerPath(0), Data: catalog.EncodeBroker(&catalog.Broker{Incarnation: incarnation})}, func(err error) {
 		if err != nil {
 			t.Fatal(err)
@@ -33,19 +33,19 @@ func leading(t *testing.T) *freeSpace {
 	return r
 }
 
-func (r *freeSpace) grant(acls ...acl.Binding) (results []ACLResult) {
+func (r *rig) grant(acls ...acl.Binding) (results []ACLResult) {
 	r.c.CreateACLs(acls, func(got []ACLResult) { results = slices.Clone(got) })
 	r.settle()
 	return results
 }
 
-func (r *freeSpace) revoke(filters ...acl.Filter) (results []DeletedACLs) {
+func (r *rig) revoke(filters ...acl.Filter) (results []DeletedACLs) {
 	r.c.DeleteACLs(filters, func(got []DeletedACLs) { results = slices.Clone(got) })
 	r.settle()
 	return results
 }
 
-func (r *freeSpace) acls() int { return r.catalog.Current().ACLs.Len() }
+func (r *rig) acls() int { return r.catalog.Current().ACLs.Len() }
 
 func TestACLsComeAndGo(t *testing.T) {
 	r := leading(t)

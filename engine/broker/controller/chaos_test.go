@@ -17,8 +17,8 @@ import (
 // log's, and no producer id is given twice.
 func TestChaos(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		r := newSpace(rapid.Uint64().Draw(t, "seed"), Config{})
-		c := &chaos{t: t, freeSpace: r, epochs: map[string]int32{}, given: map[int64]bool{}}
+		r := newRig(rapid.Uint64().Draw(t, "seed"), Config{})
+		c := &chaos{t: t, rig: r, epochs: map[string]int32{}, given: map[int64]bool{}}
 		r.catalog.OnChange(c.watch)
 		r.tree.fail = c.fail
 		r.tree.lead(true)
@@ -55,7 +55,7 @@ func TestChaos(t *testing.T) {
 
 type chaos struct {
 	t                    *rapid.T
-	freeSpace            *freeSpace
+	rig                  *rig
 	requested, responded int
 	epochs               map[string]int32
 	given                map[int64]bool
@@ -94,7 +94,7 @@ func (c *chaos) watch(_, after *catalog.Snapshot) {
 			if after.LeaderOf(p) != 0 {
 				continue
 			}
-			for _, log := range c.freeSpace.epochs[0] {
+			for _, log := range c.rig.epochs[0] {
 				if log.Topic == topic.ID && int(log.Partition) == i && log.Epoch >= p.LeaderEpoch && c.restarts > 0 {
 					c.t.Fatalf("%s is led with epoch %d, its log has %d", key, p.LeaderEpoch, log.Epoch)
 				}
@@ -110,7 +110,7 @@ func (c *chaos) reply(err error) bool {
 }
 
 func (c *chaos) step() {
-	r := c.freeSpace
+	r := c.rig
 	name := rapid.SampledFrom([]string{"a", "b", "c.d", "c_d"}).Draw(c.t, "name")
 	switch rapid.IntRange(0, 9).Draw(c.t, "what") {
 	case 0, 1, 2:
@@ -173,7 +173,7 @@ func asError(err *Error) error {
 
 // TestManyPartitions: a start with 10,000 partitions elects them all in bounded multis.
 func TestManyPartitions(t *testing.T) {
-	r := newSpace(1, Config{})
+	r := newRig(1, Config{})
 	r.tree.lead(true)
 	r.register([]string{"0"})
 	r.settle()
@@ -204,7 +204,7 @@ func TestManyPartitions(t *testing.T) {
 // TestAutoCreate: a topic is created once, however often clients ask for it, and bad names are
 // refused at once.
 func TestAutoCreate(t *testing.T) {
-	r := newSpace(1, Config{})
+	r := newRig(1, Config{})
 	r.tree.lead(true)
 	r.register([]string{"0"})
 	r.settle()
@@ -230,7 +230,7 @@ func TestAutoCreate(t *testing.T) {
 
 // TestBusy: more requests than the controller takes are refused, not queued.
 func TestBusy(t *testing.T) {
-	r := newSpace(1, Config{PendingMax: 3})
+	r := newRig(1, Config{PendingMax: 3})
 	refused := 0
 	for range 5 {
 		r.c.EnsureTopic("x", func(err error) {

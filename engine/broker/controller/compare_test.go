@@ -13,12 +13,12 @@ import (
 )
 
 // comparingSite has the topic t on brokers that compare logs. Broker 0 is only the controller.
-type comparingSite struct{ *freeSpace }
+type comparingSite struct{ *rig }
 
 func newComparingSite(options string) comparingSite {
 	r := comparingSite{started(0)}
 	for id := range 4 {
-		r.do(fmt.Sprint("register ", id, " events"))
+		r.do(fmt.Sprint("register ", id))
 	}
 	r.do("create t " + options)
 	for id := range int32(4) {
@@ -52,7 +52,7 @@ func (r comparingSite) cutPower(brokers ...int32) {
 
 func (r comparingSite) start(broker int32, how string) {
 	r.down = slices.DeleteFunc(r.down, func(id int32) bool { return id == broker })
-	r.do(fmt.Sprint("register ", broker, " events ", how))
+	r.do(fmt.Sprint("register ", broker, " ", how))
 }
 
 func (r comparingSite) partition() *catalog.Partition {

@@ -65,10 +65,9 @@ type Deps struct {
 	// Removed reports whether an offline broker has been permanently removed from the cluster. It
 	// must not block, and may be nil.
 	Removed func(broker int32) bool
-	// Features returns the latest snapshot of the members' features. It must not block. If it is nil,
-	// only the registered brokers count, and the offline nodes that NotUpgraded, if set, returns.
-	Features    func() feature.Nodes
-	NotUpgraded func() []int32
+	// Features returns the latest snapshot of the members and their features. It must not block. If
+	// it is nil, the registered brokers are taken for all members.
+	Features func() feature.Nodes
 	// ReachedAt, if set, returns the monotonic time at which raft began to wait for absent voters after
 	// this node's start, or 0.
 	ReachedAt func() time.Duration

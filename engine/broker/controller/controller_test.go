@@ -20,8 +20,8 @@ import (
 
 var rewrite = flag.Bool("rewrite", false, "write the scripts' outputs instead of comparing them")
 
-// freeSpace is a controller with everything that it needs, in memory, on one seeded scheduler.
-type freeSpace struct {
+// rig is a controller with everything that it needs, in memory, on one seeded scheduler.
+type rig struct {
 	tree      *memoryTree
 	clock     *clock.Virtual
 	scheduler *mailbox.Scheduler
@@ -36,12 +36,14 @@ type freeSpace struct {
 	down      []int32 // brokers whose requests fail
 	removed   []int32
 	seed      uint64
+	// logEnd describes the logs that are not in epochs. If it is nil, they are empty.
+	logEnd func(broker int32, t *catalog.Topic, index int32) (lastEpoch int32, end int64)
 }
 
 var incarnation = catalog.UUID{0xaa, 1}
 
-func newSpace(seed uint64, cfg Config) *freeSpace {
-	r := &freeSpace{tree: newMemoryTree(), clock: clock.NewVirtual(time.UnixMilli(1_700_000_000_000)), epochs: map[int32][]PartitionEpoch{}, seed: seed}
+func newRig(seed uint64, cfg Config) *rig {
+	r := &rig{tree: newMemoryTree(), clock: clock.NewVirtual(time.UnixMilli(1_700_000_000_000)), epochs: map[int32][]PartitionEpoch{}, seed: seed}
 	r.scheduler = mailbox.NewScheduler(seed, r.clock)
 	r.catalog = catalog.New(catalog.Base{BrokerID: 0}, func(p catalog.Problem) { fmt.Fprintf(&r.out, "PROBLEM %s: %v\n", p.Path, p.Err) })
 	if cfg.Incarnation.IsZero() {
@@ -57,16 +59,35 @@ func newSpace(seed uint64, cfg Config) *freeSpace {
 	return r
 }
 
-func (r *freeSpace) HighestEpochs(broker int32, done func([]PartitionEpoch, error)) {
+func (r *rig) HighestEpochs(broker int32, done func([]PartitionEpoch, error)) {
 	r.requested = append(r.requested, fmt.Sprintf("epochs of broker %d", broker))
 	if slices.Contains(r.down, broker) {
 		done(nil, errTimeout)
 	} else if !r.mute {
-		done(r.epochs[broker], nil)
+		done(r.logsOf(broker), nil)
 	}
 }
 
-func (r *freeSpace) DropTopic(broker int32, topic catalog.UUID, done func(error)) {
+// logsOf returns r.epochs, and a log for each other partition that the broker holds.
+func (r *rig) logsOf(broker int32) []PartitionEpoch {
+	logs := slices.Clone(r.epochs[broker])
+	for t := range r.catalog.Current().Topics() {
+		for _, p := range t.Partitions {
+			listed := func(e PartitionEpoch) bool { return e.Topic == t.ID && e.Partition == p.Index }
+			if !p.Holds(broker) || slices.ContainsFunc(r.epochs[broker], listed) {
+				continue
+			}
+			log := PartitionEpoch{Topic: t.ID, Partition: p.Index, Epoch: -1, LastEpoch: -1}
+			if r.logEnd != nil {
+				log.LastEpoch, log.End = r.logEnd(broker, t, p.Index)
+			}
+			logs = append(logs, log)
+		}
+	}
+	return logs
+}
+
+func (r *rig) DropTopic(broker int32, topic catalog.UUID, done func(error)) {
 	t := r.catalog.Current().TopicByID(topic)
 	r.requested = append(r.requested, fmt.Sprintf("broker %d to drop %s", broker, t.Name))
 	if r.holdDrop {
@@ -78,7 +99,7 @@ func (r *freeSpace) DropTopic(broker int32, topic catalog.UUID, done func(error)
 
 // settle runs until nothing happens any more. The clock moves by some milliseconds at most: a work
 // that the scheduler runs within three keeps it from jumping to the next deadline.
-func (r *freeSpace) settle() {
+func (r *rig) settle() {
 	for range 10_000 {
 		ticked := false
 		r.scheduler.Spawn("tick", func() { ticked = true }, nil)
@@ -87,7 +108,7 @@ func (r *freeSpace) settle() {
 			return
 		}
 	}
-	panic("the room does not settle")
+	panic("the rig does not settle")
 }
 
 func TestScripts(t *testing.T) {
@@ -107,7 +128,7 @@ func runScript(t *testing.T, file string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := newSpace(1, Config{PartitionsMax: 5000})
+	r := newRig(1, Config{PartitionsMax: 5000})
 	var written strings.Builder
 	for block := range strings.SplitSeq(strings.TrimRight(string(text), "\n"), "\n\n") {
 		commands, want, _ := strings.Cut(block, "\n----")
@@ -136,7 +157,7 @@ func runScript(t *testing.T, file string) {
 	}
 }
 
-func (r *freeSpace) printf(format string, args ...any) { fmt.Fprintf(&r.out, format+"\n", args...) }
+func (r *rig) printf(format string, args ...any) { fmt.Fprintf(&r.out, format+"\n", args...) }
 
 func show(err *Error) string {
 	if err == nil {
@@ -146,7 +167,7 @@ func show(err *Error) string {
 }
 
 // run takes one command of a script.
-func (r *freeSpace) run(f []string) {
+func (r *rig) run(f []string) {
 	word := func(i int) string {
 		if i < len(f) {
 			return f[i]
@@ -184,6 +205,8 @@ func (r *freeSpace) run(f []string) {
 		r.reassign(f[1:])
 	case "rebalance":
 		r.rebalance(f[1])
+	case "commit":
+		r.commit()
 	case "catchup":
 		r.catchUp()
 	case "weigh": // a partition has so many GiB, on each of its brokers

@@ -3,39 +3,19 @@ package controller
 import (
 	"strings"
 
-	"cairn/engine/base/feature"
 	"cairn/engine/kafka/catalog"
 	"cairn/engine/kafka/settings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// gatedGroupSettings are the group settings that some releases lack.
-var gatedGroupSettings = []struct {
-	name  string
-	needs feature.Feature
-}{
-	{settings.DeadLetterTopic, feature.DeadLetters}, {settings.DeadLetterCopy, feature.DeadLetters},
-	{settings.ShareProgressTimeout, feature.ShareProgress},
-}
-
 // checkShareSettings validates the share settings among the next overrides of a group.
-// A controller with an older release could not alter a group that has such a setting.
-func checkShareSettings(s *catalog.Snapshot, f *facts, current, next map[string]string) *Error {
-	if name := next[settings.DeadLetterTopic]; name != current[settings.DeadLetterTopic] {
-		if refused := checkDeadLetterName(s, strings.TrimSpace(name)); refused != nil {
-			return refused
-		}
+func checkShareSettings(s *catalog.Snapshot, current, next map[string]string) *Error {
+	name := next[settings.DeadLetterTopic]
+	if name == current[settings.DeadLetterTopic] {
+		return nil
 	}
-	for _, gated := range gatedGroupSettings {
-		_, had := current[gated.name]
-		if _, has := next[gated.name]; has && !had {
-			if err := f.nodes(s).Require(gated.needs, feature.KnownNodes); err != nil {
-				return refuse(kerr.InvalidConfig, "%s cannot be set, because %v.", gated.name, err)
-			}
-		}
-	}
-	return nil
+	return checkDeadLetterName(s, strings.TrimSpace(name))
 }
 
 // checkDeadLetterName refuses a name that no dead-letter topic can have. The topic itself may be

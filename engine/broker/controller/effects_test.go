@@ -17,18 +17,18 @@ func TestSettingsOfTheControllerHold(t *testing.T) {
 	later := append(back[:len(back):len(back)], []string{"advance", "4m"})
 	away := [][]string{{"register", "3"}, {"create", "t", "p=4"}, {"unregister", "2"}, {"advance", "1s"}, {"advance", "11m"}, {"advance", "1s"}}
 	lost := [][]string{{"create", "t", "assign=1,2"}, {"insync", "1", "t:0", "1"}, {"unregister", "1"}}
-	led := func(partition int32) func(*freeSpace) string {
-		return func(r *freeSpace) string {
+	led := func(partition int32) func(*rig) string {
+		return func(r *rig) string {
 			return "led by " + strconv.Itoa(int(r.catalog.Current().LeaderOf(r.catalog.Current().Topic("t").Partition(partition))))
 		}
 	}
-	moves := func(r *freeSpace) string {
+	moves := func(r *rig) string {
 		return "replaced: " + strconv.FormatBool(slices.ContainsFunc(r.catalog.Current().Topic("t").Partitions, (*catalog.Partition).Reassigning))
 	}
 	for _, e := range []struct {
 		setting, value string
 		commands       [][]string
-		takeSurvey     func(*freeSpace) string
+		takeSurvey     func(*rig) string
 		with, without  string
 	}{
 		{"leader.imbalance.check.interval.seconds", "60", back, led(1), "led by 1", "led by 2"},

@@ -215,7 +215,7 @@ func without(list []int32, gone func(int32) bool) []int32 {
 // new state. Writing a leaderless state would mean writing all of those brokers' partitions twice,
 // since the epochs arrive moments later.
 func choose(s *catalog.Snapshot, f *facts, t *catalog.Topic, p *catalog.Partition, next *catalog.PartitionState, kind electionKind) (leader int32, waiting bool) {
-	online := func(r int32) bool { return s.Broker(r) != nil && s.ReplicaOnline(p, r) && mayLead(s.Broker(r), t) }
+	online := func(r int32) bool { return s.Broker(r) != nil && s.ReplicaOnline(p, r) }
 	alive := func(r int32) bool { return online(r) && f.epochs.known(s.Broker(r)) }
 	verified := func(r int32) bool { return alive(r) && !slices.Contains(next.Unverified, r) }
 	allFull := !slices.ContainsFunc(next.ISR, func(r int32) bool { return !s.ReplicaFull(p, r) && !slices.Contains(next.Unverified, r) })

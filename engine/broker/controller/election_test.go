@@ -111,7 +111,6 @@ func TestReplicaThatMayHaveLostRecordsLeadsLast(t *testing.T) {
 		replicatedOnly + "crashed=1":                  "2@1 isr[2 3]",
 		replicatedOnly + "crashed=1,2,3":              "1@1 isr[1 2 3] unproven:100",
 		replicatedOnly + "crashed=1,2,3 incomplete=1": "2@1 isr[2 3] unproven:100",
-		replicatedOnly + "crashed=1,2,3 old=1":        "1@1 isr[1 2 3]",
 		"unflushed crashed=1":                         "2@1 isr[2 3] unflushed",
 		"unflushed flushed":                           "1@0 isr[1 2 3]",
 		"unflushed flushed isr=1 elr=2":               "unchanged",
@@ -205,7 +204,6 @@ func TestContestMakesAllCandidatesUnverified(t *testing.T) {
 		"stateless":  "UNKNOWN_TOPIC_OR_PARTITION",
 		"failed=3":   "INELIGIBLE_REPLICA",
 		"unplaced=3": "INELIGIBLE_REPLICA",
-		"old=2":      "UNSUPPORTED_VERSION",
 	})
 	for want, change := range map[string]func(*Contest){
 		"UNKNOWN_TOPIC_ID":           func(c *Contest) { c.Topic[0]++ },

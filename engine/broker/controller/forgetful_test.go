@@ -9,7 +9,7 @@ import (
 )
 
 // withReplicatedTopic returns five brokers and the topic t, which acknowledges unflushed records.
-func withReplicatedTopic(options string, commands ...string) *freeSpace {
+func withReplicatedTopic(options string, commands ...string) *rig {
 	r := started(5, strings.Fields("create t cairn.durability=replicated "+options))
 	for _, c := range commands {
 		r.run(strings.Fields(c))
@@ -52,6 +52,7 @@ func TestNoStateChangeHidesAnUncleanRestart(t *testing.T) {
 				if !restarted || p.CountsOn(2) || p.Leader == catalog.NoLeader {
 					t.Fatalf("restarted: %v, leader %d, ISR %v, ELR %v", restarted, p.Leader, p.ISR, p.ELR)
 				}
+				r.run([]string{"commit"})
 				r.run([]string{"register", "1"}) // in case it has shut down
 				r.run([]string{"catchup"})
 				if p := r.catalog.Current().Topic("t").Partition(0); !slices.Contains(p.ISR, 2) {

@@ -3,7 +3,6 @@ package controller
 import (
 	"slices"
 
-	"cairn/engine/base/feature"
 	"cairn/engine/kafka/catalog"
 )
 
@@ -19,8 +18,7 @@ import (
 // known to lack records, and those that must give up their logs to return.
 func hold(s *catalog.Snapshot, f *facts, t *catalog.Topic, p *catalog.Partition, next *catalog.PartitionState, short []int32) {
 	next.Held = false
-	b := s.Broker(next.Leader)
-	if len(next.ISR) < t.Settings.EffectiveMinISR(p.Factor()) || b == nil {
+	if len(next.ISR) < t.Settings.EffectiveMinISR(p.Factor()) || s.Broker(next.Leader) == nil {
 		return
 	}
 	candidates := t.Candidates(p)
@@ -34,7 +32,8 @@ func hold(s *catalog.Snapshot, f *facts, t *catalog.Topic, p *catalog.Partition,
 		}
 		return !s.ReplicaOnline(p, r) || s.Forgetful(t, p, r) || refilling(s, p, r)
 	})
-	if len(held)+len(next.ELR) > 0 && b.Support().Running.Has(feature.HeldReplicas) {
-		next.ELR, next.Held = held, len(held) > 0
+	if len(held)+len(next.ELR) > 0 {
+		next.ELR = held
+		next.Held = len(held) > 0
 	}
 }

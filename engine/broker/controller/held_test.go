@@ -29,9 +29,8 @@ func TestWhoIsHeld(t *testing.T) {
 		{nil, "true [3]"},
 		{[]string{"insync 1 t:0 1,2"}, "false []"},
 		{[]string{"unregister 2"}, "false [3 2]"},
-		{[]string{"unregister 2", "register 2 events", "insync 1 t:0 1,2"}, "true [3]"},
-		{[]string{"register 3 events", "insync 1 t:0 1,2,3"}, "false []"},
-		{[]string{"register 1", "register 2"}, "false []"}, // an older release leads
+		{[]string{"unregister 2", "register 2", "insync 1 t:0 1,2"}, "true [3]"},
+		{[]string{"register 3", "insync 1 t:0 1,2,3"}, "false []"},
 	} {
 		r := newComparingSite("assign=1,2,3")
 		r.do("unregister 3")

@@ -22,7 +22,7 @@ func linear(t *testing.T, n int, f func()) {
 // Everything waits for the controller's one goroutine, so that no request may keep it for longer
 // than its size.
 func TestLargeRequestsAreLinear(t *testing.T) {
-	r := newSpace(1, Config{})
+	r := newRig(1, Config{})
 	r.tree.lead(true)
 	r.register([]string{"0"})
 	r.create([]string{"wide", "p=10000", "rf=1"})
@@ -80,7 +80,7 @@ func TestLargeRequestsAreLinear(t *testing.T) {
 // Replicas that only change their order: one write for a topic, however many of its partitions are
 // named.
 func TestReassignmentsOfOneTopicAreOneWrite(t *testing.T) {
-	r := newSpace(1, Config{})
+	r := newRig(1, Config{})
 	r.tree.lead(true)
 	r.register([]string{"0"})
 	r.register([]string{"1"})
@@ -110,7 +110,7 @@ func TestReassignmentsOfOneTopicAreOneWrite(t *testing.T) {
 // A wish that is planned before the elections must not take from them what they would have seen: a
 // state that is written after a broker has registered says that the broker has forgotten nothing.
 func TestAWishDoesNotHideAnUncleanStart(t *testing.T) {
-	r := newSpace(1, Config{})
+	r := newRig(1, Config{})
 	r.tree.lead(true)
 	for _, id := range []string{"0", "1", "2"} {
 		r.register([]string{id})
@@ -135,7 +135,7 @@ func TestAWishDoesNotHideAnUncleanStart(t *testing.T) {
 
 // The settings of a new topic are bounded as those of an old one are.
 func TestSettingsOfANewTopicAreBounded(t *testing.T) {
-	r := newSpace(1, Config{})
+	r := newRig(1, Config{})
 	r.tree.lead(true)
 	r.register([]string{"0"})
 	r.settle()
@@ -162,7 +162,7 @@ func TestPartitionsOfARequestAddUp(t *testing.T) {
 // A change of a topic that a sweep over all topics has already passed is not forgotten when the
 // sweep ends.
 func TestChangesDuringASweep(t *testing.T) {
-	r := newSpace(1, Config{})
+	r := newRig(1, Config{})
 	r.tree.lead(true)
 	r.register([]string{"0"})
 	r.register([]string{"1"})
@@ -174,6 +174,7 @@ func TestChangesDuringASweep(t *testing.T) {
 	}
 	r.settle()
 	r.run([]string{"unregister", "2"})
+	r.run([]string{"commit"})
 	r.run([]string{"register", "2"})
 	r.run([]string{"unregister", "1"})
 	part := func() *catalog.Partition { return r.catalog.Current().Topic("a").Partitions[0] }
@@ -201,7 +202,7 @@ func TestChangesDuringASweep(t *testing.T) {
 // A topic too large for the tree, whose creation takes many multis, is refused itself; requests
 // beside it and elections go on.
 func TestFullForOneOfMany(t *testing.T) {
-	r := newSpace(1, Config{})
+	r := newRig(1, Config{})
 	r.tree.lead(true)
 	r.register([]string{"0"})
 	r.settle()
@@ -233,7 +234,7 @@ func TestFullForOneOfMany(t *testing.T) {
 
 // Elections that the tree does not take hold up nobody's request.
 func TestFullForElections(t *testing.T) {
-	r := newSpace(1, Config{})
+	r := newRig(1, Config{})
 	r.tree.lead(true)
 	r.register([]string{"0"})
 	r.settle()

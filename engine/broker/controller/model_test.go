@@ -24,7 +24,7 @@ func TestModel(t *testing.T) {
 		for range rapid.IntRange(1, 150).Draw(t, "steps") {
 			m.step()
 			if rapid.IntRange(0, 2).Draw(t, "settle") > 0 {
-				m.freeSpace.settle()
+				m.rig.settle()
 			}
 		}
 		m.end()
@@ -33,12 +33,13 @@ func TestModel(t *testing.T) {
 
 // model is the brokers and their logs, of which a record is a number.
 type model struct {
-	t         *rapid.T
-	freeSpace *freeSpace
-	brokers   int32
-	parts     map[string]*modelPart
-	leaving   leaving // who was told to stop
-	records   int
+	t       *rapid.T
+	rig     *rig
+	brokers int32
+	parts   map[string]*modelPart
+	leaving leaving // who was told to stop
+	// epochs has the leader epoch of each record, which is an index.
+	epochs    []int32
 	requested int
 	responded int
 }
@@ -57,19 +58,28 @@ type modelPart struct {
 
 func newModel(t *rapid.T) *model {
 	m := &model{t: t, brokers: int32(rapid.IntRange(2, 5).Draw(t, "brokers")), parts: map[string]*modelPart{}, leaving: leaving{}}
-	m.freeSpace = newSpace(rapid.Uint64().Draw(t, "seed"), Config{})
-	m.freeSpace.catalog.OnChange(m.watch)
+	m.rig = newRig(rapid.Uint64().Draw(t, "seed"), Config{})
+	m.rig.logEnd = m.logEnd
+	m.rig.catalog.OnChange(m.watch)
 	if rapid.Bool().Draw(t, "failures") {
-		m.freeSpace.tree.fail = m.fail
+		m.rig.tree.fail = m.fail
 	}
-	m.freeSpace.tree.lead(true)
+	m.rig.tree.lead(true)
 	for id := range m.brokers {
 		if id == 0 || rapid.Bool().Draw(t, "there") {
 			m.register(id)
 		}
 	}
-	m.freeSpace.settle()
+	m.rig.settle()
 	return m
+}
+
+func (m *model) logEnd(broker int32, t *catalog.Topic, index int32) (lastEpoch int32, end int64) {
+	log := m.parts[partKey(t, index)].logs[broker]
+	if len(log) == 0 {
+		return -1, 0
+	}
+	return m.epochs[log[len(log)-1]], int64(len(log))
 }
 
 // fail lets multis fail now and then, applied or not.
@@ -88,7 +98,7 @@ func (m *model) fail([]catalog.Op) (error, bool) {
 // register brings a broker, or brings it anew. What it has said before says nothing about it. Every
 // second one has two log directories.
 func (m *model) register(id int32) {
-	m.freeSpace.register([]string{fmt.Sprint(id), []string{"", "two"}[id%2]})
+	m.rig.register([]string{fmt.Sprint(id), []string{"", "two"}[id%2]})
 	for _, part := range m.parts {
 		delete(part.durable, id)
 	}
@@ -97,7 +107,7 @@ func (m *model) register(id int32) {
 // any is a partition that is there.
 func (m *model) any() (t *catalog.Topic, index int32, p *catalog.Partition, part *modelPart) {
 	var all []TopicPartition
-	s := m.freeSpace.catalog.Current()
+	s := m.rig.catalog.Current()
 	for t := range s.Topics() {
 		for i, p := range t.Partitions {
 			if p.HasState && !t.Deleting {
@@ -118,7 +128,7 @@ func partKey(t *catalog.Topic, index int32) string {
 }
 
 func (m *model) step() {
-	r, s := m.freeSpace, m.freeSpace.catalog.Current()
+	r, s := m.rig, m.rig.catalog.Current()
 	switch rapid.IntRange(0, 17).Draw(m.t, "what") {
 	case 0:
 		m.create()
@@ -173,7 +183,7 @@ func (m *model) create() {
 		topic.Configs = []ConfigValue{{Name: "min.insync.replicas", Value: &value}}
 	}
 	m.requested++
-	m.freeSpace.c.CreateTopics(CreateTopics{Topics: []NewTopic{topic}}, func([]CreatedTopic) { m.responded++ })
+	m.rig.c.CreateTopics(CreateTopics{Topics: []NewTopic{topic}}, func([]CreatedTopic) { m.responded++ })
 }
 
 // reassign wishes for other replicas of one or two partitions, or for those from before.
@@ -187,7 +197,7 @@ func (m *model) reassign() {
 		one := Reassignment{TopicPartition: TopicPartition{t.Name, index}}
 		if rapid.IntRange(0, 3).Draw(m.t, "cancel") > 0 {
 			var all []int32
-			for b := range m.freeSpace.catalog.Current().Brokers() {
+			for b := range m.rig.catalog.Current().Brokers() {
 				all = append(all, b.ID)
 			}
 			one.Replicas = rapid.Permutation(all).Draw(m.t, "target")[:rapid.IntRange(1, min(len(all), 4)).Draw(m.t, "factor")]
@@ -197,19 +207,19 @@ func (m *model) reassign() {
 		req.Partitions = append(req.Partitions, one)
 	}
 	m.requested++
-	m.freeSpace.c.AlterReassignments(req, func([]PartitionResult) { m.responded++ })
+	m.rig.c.AlterReassignments(req, func([]PartitionResult) { m.responded++ })
 }
 
 // replicate lets the leader append, a follower copy, something be acknowledged, and the ISR change.
 func (m *model) replicate(t *catalog.Topic, index int32, p *catalog.Partition, part *modelPart) {
-	s := m.freeSpace.catalog.Current()
+	s := m.rig.catalog.Current()
 	leader := s.LeaderOf(p)
 	if leader == catalog.NoLeader {
 		return
 	}
 	if rapid.Bool().Draw(m.t, "append") {
-		m.records++
-		part.logs[leader] = append(slices.Clone(part.logs[leader]), m.records)
+		part.logs[leader] = append(slices.Clone(part.logs[leader]), len(m.epochs))
+		m.epochs = append(m.epochs, p.LeaderEpoch)
 	}
 	for _, id := range p.Replicas {
 		if id != leader && s.ReplicaOnline(p, id) && rapid.IntRange(0, 2).Draw(m.t, "copy") > 0 {
@@ -225,7 +235,7 @@ func (m *model) replicate(t *catalog.Topic, index int32, p *catalog.Partition, p
 
 // acknowledge moves the high watermark, as partition.followers does.
 func (m *model) acknowledge(t *catalog.Topic, p *catalog.Partition, part *modelPart, leader int32) {
-	if len(p.ISR) < t.Settings.EffectiveMinISR(p.Factor()) {
+	if p.Held || len(p.ISR) < t.Settings.EffectiveMinISR(p.Factor()) {
 		return
 	}
 	bound := len(part.logs[leader])
@@ -270,7 +280,7 @@ func (m *model) changeInSync(s *catalog.Snapshot, t *catalog.Topic, index int32,
 	}
 	joining := maps.Clone(part.joining)
 	m.requested++
-	m.freeSpace.c.AlterInSync(AlterInSync{Broker: leader, BrokerEpoch: s.Broker(leader).Epoch, Partitions: []InSyncChange{change}}, func([]InSyncResult) {
+	m.rig.c.AlterInSync(AlterInSync{Broker: leader, BrokerEpoch: s.Broker(leader).Epoch, Partitions: []InSyncChange{change}}, func([]InSyncResult) {
 		m.responded++
 		for id := range joining {
 			delete(part.joining, id)
@@ -363,7 +373,7 @@ func (m *model) check(s *catalog.Snapshot, t *catalog.Topic, index int32, p *cat
 
 // checkDirectories looks into the znode itself: a projection shows directories of replicas alone.
 func (m *model) checkDirectories(t *catalog.Topic, index int32, p *catalog.Partition, fail func(string, ...any)) {
-	data, _, ok := m.freeSpace.tree.Read(catalog.StatePath(t.Name, index))
+	data, _, ok := m.rig.tree.Read(catalog.StatePath(t.Name, index))
 	if !ok {
 		return
 	}
@@ -380,7 +390,7 @@ func (m *model) checkDirectories(t *catalog.Topic, index int32, p *catalog.Parti
 
 // end brings everybody back, those too that were about to stop. Everything has to come to rest.
 func (m *model) end() {
-	r := m.freeSpace
+	r := m.rig
 	r.tree.fail = nil
 	for id := range m.brokers {
 		m.register(id)

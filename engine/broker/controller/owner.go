@@ -140,7 +140,7 @@ func newOwner(cfg Config, deps Deps) *owner {
 		moved:    deps.Observer.Metrics.Counter("cairn_controller_moves_total"),
 	}
 	o.facts = facts{epochs: epochs{}, leaving: leaving{}, flushing: flushing{}, partitionsMax: cfg.PartitionsMax, thisBroker: cfg.BrokerID, removed: deps.Removed}
-	o.facts.features = deps.features()
+	o.facts.features = deps.Features
 	if o.facts.removed == nil {
 		o.facts.removed = func(int32) bool { return false }
 	}

@@ -102,7 +102,7 @@ func TestReplicasGoWhereThereIsRoom(t *testing.T) {
 
 // Topics of one partition, as most are, go where the least is.
 func TestSmallTopicsAreEven(t *testing.T) {
-	r := newSpace(3, Config{})
+	r := newRig(3, Config{})
 	r.tree.lead(true)
 	for id := range 5 {
 		r.register([]string{fmt.Sprint(id)})

@@ -176,7 +176,7 @@ func (a *alteration) topic(w *work, f *facts, r ResourceChange) *Error {
 		return refused
 	}
 	t := w.now.Topic(r.Name)
-	if next, refused = topicOverrides(w.now, f, r.Name, t, next); refused != nil {
+	if next, refused = topicOverrides(w.now, r.Name, t, next); refused != nil {
 		return refused
 	}
 	if t == nil || t.Deleting {
@@ -264,7 +264,7 @@ func (a *alteration) group(w *work, f *facts, r ResourceChange) *Error {
 	if err := w.now.Settings.ValidateGroup(next); err != nil {
 		return refuse(kerr.InvalidConfig, "%v", err)
 	}
-	if refused := checkShareSettings(w.now, f, current, next); refused != nil {
+	if refused := checkShareSettings(w.now, current, next); refused != nil {
 		return refused
 	}
 	path := catalog.GroupConfigPath(r.Name)

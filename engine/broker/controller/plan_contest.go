@@ -57,8 +57,6 @@ func (c *contest) plan(w *work) *Error {
 		return &Error{Kind: kerr.FencedLeaderEpoch}
 	case !eligible(w.now, p, follower) || p.Directory(follower.Broker).Reserved():
 		return &Error{Kind: kerr.IneligibleReplica}
-	case !w.now.ComparesLogs(p.Replicas):
-		return &Error{Kind: kerr.UnsupportedVersion}
 	}
 	next := p.State()
 	next.Leader, next.LeaderEpoch, next.LeaderBrokerEpoch = catalog.NoLeader, p.LeaderEpoch+1, 0

@@ -163,11 +163,11 @@ func (t *topicCreation) step(w *work, f *facts, trial bool) (result *CreatedTopi
 // A topic that is placed before then would get too few replicas, or be refused.
 func (f *facts) awaitBrokers(s *catalog.Snapshot, req NewTopic) bool {
 	deadline := f.electedAt + electionGrace
-	if f.now >= deadline {
+	if f.now >= deadline || f.features == nil {
 		return false
 	}
 	members := 0
-	for _, n := range f.nodes(s) {
+	for _, n := range f.features() {
 		if !f.removed(n.ID) { // a witness counts as removed
 			members++
 		}
@@ -228,7 +228,7 @@ func newOverrides(s *catalog.Snapshot, f *facts, name string, configs []ConfigVa
 	if err := checkSize(overrides); err != nil {
 		return nil, err
 	}
-	return topicOverrides(s, f, name, nil, overrides)
+	return topicOverrides(s, name, nil, overrides)
 }
 
 // CheckName returns an error if name is invalid, is taken, or collides with another topic. Names

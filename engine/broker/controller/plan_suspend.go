@@ -3,7 +3,6 @@ package controller
 import (
 	"time"
 
-	"cairn/engine/base/feature"
 	"cairn/engine/kafka/catalog"
 )
 
@@ -54,7 +53,7 @@ func (c *complaint) step(w *work, f *facts) outcome {
 	x, next, current := &f.suspending, c.verdict, w.now.Suspension
 	b, none := w.now.Broker(next.Broker), current == catalog.Suspension{}
 	switch {
-	case b == nil || !f.nodes(w.now).Supports(feature.Suspension, feature.KnownNodes):
+	case b == nil:
 	case next.Trial && (!none || f.now < x.nextTrial):
 	case none || current.Trial:
 		next.Incarnation = b.Incarnation

@@ -9,8 +9,8 @@ import (
 )
 
 // started is a room whose controller leads, with brokers, behind some commands.
-func started(brokers int, commands ...[]string) *freeSpace {
-	r := newSpace(1, Config{PartitionsMax: 5000})
+func started(brokers int, commands ...[]string) *rig {
+	r := newRig(1, Config{PartitionsMax: 5000})
 	r.run([]string{"lead"})
 	for i := range brokers {
 		r.run([]string{"register", string(rune('0' + i))})
@@ -105,7 +105,7 @@ func TestATopicDeletedWhileItIsMadeStaysDeleted(t *testing.T) {
 }
 
 // offline has a broker say which partitions it cannot serve.
-func (r *freeSpace) offline(broker int32, list map[catalog.UUID][]int32) {
+func (r *rig) offline(broker int32, list map[catalog.UUID][]int32) {
 	b := *r.catalog.Current().Broker(broker)
 	b.Offline = list
 	r.tree.apply([]catalog.Op{set(b.Registration().Path, b.Registration().Data)})

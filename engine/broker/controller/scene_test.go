@@ -93,8 +93,6 @@ func (c *scene) setBroker(fact string, b *catalog.Broker, reported *brokerEpochs
 		b.Epoch, reported.brokerEpoch, b.CleanStop = zxid, zxid, fact == "restarted"
 	case "leaving":
 		c.f.leaving[b.ID] = b.Epoch
-	case "old": // a release that does not compare logs
-		b.Features = nil
 	case "failed":
 		b.LogDirs[0].Failed = true
 	case "starved":

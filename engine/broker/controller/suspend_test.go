@@ -66,13 +66,6 @@ func TestATrialMovesOnlyLeadersAndIsRare(t *testing.T) {
 	r.want(t, "leader 2, ISR [2 3]")
 }
 
-func TestAnOlderReleasePreventsSuspensions(t *testing.T) {
-	r := newComparingSite("assign=1,2,3")
-	r.do("register 3")
-	r.complain(1, false)
-	r.wantSuspended(t, 1, false)
-}
-
 func TestASuspendedBrokerGetsNoNewReplicas(t *testing.T) {
 	r := newComparingSite("assign=1,2,3")
 	r.complain(1, false)

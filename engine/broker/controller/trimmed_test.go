@@ -13,7 +13,7 @@ import (
 
 // trimsRig is a cluster with the partition t-0 on brokers 1, 2 and 3.
 type trimsRig struct {
-	*freeSpace
+	*rig
 	t *testing.T
 }
 

@@ -10,18 +10,12 @@ import (
 	"cairn/engine/kafka/catalog"
 )
 
-func (r *freeSpace) register(f []string) {
+func (r *rig) register(f []string) {
 	id, _ := strconv.Atoi(f[0])
 	b := &catalog.Broker{ID: int32(id), Incarnation: catalog.UUID{0xaa, byte(id), 1}, Started: time.UnixMilli(0), CleanStop: !slices.Contains(f, "unclean"),
 		LogDirs: []catalog.LogDir{{ID: catalog.UUID{0xdd, byte(id), 9}, Path: "/d", Failed: slices.Contains(f, "failed")}}}
 	b.Resumed = slices.Contains(f, "resumed")
 	b.LogDirs[0].Incomplete = slices.Contains(f, "incomplete")
-	if slices.Contains(f, "events") {
-		b.Features = catalog.Features()
-		if slices.Contains(f, "trial") {
-			b.Features[catalog.Trial] = [2]int16{}
-		}
-	}
 	if slices.Contains(f, "newdisk") {
 		b.LogDirs[0].ID = directory("ee", id)
 	}
@@ -52,7 +46,7 @@ func directory(name string, broker int) catalog.UUID {
 
 // loseDisk is: disk BROKER DIRECTORY, which fails while the broker runs, is full or has room again:
 // its registration says so and stays the same one.
-func (r *freeSpace) loseDisk(broker, name string, how ...string) {
+func (r *rig) loseDisk(broker, name string, how ...string) {
 	id, _ := strconv.Atoi(broker)
 	b := *r.catalog.Current().Broker(int32(id))
 	b.LogDirs = slices.Clone(b.LogDirs)
@@ -68,7 +62,7 @@ func (r *freeSpace) loseDisk(broker, name string, how ...string) {
 	r.tree.apply([]catalog.Op{set(b.Registration().Path, b.Registration().Data)})
 }
 
-func (r *freeSpace) create(f []string) {
+func (r *rig) create(f []string) {
 	req := CreateTopics{Timeout: 10 * time.Second}
 	topic := NewTopic{Name: f[0], Partitions: -1, ReplicationFactor: -1}
 	for _, arg := range f[1:] {
@@ -112,7 +106,7 @@ func numbers(text string) []int32 {
 	return out
 }
 
-func (r *freeSpace) delete(f []string) {
+func (r *rig) delete(f []string) {
 	req := DeleteTopics{Timeout: 30 * time.Second}
 	for _, name := range f {
 		ref := TopicRef{Name: &name}
@@ -136,7 +130,7 @@ func (r *freeSpace) delete(f []string) {
 }
 
 // alter is: alter|replace topic|broker NAME|default {k=v | -k | +k=v | ~k=v | validate}
-func (r *freeSpace) alter(f []string) {
+func (r *rig) alter(f []string) {
 	change := ResourceChange{Type: map[string]ResourceType{"topic": TopicResource, "broker": BrokerResource, "group": GroupResource}[f[1]], Name: f[2]}
 	if f[2] == "default" {
 		change.Name = ""
@@ -166,7 +160,7 @@ func (r *freeSpace) alter(f []string) {
 	})
 }
 
-func (r *freeSpace) elect(f []string) {
+func (r *rig) elect(f []string) {
 	req := ElectLeaders{Type: map[string]ElectionType{"preferred": PreferredElection, "unclean": UncleanElection}[f[0]], All: f[1] == "all"}
 	for _, tp := range f[1:] {
 		if topic, p, ok := strings.Cut(tp, ":"); ok {
@@ -184,7 +178,7 @@ func (r *freeSpace) elect(f []string) {
 
 // inSync is: insync BROKER TOPIC:P ISR {be=N | pe=N | le=N | stale=BROKER}, the epochs as they are
 // unless given, or as a difference.
-func (r *freeSpace) inSync(f []string) {
+func (r *rig) inSync(f []string) {
 	id, _ := strconv.Atoi(f[0])
 	topic, p, _ := strings.Cut(f[1], ":")
 	n, _ := strconv.Atoi(p)
@@ -231,7 +225,7 @@ func (r *freeSpace) inSync(f []string) {
 	})
 }
 
-func (r *freeSpace) reassign(f []string) {
+func (r *rig) reassign(f []string) {
 	topic, p, _ := strings.Cut(f[0], ":")
 	n, _ := strconv.Atoi(p)
 	one := Reassignment{TopicPartition: TopicPartition{topic, int32(n)}}
@@ -244,7 +238,7 @@ func (r *freeSpace) reassign(f []string) {
 }
 
 // rebalance is: rebalance pause|resume|status|acts
-func (r *freeSpace) rebalance(what string) {
+func (r *rig) rebalance(what string) {
 	if what == "acts" {
 		r.c.RebalanceStatus(func(s RebalanceStatus, _ error) {
 			for _, a := range s.Acts {
@@ -275,8 +269,26 @@ func (r *freeSpace) rebalance(what string) {
 	})
 }
 
+// commit has every leader end the hold of its partition, as it does before it commits a record.
+func (r *rig) commit() {
+	s := r.catalog.Current()
+	for t := range s.Topics() {
+		for _, p := range t.Partitions {
+			leader := s.LeaderOf(p)
+			if !p.Held || leader == catalog.NoLeader {
+				continue
+			}
+			change := InSyncChange{Topic: t.ID, Partition: p.Index, LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch}
+			for _, id := range p.ISR {
+				change.InSync = append(change.InSync, InSyncReplica{id, s.Broker(id).Epoch})
+			}
+			r.c.AlterInSync(AlterInSync{Broker: leader, BrokerEpoch: s.Broker(leader).Epoch, Partitions: []InSyncChange{change}}, func([]InSyncResult) {})
+		}
+	}
+}
+
 // catchUp has every leader let all replicas into the ISR that live.
-func (r *freeSpace) catchUp() {
+func (r *rig) catchUp() {
 	s := r.catalog.Current()
 	for t := range s.Topics() {
 		for i, p := range t.Partitions {
@@ -298,7 +310,7 @@ func (r *freeSpace) catchUp() {
 }
 
 // load is how many replicas of a topic, or of all, each broker has, and how many it is to lead.
-func (r *freeSpace) load(f []string) {
+func (r *rig) load(f []string) {
 	s := r.catalog.Current()
 	var l load
 	l.brokers = map[int32]brokerLoad{}
@@ -315,7 +327,7 @@ func (r *freeSpace) load(f []string) {
 }
 
 // racks are how many replicas of a topic's partitions lie in each rack.
-func (r *freeSpace) racks(topic string) {
+func (r *rig) racks(topic string) {
 	s := r.catalog.Current()
 	for i, p := range s.Topic(topic).Partitions {
 		list := []string{}
@@ -328,7 +340,7 @@ func (r *freeSpace) racks(topic string) {
 
 // directories are those of a topic's replicas, as brokers are made here: dd<broker>… by the
 // broker's number.
-func (r *freeSpace) directories(topic string) {
+func (r *rig) directories(topic string) {
 	for i, p := range r.catalog.Current().Topic(topic).Partitions {
 		var list []string
 		for broker, id := range p.State().Directories {
@@ -339,7 +351,7 @@ func (r *freeSpace) directories(topic string) {
 	}
 }
 
-func (r *freeSpace) leave(f []string) {
+func (r *rig) leave(f []string) {
 	id, _ := strconv.Atoi(f[0])
 	req := Leave{Broker: int32(id)}
 	if b := r.catalog.Current().Broker(req.Broker); b != nil && !slices.Contains(f, "stale") {
@@ -350,7 +362,7 @@ func (r *freeSpace) leave(f []string) {
 
 // failNext lets the next multi that creates or sets a path with that text fail: fail
 // full|uncertain|lost|version [applied] [at TEXT]
-func (r *freeSpace) failNext(f []string) {
+func (r *rig) failNext(f []string) {
 	err := map[string]error{"full": catalog.ErrFull, "uncertain": catalog.ErrUncertain, "quorum": catalog.ErrNoQuorum, "closed": catalog.ErrClosed}[f[0]]
 	if err == nil {
 		panic("unknown failure " + f[0])
@@ -367,7 +379,7 @@ func (r *freeSpace) failNext(f []string) {
 	}
 }
 
-func (r *freeSpace) dump(f []string) {
+func (r *rig) dump(f []string) {
 	s := r.catalog.Current()
 	if len(f) == 0 {
 		r.printf("cluster %s, controller %d, epoch %d, %d topics, %d partitions, multis %d", s.ClusterID, s.ControllerID, s.ControllerEpoch, s.TopicCount(), s.PartitionCount(), r.tree.multis)

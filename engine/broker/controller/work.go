@@ -105,7 +105,7 @@ type facts struct {
 	presence map[int32]presence
 	removed  func(broker int32) bool
 	acts     acts
-	// features is read through the method nodes.
+	// features is Deps.Features.
 	features func() feature.Nodes
 	// bytes holds the size of each replica's log, by broker, for balancing disk usage. It is nil
 	// except between collecting the sizes from the brokers and the next planning of replica moves.

@@ -98,7 +98,6 @@ type fetch struct {
 
 	maxBytes, minBytes int
 	committed          bool
-	checksPurges       bool          // the follower can detect that it missed purged tombstones (wire.FetchPurges)
 	rack               string        // the client's rack; empty unless rack-aware selection applies
 	deadline           time.Duration // monotonic time; 0 means do not wait
 
@@ -141,7 +140,7 @@ func (s *Server) handle01Fetch(r *request) {
 	}
 	f.maxBytes = r.conn.fetchBytesMax(r.clientID, req.MaxBytes)
 	f.minBytes = max(min(int(req.MinBytes), f.maxBytes), 0)
-	f.committed, f.checksPurges = req.IsolationLevel == 1, checksPurges(req)
+	f.committed = req.IsolationLevel == 1
 	if f.rack = ""; s.settings().RackAware && !r.conn.isPeer() {
 		f.rack = req.Rack
 	}
@@ -407,7 +406,7 @@ func (f *fetch) readFollower(p *fetchPart, left int, atLeastOne bool) error {
 		p.diverging = &wire.FetchEpochEnd{Epoch: a.Diverging.Epoch, EndOffset: a.Diverging.End}
 	}
 	p.span, p.purges = a.Span, a.Purges
-	return f.checkOldFollower(p, at, &a)
+	return nil
 }
 
 // throttled reports whether leader.replication.throttled.rate applies to this partition, and

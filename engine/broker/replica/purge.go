@@ -21,7 +21,6 @@ type purges struct {
 	// copied is set when a follower fetches from the compacted part of the log. Removing tombstones
 	// or transaction markers now could force that follower to copy the whole log again.
 	copied atomic.Bool
-	old    oldFollowers
 }
 
 func (p *purges) open(log *seglog.Log, cfg *Config) {

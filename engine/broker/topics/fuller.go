@@ -14,7 +14,7 @@ const fullerWaitMax = time.Minute
 // to a fuller replica. It gives up after a minute. Any goroutine may call it.
 func (t *Topics) AwaitsFuller(cp *catalog.Partition) bool {
 	o := t.trimming.owner
-	returning := o.deps.Catalog.Current().FullerReturning(cp, o.cfg.BrokerID) && t.trimming.supported()
+	returning := o.deps.Catalog.Current().FullerReturning(cp, o.cfg.BrokerID)
 	return cp != nil && t.trimming.fuller.continues(cp, returning, o.deps.Runtime.Clock().Now().Mono)
 }
 

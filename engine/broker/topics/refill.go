@@ -99,7 +99,7 @@ func (t *trimming) stepRefills(usage map[*seglog.Dir]seglog.Usage) {
 // controller would keep the replica out of the ISR.
 func (t *trimming) canSpare(p *part) bool {
 	o, cp := t.owner, p.topic.Partition(p.tp.Partition)
-	return p.follows.active && o.applied.CanSpare(p.topic, cp, cp.ISR, o.cfg.BrokerID) && t.supported()
+	return p.follows.active && o.applied.CanSpare(p.topic, cp, cp.ISR, o.cfg.BrokerID)
 }
 
 func (t *trimming) advanceRefill(p *part, f *refill) {

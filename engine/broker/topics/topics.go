@@ -7,7 +7,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"cairn/engine/base/feature"
 	"cairn/engine/broker/replica"
 	"cairn/engine/kafka/catalog"
 	"cairn/engine/storage/seglog"
@@ -83,10 +82,8 @@ type Deps struct {
 	// single replica do that.
 	Tree catalog.Tree
 	// LogSizes requests the sizes of another broker's logs, in bytes. It calls done once, on any
-	// goroutine. Features returns what the nodes support. Both may be nil if there are no other
-	// brokers.
+	// goroutine. It may be nil if there are no other brokers.
 	LogSizes func(broker int32, done func(map[catalog.PartitionID]int64, error))
-	Features func() feature.Nodes
 	// Contest asks the controller for an election, because the leader in the given epoch lacks records
 	// of this node (controller.Contest). It blocks, is called outside the Topics goroutine, and may be nil.
 	Contest func(topic catalog.UUID, partition, leaderEpoch int32) error

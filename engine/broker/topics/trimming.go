@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"cairn/engine/base/feature"
 	"cairn/engine/broker/replica"
 	"cairn/engine/kafka/catalog"
 	"cairn/engine/storage/seglog"
@@ -27,7 +26,7 @@ import (
 // A partition's only replica skips steps 2 and 5, and does not wait for step 1.
 
 const (
-	// handOverTimeout limits the wait for step 2. The controller of an older release skips that step.
+	// handOverTimeout limits the wait for step 2.
 	handOverTimeout = 3 * time.Second
 	// trimsInterval is the interval of steps 4 to 6, while any replica is listed.
 	trimsInterval = 2 * time.Second
@@ -161,12 +160,6 @@ func (t *trimming) handsOver(p *part, cp *catalog.Partition, r *trimmedReplica) 
 	return o.now.Mono < r.handOverBy
 }
 
-// supported reports whether every node that may become the controller acts on the list.
-func (t *trimming) supported() bool {
-	features := t.owner.deps.Features
-	return features != nil && features().Supports(feature.LocalTrims, feature.KnownNodes)
-}
-
 // fullerInSync reports whether the controller would replace a leader with a fuller replica.
 func fullerInSync(s *catalog.Snapshot, cp *catalog.Partition, leader int32) bool {
 	return slices.ContainsFunc(cp.ISR, func(r int32) bool {
@@ -194,7 +187,7 @@ func (t *trimming) onCutOff(follower *replica.Replica, at replica.Position, gap 
 		follower.ContinueAt(at) // the leader has deleted only committed records, and this replica has those
 		return
 	}
-	if fullerInSync(s, cp, p.follows.leader) && t.supported() {
+	if fullerInSync(s, cp, p.follows.leader) {
 		return // the next leader can continue the log
 	}
 	_, trimmed := s.Trimmed(cp, o.cfg.BrokerID)

@@ -10,7 +10,6 @@ import (
 
 	"pgregory.net/rapid"
 
-	"cairn/engine/base/feature"
 	"cairn/engine/broker/replica"
 	"cairn/engine/kafka/batch"
 	"cairn/engine/kafka/catalog"
@@ -38,7 +37,6 @@ func openTrimRig(t *testing.T, fs *vfs.Mem, znodes map[string]catalog.Change) *t
 	g := &trimRig{rig: openNode(t, fs, 5, func(c *Config) { c.RetentionInterval = time.Second }), znodes: znodes, leaderSize: trimRecords << 18}
 	deps := &g.topics.trimming.owner.deps
 	deps.Tree = g
-	deps.Features = func() feature.Nodes { return feature.Nodes{{ID: node, Online: true, Running: feature.All()}} }
 	deps.LogSizes = func(_ int32, done func(map[catalog.PartitionID]int64, error)) {
 		done(map[catalog.PartitionID]int64{{Topic: id(1)}: g.leaderSize}, nil)
 	}

@@ -44,9 +44,6 @@ type Deps struct {
 	Log      *slog.Logger
 	// Logins is the node's CPU budget for handshakes and password checks; nil means no limit.
 	Logins *admission.Budget
-	// MayStoreSecrets returns an error while some node runs an old version that would let ZooKeeper
-	// clients read the znodes with credentials.
-	MayStoreSecrets func() error
 	// Policy is the cluster's security policy, which protects the last admin; nil means none.
 	Policy *policy.Live
 	// EnsembleHosts, if not nil, returns the hosts under which the other nodes know this node. They
@@ -69,8 +66,8 @@ type Accounts struct {
 // the delegation tokens and the CA, in that order.
 func Open(cfg Config, deps Deps) (*Accounts, error) {
 	store := metastore.New(deps.Ensemble)
-	users := store.Table(UsersPath, deps.MayStoreSecrets)
-	a := &Accounts{Users: auth.New(users), Tokens: store.Table(tokensPath, deps.MayStoreSecrets), Logins: deps.Logins}
+	users := store.Table(UsersPath)
+	a := &Accounts{Users: auth.New(users), Tokens: store.Table(tokensPath), Logins: deps.Logins}
 	a.Users.Max, users.Guard = cfg.UsersMax, a.keepLastAdmin(deps.Policy)
 	a.Users.Budget = deps.Logins.Do
 	err := users.Subscribe(a.Users.Changed)

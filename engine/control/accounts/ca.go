@@ -20,10 +20,7 @@ import (
 	"cairn/platform/discovery"
 )
 
-// The bounds of the backoff between attempts to create the CA. Creation fails until every node has
-// published its public key, which shows that its version hides the CA's private key from ZooKeeper
-// clients. In a new cluster that takes moments, but a node that runs an older version may not be
-// upgraded for days.
+// The bounds of the backoff between attempts to create the CA.
 const (
 	createBackoffMin = 100 * time.Millisecond
 	createBackoffMax = 10 * time.Second
@@ -162,9 +159,6 @@ func (c *CA) ensure(ctx context.Context) error {
 }
 
 func (c *CA) create(ctx context.Context) error {
-	if err := c.deps.MayStoreSecrets(); err != nil {
-		return err
-	}
 	a, err := authority.New("cairn " + c.cfg.ClusterID)
 	if err != nil {
 		return err

@@ -16,9 +16,8 @@ import (
 type Members struct {
 	// Offline lists the members that the leader cannot reach.
 	Offline []uint64
-	// Unsupported is not nil if a member runs a release that cannot rotate the CA. Such a node would
-	// reject certificates from the next CA, and keep connections of a replaced CA open.
-	Unsupported error
+	// Silent is not nil if a member is online, but does not respond.
+	Silent error
 	// Sites are the clusters that report to this one.
 	Sites []Site
 }
@@ -54,7 +53,7 @@ func (a *Accounts) RotateCA(ctx context.Context, q RotationRequest, survey func(
 		return Rotation{}, errNoCA
 	}
 	after, result, err := planRotation(q, rotationFacts{
-		ca: before.authority, users: a.Users.All(), offline: members.Offline, unsupported: members.Unsupported, sites: members.Sites,
+		ca: before.authority, users: a.Users.All(), offline: members.Offline, silent: members.Silent, sites: members.Sites,
 	})
 	if err != nil || !result.Changed {
 		return result, err

@@ -53,8 +53,8 @@ type rotationFacts struct {
 	users   []auth.User
 	offline []uint64
 	sites   []Site
-	// unsupported is not nil if some node runs a release that cannot rotate the CA.
-	unsupported error
+	// silent is Members.Silent.
+	silent error
 }
 
 var (
@@ -126,8 +126,8 @@ func newCA(q RotationRequest, f rotationFacts) (*authority.Authority, error) {
 			"if a node was stolen, first run `cairn cluster evict ID`; otherwise start the node, or use --force",
 			plural.Choose(n, "node", "nodes"), plural.List(ids), plural.Choose(n, "is", "are"))
 	}
-	if f.unsupported != nil {
-		return nil, fmt.Errorf("cannot rotate the CA: %w", f.unsupported)
+	if f.silent != nil {
+		return nil, fmt.Errorf("cannot rotate the CA: %w", f.silent)
 	}
 	return f.ca.Successor()
 }

@@ -33,7 +33,7 @@ func TestRotationSteps(t *testing.T) {
 		auth.User{Name: "reissued"}.WithCertificate("1").WithIssuer(next.Fingerprint()),
 		auth.User{Name: "waiting"}.WithCertificate("2"),
 	}
-	tooOld := errors.New("node 3 runs an older release")
+	silent := errors.New("node 2 does not report its security settings")
 	for _, test := range []struct {
 		name    string
 		request RotationRequest
@@ -47,11 +47,11 @@ func TestRotationSteps(t *testing.T) {
 		{"replace in an overlap", RotationRequest{StepReplace, true}, rotationFacts{ca: overlap}, "--finish", false, nil, ""},
 		{"replace with a node offline", RotationRequest{Step: StepReplace}, rotationFacts{ca: old, offline: []uint64{3}}, "node 3 is offline", false, nil, ""},
 		{"forced replace with a node offline", RotationRequest{StepReplace, true}, rotationFacts{ca: old, offline: []uint64{3}}, "", true, old, ""},
-		{"forced replace with an older release", RotationRequest{StepReplace, true}, rotationFacts{ca: old, unsupported: tooOld}, "older release", false, nil, ""},
+		{"forced replace with a silent node", RotationRequest{StepReplace, true}, rotationFacts{ca: old, silent: silent}, "does not report", false, nil, ""},
 		{"begin", RotationRequest{Step: StepBegin}, rotationFacts{ca: old, users: users}, "", true, nil, "reissued waiting"},
 		{"begin again", RotationRequest{Step: StepBegin}, rotationFacts{ca: overlap, users: users}, "", false, nil, "waiting"},
 		{"begin with nodes offline", RotationRequest{Step: StepBegin}, rotationFacts{ca: old, offline: []uint64{4, 5}}, "nodes 4, 5 are offline", false, nil, ""},
-		{"begin with an older release", RotationRequest{Step: StepBegin}, rotationFacts{ca: old, unsupported: tooOld}, "older release", false, nil, ""},
+		{"begin with a silent node", RotationRequest{Step: StepBegin}, rotationFacts{ca: old, silent: silent}, "does not report", false, nil, ""},
 		{"finish", RotationRequest{Step: StepFinish}, rotationFacts{ca: overlap, users: users[:2], offline: []uint64{3}}, "", true, old, ""},
 		{"finish too early", RotationRequest{Step: StepFinish}, rotationFacts{ca: overlap, users: users}, "1 user would lose access by client certificate (waiting)", false, nil, ""},
 		{"forced finish", RotationRequest{StepFinish, true}, rotationFacts{ca: overlap, users: users}, "", true, old, "waiting"},

@@ -12,7 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"cairn/engine/base/feature"
 	"cairn/engine/broker/kafkaserver"
 	"cairn/engine/control/brokerconn"
 	"cairn/engine/kafka/catalog"
@@ -107,7 +106,7 @@ func (b *brokers) instruct(ctx context.Context, broker int32, instruction string
 		return 0, err
 	}
 	if len(resp.UnknownStateFilters) > 0 {
-		return 0, errOlderRelease(broker)
+		return 0, fmt.Errorf("node %d does not know the instruction %s", broker, instruction)
 	}
 	if err := codeError(resp.ErrorCode, nil); err != nil {
 		return 0, fmt.Errorf("node %d is not ready: %w", broker, err)
@@ -115,17 +114,8 @@ func (b *brokers) instruct(ctx context.Context, broker int32, instruction string
 	return len(resp.TransactionStates), nil
 }
 
-func errOlderRelease(node int32) error {
-	return fmt.Errorf("node %d runs an older release of cairn, which supports neither full backups nor full restores: upgrade that node", node)
-}
-
-// instructAll sends an instruction to every broker in a snapshot of the metadata. It sends none that
-// starts a backup or a restore if some broker is known not to support them.
+// instructAll sends an instruction to every broker in a snapshot of the metadata.
 func (b *brokers) instructAll(ctx context.Context, s *catalog.Snapshot, instruction string) error {
-	older, isOlder := errors.AsType[*feature.Error](s.Support(nil).Require(feature.FullBackup, feature.OnlineNodes))
-	if isOlder && instruction != kafkaserver.BackupResumeCommits {
-		return errOlderRelease(older.Node)
-	}
 	for broker := range s.Brokers() {
 		if _, err := b.instruct(ctx, broker.ID, instruction); err != nil {
 			return err

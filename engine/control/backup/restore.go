@@ -85,7 +85,7 @@ func (r *restore) check(ctx context.Context, body io.Reader, opts restoreOptions
 	if err := r.sync(ctx); err != nil {
 		return err
 	}
-	if err := errors.Join(r.deps.CheckRelease(ctx), r.keepOwnUsers()); err != nil {
+	if err := r.keepOwnUsers(); err != nil {
 		return err
 	}
 	if r.state, err = ownstate.Plan(m, r.deps.Store, r.cfg.Limits.ClientState.UsersMax, r.parts...); err != nil {

@@ -56,8 +56,6 @@ type Deps struct {
 	Spool *spool.Spool
 	Log   *slog.Logger
 	Clock clock.Clock
-	// CheckRelease fails if a member of the cluster runs a release that does not support restores.
-	CheckRelease func(context.Context) error
 	// Kafka is nil if the node does not serve Kafka.
 	Kafka *Kafka
 }

@@ -8,9 +8,7 @@ import (
 	"maps"
 	"path"
 	"strconv"
-	"strings"
 
-	"cairn/engine/base/feature"
 	"cairn/engine/control/bootstrap/formation"
 	"cairn/engine/control/metastore"
 	"cairn/engine/ensemble"
@@ -134,31 +132,6 @@ func (m *Manager) PublishKey() {
 			}
 		})
 	})
-}
-
-// MayStoreSecrets returns an error if it is unsafe to store credentials in the replicated tree. It
-// is unsafe while some member may be running cairn's first release, which does not hide the znodes
-// with credentials from ZooKeeper clients. The second release records no features, so the probe is
-// whether a member has published its public key.
-func (m *Manager) MayStoreSecrets() error {
-	if m.cfg.Ensemble == nil {
-		return nil
-	}
-	missing, required, err := m.nodesWithoutKey()
-	if err != nil || required {
-		return err
-	}
-	var older []string
-	for _, name := range missing {
-		id, _ := strconv.ParseInt(name, 10, 32) // nodesWithoutKey has formatted it
-		if m.deps.Features().Node(int32(id)).Objection(feature.Secrets, feature.AllNodes) != 0 {
-			older = append(older, name)
-		}
-	}
-	if len(older) == 0 {
-		return nil
-	}
-	return fmt.Errorf("node %s may be running an older version, which would expose secrets to ZooKeeper clients: upgrade it first", strings.Join(older, ", "))
 }
 
 // nodesWithoutKey lists the other members that have not published a key, and reports whether the

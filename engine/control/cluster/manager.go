@@ -8,7 +8,6 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"cairn/engine/base/feature"
 	"cairn/engine/control/accounts"
 	"cairn/engine/control/bootstrap/formation"
 	"cairn/engine/control/metastore"
@@ -68,8 +67,6 @@ type Deps struct {
 	Find func(found func(cluster string, node uint64, address string))
 	// CheckUnused returns ErrInUse if the node holds user data.
 	CheckUnused func() error
-	// Features returns the members' features. It is not called before Attach has returned.
-	Features func() feature.Nodes
 }
 
 // Manager admits nodes to the cluster and evicts them. It also keeps the link (the transport

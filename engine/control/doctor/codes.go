@@ -168,8 +168,6 @@ const (
 	// The machine is at or near thermal throttling. It is bad while the machine is throttled.
 	// Grade: note or bad.
 	codeTemperatureHigh Code = "temperature-high"
-	// A node with an older release would ignore `cairn.append` or `cairn.audit`. Grade: bad.
-	codeTopicFeatureUnsupported Code = "topic-feature-unsupported"
 	// A setting of some topics has no effect. Grade: note.
 	codeTopicSettingIgnored Code = "topic-setting-ignored"
 	// Topics have `cairn.durability=replicated`, so a power cut can lose acknowledged records.

@@ -148,7 +148,6 @@ func Diagnose(f *Facts) []Finding {
 		d.partitions(f.Catalog)
 		d.unreachable(f.Cluster, f.Catalog)
 		d.topics(f.Catalog)
-		d.olderReleases(f.Catalog)
 	}
 	d.witnesses(f)
 	if f.Late.Count > 0 {

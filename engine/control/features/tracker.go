@@ -1,6 +1,5 @@
 // Package features tracks which features the members of the cluster support, as the input of
-// feature.Nodes.Require. It also writes this node's record, and corrects the record of a node that
-// has been downgraded. It has three sources:
+// feature.Nodes.Require. It also writes this node's record. It has three sources:
 //
 //   - A broker's registration shows the release that the broker runs now.
 //   - A node's record counts while the node has no registration.
@@ -29,10 +28,10 @@ import (
 )
 
 const (
-	// leaderPollInterval is how often the leader reads the members' builds. Other nodes have to send
-	// it a request, and matter only if it runs an older release, so they poll less often.
-	leaderPollInterval   = 2 * time.Second
-	followerPollInterval = 10 * time.Second
+	// pollInterval is how often a node requests the members' builds from the leader.
+	pollInterval = 10 * time.Second
+	// leaderPollInterval applies to the leader, which needs no request.
+	leaderPollInterval = 2 * time.Second
 	// retryInterval is the delay after a write that has failed or has lost a race.
 	retryInterval = time.Second
 )
@@ -127,9 +126,11 @@ func (t *Tracker) update(change func(*state)) {
 	t.mu.Lock()
 	change(&t.state)
 	t.nodes.Store(new(t.state.nodes()))
-	write := !t.writing && len(t.state.writes()) > 0
+	_, stale := t.state.ownRecord()
+	write := !t.writing && stale
 	poll := !t.polling && t.caughtUp && t.state.needsPolling()
-	t.writing, t.polling = t.writing || write, t.polling || poll
+	t.writing = t.writing || write
+	t.polling = t.polling || poll
 	t.mu.Unlock()
 	if write {
 		t.syncAndWrite()
@@ -139,7 +140,7 @@ func (t *Tracker) update(change func(*state)) {
 	}
 }
 
-// syncAndWrite writes the records that are still wrong once the tree is up to date. The caller has
+// syncAndWrite writes this node's record if it differs once the tree is up to date. The caller has
 // set t.writing.
 func (t *Tracker) syncAndWrite() {
 	t.deps.Ensemble.ReadIndex(func(_ uint64, err error) {
@@ -154,11 +155,11 @@ func (t *Tracker) syncAndWrite() {
 		}
 		metastore.New(t.deps.Ensemble).Propose(ops, func(err error) {
 			if errors.Is(err, ensemble.ErrTreeFull) {
-				t.deps.Log.Warn("cannot record which features the nodes support; will retry", "error", err)
+				t.deps.Log.Warn("cannot record which features this node supports; will retry", "error", err)
 				t.after(time.Minute, t.finishWrite)
 				return
 			}
-			// Also wait after a success, which bounds the writes if two nodes disagree.
+			// Also wait after a success, which bounds the writes if another node reverts them.
 			t.after(retryInterval, t.finishWrite)
 		})
 	})
@@ -166,28 +167,27 @@ func (t *Tracker) syncAndWrite() {
 
 func (t *Tracker) finishWrite() { t.update(func(*state) { t.writing = false }) }
 
-// plan returns the transaction that makes the pending changes, on the condition that no record has
-// changed meanwhile.
+// plan returns the transaction that replaces this node's record, or nil if the record is current.
 func (t *Tracker) plan() []jute.Op {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.caughtUp = true
-	var ops []jute.Op
-	for _, w := range t.state.writes() {
-		at, m := recordPath(w.node), t.state.members[w.node]
-		if m.record.Exists {
-			ops = append(ops, jute.Op{Type: jute.OpSetData, Path: at, Data: w.record.Encode(), Version: m.recordVersion})
-			continue
-		}
-		ops = append(ops,
-			jute.Op{Type: znode.OpEnsure, Path: recordsPath},
-			jute.Op{Type: jute.OpCreate2, Path: at, Data: w.record.Encode(), ACL: metastore.OpenACL})
+	want, differs := t.state.ownRecord()
+	if !differs {
+		return nil
 	}
-	return ops
+	at := recordPath(t.state.self)
+	if m := t.state.members[t.state.self]; m.record.Exists {
+		return []jute.Op{{Type: jute.OpSetData, Path: at, Data: want.Encode(), Version: m.recordVersion}}
+	}
+	return []jute.Op{
+		{Type: znode.OpEnsure, Path: recordsPath},
+		{Type: jute.OpCreate2, Path: at, Data: want.Encode(), ACL: metastore.OpenACL},
+	}
 }
 
 func (t *Tracker) pollLater() {
-	interval := followerPollInterval
+	interval := pollInterval
 	if s := t.deps.Ensemble.Status(); s.Leader == s.NodeID {
 		interval = leaderPollInterval
 	}
@@ -202,7 +202,7 @@ func (t *Tracker) observe(c ensemble.Cluster, _ error) { // after an error, no n
 		}
 	}
 	t.update(func(s *state) {
-		s.builds = [2]map[int32]string{builds, s.builds[0]}
+		s.builds = builds
 		t.polling = false
 	})
 }

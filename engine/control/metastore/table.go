@@ -24,19 +24,17 @@ type Table struct {
 	// operations that must succeed in the same transaction. Set it before the first Put.
 	Guard func(key string, data []byte) (checks []jute.Op, err error)
 
-	store     *Store
-	path      string
-	mayCreate func() error
+	store *Store
+	path  string
 
 	mu      sync.RWMutex // protects the fields below; no other lock is taken while it is held
 	entries map[string]auth.Entry
 	changed chan struct{} // closed at the next change; nil if no writer is waiting
 }
 
-// Table returns the table at a path. The table is empty until Subscribe is called. Put calls
-// mayCreate before it adds a key, and fails if mayCreate returns an error.
-func (s *Store) Table(path string, mayCreate func() error) *Table {
-	return &Table{store: s, path: path, mayCreate: mayCreate}
+// Table returns the table at a path. The table is empty until Subscribe is called.
+func (s *Store) Table(path string) *Table {
+	return &Table{store: s, path: path}
 }
 
 // Subscribe fills the cache and keeps it up to date. onChange, if not nil, is called on the
@@ -87,9 +85,6 @@ func (t *Table) Put(ctx context.Context, key string, data []byte, was *auth.Entr
 	case was == nil && data == nil:
 		return nil
 	case was == nil:
-		if err := t.mayCreate(); err != nil {
-			return err
-		}
 		op = jute.Op{Type: jute.OpCreate2, Path: at, Data: data, ACL: OpenACL}
 	case data == nil:
 		op = jute.Op{Type: jute.OpDelete, Path: at, Version: was.Version}

@@ -27,16 +27,11 @@ const AnyOffset = -1
 // Topic is a private topic, which need not exist. Its methods may be called from any goroutine.
 type Topic struct {
 	Broker *broker.Broker
-	// Name is the topic's name. Feature is what all nodes must support before it is created.
-	Name, Feature string
+	Name   string
 }
 
 // Create creates the topic unless it exists. It does not block, and calls done once.
 func (t Topic) Create(done func(error)) {
-	if err := broker.PrivateOf(t.Broker).CheckFeature(t.Feature); err != nil {
-		done(err)
-		return
-	}
 	broker.PrivateOf(t.Broker).Ensure(t.Name, done)
 }
 

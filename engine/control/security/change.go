@@ -110,7 +110,7 @@ func (s *Service) plan(ctx context.Context, target policy.Policy) (Change, error
 	if err != nil {
 		return change, err
 	}
-	if err := s.checkSupported(nodes); err != nil {
+	if err := checkReported(nodes); err != nil {
 		return change, err
 	}
 	for _, n := range nodes {

@@ -13,8 +13,7 @@ const sitesTimeout = 5 * time.Second
 // SetSites sets the function that tells a CA rotation about the sites that report to this cluster.
 func (s *Service) SetSites(list func(context.Context) []accounts.Site) { s.sites.Store(&list) }
 
-// RotateCA takes one step of a CA rotation. The release that introduced the security policy also
-// introduced the rotation, so checkSupported applies to both.
+// RotateCA takes one step of a CA rotation.
 func (s *Service) RotateCA(ctx context.Context, q accounts.RotationRequest) (accounts.Rotation, error) {
 	var sites []accounts.Site
 	if list := s.sites.Load(); list != nil {
@@ -24,6 +23,6 @@ func (s *Service) RotateCA(ctx context.Context, q accounts.RotationRequest) (acc
 	}
 	return s.deps.Accounts.RotateCA(ctx, q, func(ctx context.Context) (accounts.Members, error) {
 		nodes, err := s.surveyAll(ctx, nil)
-		return accounts.Members{Offline: offline(nodes), Unsupported: s.checkSupported(nodes), Sites: sites}, err
+		return accounts.Members{Offline: offline(nodes), Silent: checkReported(nodes), Sites: sites}, err
 	})
 }

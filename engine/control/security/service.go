@@ -1,17 +1,15 @@
 // Package security stores the cluster's security policy (package policy) in the replicated tree,
 // applies it to this node, and reports on the security of all nodes.
 //
-// A policy must hold on every node, also on one that is offline, restarting or older:
+// A policy must hold on every node, also on one that is offline or restarting:
 //
 //   - A node accepts no Kafka or ZooKeeper client until it has caught up with the tree. A node that
 //     was offline during a change therefore learns the policy first.
 //   - Each node keeps a copy of the policy in security.json. The copy applies until the node has
 //     caught up, which covers the HTTP port and ZooKeeper's read-only mode without a quorum. A
 //     joining node receives its copy with its node ID (join.go).
-//   - Older releases would ignore the policy. So a policy is enabled only if all members support it
-//     (CheckSupported), an older node cannot join, and the data directory gets a format that older
-//     releases refuse to open. Disabling the policy restores the older format. A machine that may
-//     still roll back an update counts as older.
+//   - The first releases would ignore the policy. So while a policy is active, the data directory has
+//     a format that they refuse to open.
 //   - Any host that reaches an unauthenticated port for traffic between nodes can act as a node, so
 //     that port requires the nodes' keys while a policy is active.
 //
@@ -30,7 +28,6 @@ import (
 
 	"cairn/engine/auth/policy"
 	"cairn/engine/base/backoff"
-	"cairn/engine/base/feature"
 	"cairn/engine/broker"
 	"cairn/engine/control/accounts"
 	"cairn/engine/control/cluster"
@@ -64,11 +61,6 @@ type Deps struct {
 	// Request sends a request to HandlePeerRequest on another node. It is not called on a standalone
 	// node.
 	Request func(node uint64, request []byte) ([]byte, error)
-	// Features returns the members' features.
-	Features func() feature.Nodes
-	// UpdateKept is closed once the running version can no longer be rolled back automatically. It
-	// is nil unless the version is on trial.
-	UpdateKept <-chan struct{}
 }
 
 // Service manages the security policy on one node. Its methods may be called from any goroutine.

@@ -36,7 +36,7 @@ type NodeState string
 const (
 	Online  NodeState = "online"
 	Offline NodeState = "offline"
-	// Silent means that the node is online but did not respond, as is the case with older releases.
+	// Silent means that the node is online but did not respond.
 	// Only its Kafka listeners are known.
 	Silent NodeState = "silent"
 )
@@ -53,7 +53,7 @@ type Node struct {
 	report report
 }
 
-// peerRequest asks another node for its report. Older releases do not respond to it.
+// peerRequest asks another node for its report.
 type peerRequest struct {
 	Security bool `json:"security"`
 	// Planned asks for the clients that this policy would refuse.
@@ -70,8 +70,6 @@ type report struct {
 	Refused  []Refused     `json:"refused,omitempty"`
 	// Omitted is the number of further clients that did not fit into Refused.
 	Omitted int `json:"omitted,omitempty"`
-	// MayRollBack means that the node may return to a release that does not support the policy.
-	MayRollBack bool `json:"may_roll_back,omitempty"`
 }
 
 // Refused is a client that a planned policy would refuse.
@@ -98,7 +96,7 @@ func (s *Service) HandlePeerRequest(request []byte) []byte {
 // report describes this node. If a policy is planned, the report lists the clients that the node
 // serves now and that the planned policy would refuse.
 func (s *Service) report(planned *policy.Policy) report {
-	r := report{ID: uint64(s.cfg.NodeID), Settings: s.cfg.Settings, Enforced: s.deps.Live.Get(), MayRollBack: s.mayRollBack()}
+	r := report{ID: uint64(s.cfg.NodeID), Settings: s.cfg.Settings, Enforced: s.deps.Live.Get()}
 	r.Settings.Listeners = append(slices.Clip(r.Settings.Listeners), s.deps.Listeners.Settings()...)
 	r.Saved = *s.applied.Load() == r.Enforced
 	if planned == nil {

@@ -2,8 +2,6 @@ package catalog
 
 import (
 	"slices"
-
-	"cairn/engine/base/feature"
 )
 
 // Unproven marks the elections of a partition whose winner was not known to have every committed
@@ -40,32 +38,19 @@ func (t *Topic) Candidates(p *Partition) []int32 {
 
 // Unverified returns the candidates that have restarted, and whose logs have not been shown to be
 // complete since. A disk can return from a restart with an older state, even after a clean
-// shutdown. The result is nil while a candidate runs a release that cannot compare logs.
+// shutdown.
 func (s *Snapshot) Unverified(t *Topic, p *Partition) (restarted []int32) {
 	if len(p.Replicas) < 2 {
 		return nil
 	}
-	candidates := t.Candidates(p)
-	for _, r := range candidates {
+	for _, r := range t.Candidates(p) {
 		b := s.Broker(r)
 		recent := b != nil && !b.Resumed && p.checked() < b.Epoch
 		if (recent || slices.Contains(p.Unverified, r)) && r != s.LeaderOf(p) {
 			restarted = append(restarted, r)
 		}
 	}
-	if restarted != nil && !s.ComparesLogs(candidates) {
-		return nil
-	}
 	return restarted
-}
-
-// ComparesLogs reports whether all of the given brokers that are registered report their log ends
-// to the controller.
-func (s *Snapshot) ComparesLogs(brokers []int32) bool {
-	return !slices.ContainsFunc(brokers, func(id int32) bool {
-		b := s.Broker(id)
-		return b != nil && !b.Support().Running.Has(feature.LogComparison)
-	})
 }
 
 // Verified reports whether none of a broker's replicas is Unverified. It visits every partition.

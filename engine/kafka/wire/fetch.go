@@ -34,9 +34,9 @@ type FetchPartition struct {
 }
 
 // FetchPurgesTag is the tag of the per-partition field in which a leader sends FetchPurges to a
-// follower: | end int64 | generation int64 |. The number is far above Kafka's tags. Followers of
-// older releases skip the field, and clients never receive it. A follower declares support by
-// sending the same tag, with an empty value, in its request.
+// follower: | end int64 | generation int64 |. The number is far above Kafka's tags. Clients never
+// receive it. A follower sends the same tag, with an empty value, in its request, because a leader
+// of release b0ad1b00 would otherwise check each response for that follower.
 const FetchPurgesTag = 10_000
 
 // FetchPurges says which tombstones and transaction markers compaction may have removed from a

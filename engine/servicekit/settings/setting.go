@@ -5,7 +5,6 @@ package settings
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"net"
 	"slices"
 	"strconv"
@@ -172,36 +171,6 @@ func (s *Setting) number(value string) (int64, error) {
 		return 0, fmt.Errorf("%q is not a size such as 4096, 500MB or 1.5GiB", value)
 	}
 	return n, nil
-}
-
-// Portable returns a copy of values that every release can read, for storage. It rewrites the
-// durations and sizes whose spelling 4e93a59a refuses, such as 2w. All other values stay as they
-// were typed, including invalid ones.
-func Portable(known []Setting, values map[string]string) map[string]string {
-	values = maps.Clone(values)
-	for key, value := range values {
-		s := Find(known, key)
-		if s == nil || (s.Kind != Duration && s.Kind != Bytes) {
-			continue
-		}
-		if value, err := s.normalize(value); err == nil && !s.isPortable(value) {
-			n, _ := s.number(value) // normalize has accepted it
-			values[key] = s.format(n)
-		}
-	}
-	return values
-}
-
-// isPortable reports whether 4e93a59a reads a valid duration or size.
-func (s *Setting) isPortable(value string) bool {
-	if _, err := strconv.ParseInt(strings.TrimSuffix(value, "d"), 10, 64); err == nil {
-		return true
-	}
-	if s.Kind == Bytes {
-		return value[0] != '+' && strings.EqualFold(value[len(value)-1:], "b")
-	}
-	_, err := time.ParseDuration(value)
-	return err == nil
 }
 
 func (s *Setting) format(n int64) string {

@@ -45,7 +45,6 @@ func NamedSettings(env *service.Env, parent string, countMax int, schema setting
 	s := &Settings{Schema: schema, Loss: "deletes its settings and secrets"}
 	s.Table = Table[resource.Values]{
 		Ensemble: env.Ensemble, Path: parent, CountMax: countMax, Encode: EncodeJSON[resource.Values], Decode: DecodeJSON[resource.Values],
-		MayPut: func(context.Context) error { return env.Cluster.MayStoreSecrets() },
 		CheckRestored: func(name string, values resource.Values) error {
 			_, _, err := s.compare(name, nil, values)
 			return err
@@ -100,7 +99,7 @@ func (s *Settings) put(ctx context.Context, name string, values resource.Values,
 			err = ErrExists
 		default:
 			err = s.admit(name, store)
-			change.Put = map[string]resource.Values{name: settings.Portable(s.Schema.Settings, store)}
+			change.Put = map[string]resource.Values{name: store}
 		}
 		return change, err
 	})

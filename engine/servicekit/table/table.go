@@ -36,8 +36,6 @@ type Table[T any] struct {
 	// CountMax limits the rows of a table that is not Single. TooMany returns the error.
 	CountMax int
 	TooMany  func(count int) error
-	// MayPut can refuse a change that creates or replaces a row, for example until all nodes are upgraded.
-	MayPut func(context.Context) error
 
 	// CheckRestored validates a row of a backup further than Decode does.
 	CheckRestored func(name string, value T) error
@@ -153,9 +151,6 @@ func (t *Table[T]) operations(ctx context.Context, plan func(Rows) (Change[T], e
 	}
 	if len(rows) > remaining {
 		err = t.checkCount(len(rows))
-	}
-	if err == nil && t.MayPut != nil {
-		err = t.MayPut(ctx)
 	}
 	// The parent's version makes the plan and the limit hold for concurrent writers.
 	guard := []jute.Op{{Type: znode.OpEnsure, Path: t.Path}, {Type: jute.OpSetData, Path: t.Path, Version: version}}

@@ -56,7 +56,7 @@ func resolve(types []*task.Type, name string, config map[string]string, old *con
 	if err != nil {
 		return nil, nil, err
 	}
-	values := settings.Portable(typ.AllSettings(), config)
+	values := maps.Clone(config)
 	values[task.TypeSetting] = typ.Name
 	if err := checkSize(values); err != nil {
 		return typ, nil, err

@@ -70,10 +70,6 @@ func (r *Runtime) publishFiles(ctx context.Context, s *snapshot) error {
 			count++
 		}
 		ops, refusal := r.publishOps(name, c, count)
-		if refusal == nil && ops != nil {
-			refusal = r.deps.MayStoreSecrets()
-			errs = append(errs, refusal) // retried, because no connector's znode changes when it ends
-		}
 		if refusal != nil {
 			unpublished[name] = refusal.Error()
 		} else if ops != nil {
@@ -125,7 +121,7 @@ func (r *Runtime) publishOps(name string, c *connector, count int) ([]jute.Op, e
 		maps.Copy(d.Files, c.Files)
 	}
 	d.Files[self] = own
-	d.Settings, _ = splitSecrets(typ.AllSettings(), settings.Portable(typ.AllSettings(), values))
+	d.Settings, _ = splitSecrets(typ.AllSettings(), values)
 	return r.saveOps(name, c, d, nil), nil
 }
 

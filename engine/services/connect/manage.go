@@ -134,9 +134,6 @@ func (r *Runtime) save(ctx context.Context, name string, initial State, configur
 		case !created:
 			d.Target, d.Restored = old.Target, old.Restored
 		}
-		if err := r.deps.MayStoreSecrets(); err != nil {
-			return nil, fmt.Errorf("%w: %w", ErrUnavailable, err)
-		}
 		if typ.Admit != nil {
 			parsed, _ := typ.Parse(values, false) // resolve has accepted them
 			if err := typ.Admit(ctx, parsed, r.peers(s, typ.Name, name)); err != nil {

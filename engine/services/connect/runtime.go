@@ -47,9 +47,7 @@ type Deps struct {
 	// ClockSynchronised reports whether the wall clock is reliable.
 	ClockSynchronised func() bool
 	// Ready is closed when the node has started.
-	Ready <-chan struct{}
-	// MayStoreSecrets fails while a member of the cluster would show secrets to ZooKeeper clients.
-	MayStoreSecrets func() error
+	Ready           <-chan struct{}
 	NodeCertificate func(*tls.ClientHelloInfo) (*tls.Certificate, error)
 	Logins          *admission.Budget
 	Schemas         task.Schemas

@@ -98,7 +98,7 @@ func stopper(r *connect.Runtime) func(context.Context) {
 
 func openRuntime(cfg *service.Config, env *service.Env) (*connect.Runtime, *transform.Node) {
 	memory, schemas := openGovernor(cfg, env), env.Schemas()
-	t := transform.Deps{Host: env.Host, Users: env.Accounts.Users, Clock: env.Clock, Dial: env.Dial, Require: env.Require}
+	t := transform.Deps{Host: env.Host, Users: env.Accounts.Users, Clock: env.Clock, Dial: env.Dial}
 	t.Children.Memory = memory
 	var mirrored func() bool // set before env.Ready is closed, and so before any task runs
 	t.Schemas, t.Mirrored = schemas, func() bool { return mirrored() }
@@ -109,7 +109,7 @@ func openRuntime(cfg *service.Config, env *service.Env) (*connect.Runtime, *tran
 	c := connect.Config{NodeID: cfg.NodeID, Limits: limits.ConnectOf(cfg.Limits), Types: builtin.On(transforms, env.Backups, env.Offers), Files: cfg.Connectors, Memory: memory}
 	d := connect.Deps{
 		Ensemble: env.Ensemble, Clock: env.Clock, Log: env.Observer.Log, Ready: env.Ready, ClockSynchronised: env.Health.ClockSynchronised,
-		MayStoreSecrets: env.Cluster.MayStoreSecrets, NodeCertificate: env.Accounts.CA.NodeCertificate, Logins: env.Accounts.Logins,
+		NodeCertificate: env.Accounts.CA.NodeCertificate, Logins: env.Accounts.Logins,
 		Schemas: schemas, Dial: env.Dial, Centre: func() task.Centre { return offer.Find[task.Centre](env.Offers) },
 	}
 	if b := env.Broker; b != nil {

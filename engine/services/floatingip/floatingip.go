@@ -81,7 +81,7 @@ func Open(cfg service.Config, env *service.Env) (service.Service, error) {
 	k := &keeper{env: env, store: metastore.New(env.Ensemble), own: candidate{Node: cfg.NodeID, Address: cfg.FloatingIP}}
 	k.own.MQTT = slices.ContainsFunc(cfg.MQTT.Listen, onAllInterfaces)
 	k.status.Store(&status{})
-	k.offers = k.store.Table(candidatesPath, nil)
+	k.offers = k.store.Table(candidatesPath)
 	if err := k.offers.Subscribe(nil); err != nil {
 		return service.Service{}, err
 	}

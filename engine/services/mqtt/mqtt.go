@@ -45,7 +45,7 @@ func open(srv *server.Server) service.Open {
 		private := broker.PrivateOf(env.Broker)
 		srv.Attach(env.Host.Context(), server.Deps{
 			NodeID: cfg.NodeID, Version: cfg.Version, Memory: cfg.Limits.Memory, Runtime: private.Runtime, Log: env.Observer.Log,
-			Topic:    privatelog.Topic{Broker: env.Broker, Name: catalog.MQTTTopic, Feature: catalog.MQTT},
+			Topic:    privatelog.Topic{Broker: env.Broker, Name: catalog.MQTTTopic},
 			HasLease: env.Ensemble.HasLease,
 			Dial:     func(ctx context.Context, node int32) (net.Conn, error) { return env.Host.Stream(ctx, node, streamName) },
 		})

@@ -51,7 +51,7 @@ type books struct {
 func openBooks(cfg *service.Config, env *service.Env, store *metastore.Store) (*books, error) {
 	b := &books{
 		fs: env.FS, file: path.Join(cfg.Data, booksFile), log: env.Observer.Log, byID: map[string]alert.Book{},
-		fallback: store.Table(fallbackPath, func() error { return nil }), key: fmt.Sprint(cfg.NodeID),
+		fallback: store.Table(fallbackPath), key: fmt.Sprint(cfg.NodeID),
 	}
 	data, err := vfs.ReadFile(b.fs, b.file, booksBytesMax)
 	if err == nil {

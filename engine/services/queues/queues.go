@@ -50,8 +50,6 @@ const (
 	// One unfinished record has stopped a share group's deliveries from a partition, for the group's
 	// cairn.share.progress.timeout.ms. Grade: bad.
 	codeBlocked doctor.Code = "share-partition-blocked"
-	// Share groups get no records, because a node runs a release without them. Grade: bad.
-	codeSuspended doctor.Code = "share-groups-suspended"
 	// More share groups have findings than a node lists. That is bad if one of the unlisted findings
 	// is. Grade: note or bad.
 	codeUnlisted doctor.Code = "share-findings-unlisted"
@@ -71,13 +69,7 @@ func Open(cfg service.Config, env *service.Env) (service.Service, error) {
 		return service.Service{}, nil
 	}
 	return service.Service{Findings: func() []doctor.Finding {
-		found := findings(cfg.NodeID, env.Broker.ShareReports())
-		if n := env.Broker.SuspendedShareGroups(); n > 0 {
-			found = append(found, doctor.Finding{Grade: doctor.Bad, Code: codeSuspended, Subject: fmt.Sprint("node/", cfg.NodeID),
-				Text: fmt.Sprintf("node %d has suspended %s, because another node runs an older release; find it with `cairn cluster members`, and upgrade it",
-					cfg.NodeID, plural.Count(n, "share group"))})
-		}
-		return found
+		return findings(cfg.NodeID, env.Broker.ShareReports())
 	}}, nil
 }
 

@@ -39,7 +39,7 @@ func stateBytesMax(cfg *service.Config) int64 {
 
 func newRegistry(cfg *service.Config, env *service.Env) *registry.Registry {
 	tree := metastore.New(env.Ensemble)
-	deps := store.Deps{Host: env.Host, Tree: tree, Require: env.Require, Sync: tree.Sync, Clock: env.Clock, Log: env.Observer.Log}
+	deps := store.Deps{Host: env.Host, Tree: tree, Sync: tree.Sync, Clock: env.Clock, Log: env.Observer.Log}
 	deps.ClockSynchronised = env.Health.ClockSynchronised
 	var permits func(*policy.Principal) (registry.Permits, error)
 	if env.Broker == nil {

@@ -58,9 +58,6 @@ func (a *attempt) apply(ctx context.Context, files map[string][][]byte) (v1.Site
 	if !proceed {
 		return a.result, err
 	}
-	if err := s.env.Cluster.MayStoreSecrets(); err != nil {
-		return a.result, unavailable(err)
-	}
 	defer s.lock.release()
 	if err := s.lock.acquire(ctx); err != nil {
 		return a.result, unavailable(err)

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	v1 "cairn/engine/api"
-	"cairn/engine/base/feature"
 	"cairn/engine/control/rollout"
 	"cairn/engine/servicekit/route"
 	"cairn/platform/appliance/bundle"
@@ -31,15 +30,10 @@ func (u *updates) addRoutes(t *route.Table) {
 	route.Handle(t, newRoute("cancelClusterUpdate", http.MethodDelete, "", "Update no further machine", ""), u.delete)
 }
 
-// available returns an error unless any node could drive an upgrade.
+// available returns an error unless this node runs the image.
 func (u *updates) available() error {
 	if u.env.Appliance == nil {
 		return rollout.NoImage(u.node)
-	}
-	for _, n := range u.env.Features.Nodes() {
-		if n.Objection(feature.Orders, feature.OnlineNodes) == feature.Older {
-			return &feature.Error{Node: n.ID, Reason: feature.Older}
-		}
 	}
 	return nil
 }

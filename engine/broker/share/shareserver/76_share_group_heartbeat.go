@@ -18,9 +18,6 @@ func (s *Server) handle76Heartbeat(c *kafkaserver.Call, req *kmsg.ShareGroupHear
 		return
 	}
 	f := s.admitMember(c, &req.GroupID, &req.MemberID)
-	if req.MemberEpoch >= 0 && !f.failed() {
-		f = s.checkReleases()
-	}
 	for _, topic := range req.SubscribedTopicNames {
 		if !f.failed() && !c.May(acl.Describe, acl.Topic, topic) {
 			f = fail(kerr.TopicAuthorizationFailed, "")

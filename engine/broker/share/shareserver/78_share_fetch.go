@@ -95,8 +95,6 @@ func (s *Server) fetchSession(c *kafkaserver.Call, req *kmsg.ShareFetchRequest, 
 	switch f := s.admitMember(c, req.GroupID, req.MemberID); {
 	case f.failed():
 		return nil, f
-	case !s.supported():
-		return nil, errUnsupported()
 	case req.IsRenewAck && req.MaxBytes|req.MinBytes|req.MaxRecords|req.MaxWaitMillis != 0:
 		return nil, fail(kerr.InvalidRequest, "A request that renews locks must have MaxBytes, MinBytes, MaxRecords and MaxWaitMs of 0.")
 	case req.ShareAcquireMode < 0 || req.ShareAcquireMode > recordLimitMode:

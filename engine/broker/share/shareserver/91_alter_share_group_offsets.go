@@ -26,9 +26,6 @@ func (s *Server) handle91AlterOffsets(c *kafkaserver.Call, req *kmsg.AlterShareG
 		return
 	}
 	admitted := s.admit(c, acl.Read, req.GroupID)
-	if !admitted.failed() {
-		admitted = s.checkReleases()
-	}
 	q, resp := &sharegroup.AlterOffsets{Target: group.To(req.GroupID)}, new(kmsg.AlterShareGroupOffsetsResponse)
 	for _, requested := range req.Topics {
 		out := kmsg.AlterShareGroupOffsetsResponseTopic{Topic: requested.Topic}

@@ -4,7 +4,6 @@ import (
 	"maps"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"cairn/engine/broker/group"
@@ -28,7 +27,6 @@ const checkPauseMin, checkPauseMax = time.Second, 30 * time.Second
 // Its goroutine runs only while the node coordinates share groups or has reports.
 type checker struct {
 	s               *Server
-	groups          atomic.Int32  // how many this node coordinated at the last check
 	moved           chan struct{} // receives a value when the coordinators may have changed
 	mu              sync.Mutex    // protects the fields below
 	wanted, running bool
@@ -39,7 +37,8 @@ func (s *Server) ScheduleCheck() {
 	c := &s.checker
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.wanted = true; !c.running {
+	c.wanted = true
+	if !c.running {
 		c.running = s.spawn(c.run)
 	}
 }
@@ -52,14 +51,6 @@ func (s *Server) MetadataChanged(before, after *catalog.Snapshot) {
 		default:
 		}
 	}
-}
-
-// Suspended returns the number of this coordinator's groups while a node does not support them.
-func (s *Server) Suspended() int {
-	if s.supported() {
-		return 0
-	}
-	return int(s.checker.groups.Load())
 }
 
 func (c *checker) run() {
@@ -75,11 +66,8 @@ func (c *checker) run() {
 			return
 		}
 		groups, listed := c.listGroups()
-		c.groups.Store(int32(len(groups)))
-		if c.s.supported() {
-			c.s.board.review(c.sendStates(groups))
-			c.pruneReports()
-		}
+		c.s.board.review(c.sendStates(groups))
+		c.pruneReports()
 		if !listed || len(groups)+len(c.s.leaderReports()) > 0 {
 			c.s.ScheduleCheck()
 		}

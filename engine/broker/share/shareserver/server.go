@@ -27,7 +27,6 @@ import (
 	"time"
 
 	"cairn/engine/auth/acl"
-	"cairn/engine/base/feature"
 	"cairn/engine/base/limits"
 	"cairn/engine/broker/controller"
 	"cairn/engine/broker/group"
@@ -64,8 +63,6 @@ type Deps struct {
 	Clock    clock.Clock
 	Observer *observe.Observer
 	Catalog  func() *catalog.Snapshot
-	// Features returns the members' features.
-	Features func() feature.Nodes
 	// Recent calls back once Catalog is up to date, which may be never.
 	Recent func(func(error))
 	// Coordinator submits a request to this node's group coordinator.
@@ -190,28 +187,6 @@ func fail(err *kerr.Error, message string) failure {
 func failCode(code int16) failure { return fail(kerr.TypedErrorForCode(code), "") }
 
 func (f failure) failed() bool { return f.code != 0 }
-
-// supported reports whether all registered nodes support share groups. An older node can return when
-// groups exist, so they can always be read, left and deleted.
-func (s *Server) supported() bool {
-	snap := s.deps.Catalog()
-	return snap.Level(catalog.ShareGroups) > 0 || snap.BrokerCount() == 0
-}
-
-func errUnsupported() failure {
-	return fail(kerr.UnsupportedVersion, "Share groups are unavailable until all nodes run a release that supports them.")
-}
-
-// checkReleases guards the requests that can create a group. Unlike supported, it covers offline nodes.
-func (s *Server) checkReleases() failure {
-	if !s.supported() {
-		return errUnsupported()
-	}
-	if err := s.deps.Features().Require(feature.ShareGroups, feature.KnownNodes); err != nil {
-		return fail(kerr.UnsupportedVersion, "Share groups need all nodes to support them, but "+err.Error()+".")
-	}
-	return failure{}
-}
 
 // admit checks that the client may use the group.
 func (s *Server) admit(c *kafkaserver.Call, o acl.Operation, id string) failure {

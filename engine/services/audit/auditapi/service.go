@@ -34,7 +34,7 @@ func Open(cfg service.Config, env *service.Env) (service.Service, error) {
 	replicas, _ := broker.TopicsOf(env.Broker)
 	a := auditor.Open(auditor.Deps{
 		NodeID: cfg.NodeID, Ensemble: env.Ensemble, Catalog: env.Broker.Catalog, Replicas: replicas, Kafka: ownerKafka(env.Host),
-		MayStoreSecrets: env.Cluster.MayStoreSecrets, Clock: env.Clock, Log: env.Observer.Log, Ready: env.Ready,
+		Clock: env.Clock, Log: env.Observer.Log, Ready: env.Ready,
 	})
 	return service.Service{
 		Routes:   (&Service{a}).Routes,

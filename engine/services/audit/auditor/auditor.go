@@ -49,10 +49,8 @@ type Deps struct {
 	Replicas *topics.Topics
 	// Kafka calls f with a client that has full access.
 	Kafka func(ctx context.Context, f func(*kgo.Client) error) error
-	// MayStoreSecrets fails while a member of the cluster would show secrets to ZooKeeper clients.
-	MayStoreSecrets func() error
-	Clock           clock.Clock
-	Log             *slog.Logger
+	Clock clock.Clock
+	Log   *slog.Logger
 	// Ready is closed when the node has started.
 	Ready <-chan struct{}
 }

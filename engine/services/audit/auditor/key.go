@@ -46,10 +46,8 @@ func (a *Auditor) RotateKey(ctx context.Context) (public string, err error) {
 
 func (a *Auditor) storeKey(ctx context.Context, ops func(data []byte) []jute.Op) (data []byte, public string, err error) {
 	private, public, err := note.GenerateKey(rand.Reader, keyName)
-	if data = []byte(private + "\n" + public); err == nil {
-		err = a.deps.MayStoreSecrets()
-	}
 	if err == nil {
+		data = []byte(private + "\n" + public)
 		err = a.write(ctx, ops(data)...)
 	}
 	if err != nil {

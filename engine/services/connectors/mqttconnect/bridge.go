@@ -75,9 +75,6 @@ func (b Builtin) admitBridge(context.Context, settings.Config, []task.Peer) erro
 	if !b.Server.InUse() {
 		return settings.Invalid(task.TypeSetting, "a bridge needs %s, which is off; --mqtt-listen turns it on", builtinName)
 	}
-	if err := b.RequireBridges(); err != nil {
-		return settings.Invalid(task.TypeSetting, "an older node would delete the bridge's queue: %v", err)
-	}
 	return nil
 }
 

@@ -29,8 +29,6 @@ const (
 // enough to describe and validate settings.
 type Builtin struct {
 	Server *server.Server
-	// RequireBridges returns an error unless all nodes support feature.MQTTBridge.
-	RequireBridges func() error
 }
 
 // FeedOf returns the name of a connector's subscription at the built-in server, or "" if it has none.

@@ -38,9 +38,6 @@ func (n *Node) admit(ctx context.Context, config settings.Config, peers []task.P
 	} else if err != nil {
 		return fmt.Errorf("topic %s: %w", s.From, err)
 	}
-	if err := n.checkSupported(&s); err != nil {
-		return err
-	}
 	others := specsOf(peers, "")
 	if err := errors.Join(checkCount(id.caller(), others), s.checkCycle(others)); err != nil {
 		return err

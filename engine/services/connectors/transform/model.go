@@ -45,9 +45,6 @@ func (n *Node) Models(ctx context.Context) (map[string]Model, error) {
 // PutModel validates a file in a child, and stores it. A replacement keeps the model's owner, and must
 // fit the transforms that use it.
 func (n *Node) PutModel(ctx context.Context, c *Caller, name string, body io.Reader, transforms []Spec) (Model, error) {
-	if err := n.checkUpgraded(); err != nil {
-		return Model{}, err
-	}
 	release, err := n.uploads.acquire(ctx, c) // before the body is read, so that few files are in memory
 	if err != nil {
 		return Model{}, err

@@ -3,7 +3,6 @@ package transform
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"maps"
 	"slices"
@@ -13,13 +12,11 @@ import (
 
 	"cairn/engine/auth"
 	"cairn/engine/auth/policy"
-	"cairn/engine/base/feature"
 	"cairn/engine/base/limits"
 	"cairn/engine/kafka/catalog"
 	"cairn/engine/servicekit/host"
 	"cairn/engine/servicekit/outbound"
 	"cairn/engine/servicekit/records"
-	"cairn/engine/servicekit/settings"
 	"cairn/engine/services/connectors/transform/child"
 	"cairn/platform/clock"
 )
@@ -41,8 +38,6 @@ type Deps struct {
 	Schemas records.SchemaRegistry
 	// Mirrored reports whether a link copies the schemas from another cluster.
 	Mirrored func() bool
-	// Require is service.Env.Require.
-	Require func(feature.Feature, feature.OfflinePolicy) error
 }
 
 // Node is what the transforms of one node share. It holds no resources, and is safe for concurrent use.
@@ -61,41 +56,6 @@ type Node struct {
 func NewNode(l limits.Transform, deps Deps) *Node {
 	deps.Children.Bytes = l.ChildBytes
 	return &Node{limits: l, deps: deps, helpers: newPool(l.HelpersMax), uploads: newPool(l.UploadsMax), changing: make(chan struct{}, 1)}
-}
-
-// ErrOutdated matches the error that names a node that must be upgraded first.
-var ErrOutdated = errors.New("transforms and models need all nodes to run this release")
-
-// checkUpgraded fails while a node would serve the state or the models to any user with a wildcard ACL.
-func (n *Node) checkUpgraded() error {
-	if n.deps.Catalog == nil {
-		return nil // the request fails for lack of Kafka
-	}
-	err := n.deps.Catalog().Support(nil).Require(feature.Transforms, feature.OnlineNodes)
-	if older, ok := errors.AsType[*feature.Error](err); ok {
-		return fmt.Errorf("%w: upgrade node %d", ErrOutdated, older.Node)
-	}
-	return nil
-}
-
-// checkSupported also refuses steps that some node could not read. The text is stored as it was typed.
-func (n *Node) checkSupported(s *Spec) error {
-	if d := s.Outline.NewDuration(); d != "" {
-		if err := n.deps.Require(feature.StepDurations, feature.AllNodes); err != nil {
-			return settings.Invalid(s.textSetting, "write the duration %.80q in hours or smaller units, because %v", d, err)
-		}
-	}
-	if s.Outline.SelectsKeys() {
-		if err := n.deps.Require(feature.StepKeys, feature.AllNodes); err != nil {
-			return settings.Invalid(s.textSetting, "key_filter cannot be used yet, because %v", err)
-		}
-	}
-	if setting := s.Outline.NewSetting(); setting != "" {
-		if err := n.deps.Require(feature.StepZonesAndSubjects, feature.AllNodes); err != nil {
-			return settings.Invalid(s.textSetting, "%s cannot be used yet, because %v", setting, err)
-		}
-	}
-	return n.checkUpgraded()
 }
 
 // WriteMetrics writes the metrics of the running transforms in the Prometheus text format.

@@ -64,9 +64,6 @@ func (s *Spec) checkRights(p *Planned) error {
 // nothing. files has the parts of the models that are about to be stored, by name. A fault is a
 // *settings.SettingError.
 func (n *Node) CheckPlanned(ctx context.Context, s *Spec, files map[string][][]byte) error {
-	if err := n.checkSupported(s); err != nil {
-		return err
-	}
 	open, end, err := n.owner(ctx)
 	if err != nil {
 		return err
@@ -105,9 +102,6 @@ func loadPlanned(ctx context.Context, p *child.Process, store models.Store, name
 
 // CheckModel validates a file as PutModel does, and changes nothing.
 func (n *Node) CheckModel(ctx context.Context, name string, file resource.File, transforms []Spec) error {
-	err := n.checkUpgraded()
-	if err == nil {
-		_, err = n.checkModel(ctx, &Caller{Admin: true}, name, file, transforms)
-	}
+	_, err := n.checkModel(ctx, &Caller{Admin: true}, name, file, transforms)
 	return err
 }

@@ -11,7 +11,6 @@ import (
 	"cairn/engine/base/backoff"
 	"cairn/engine/servicekit/host"
 	"cairn/engine/servicekit/kafkaclient"
-	"cairn/engine/servicekit/localtopic"
 	"cairn/engine/services/connect/task"
 	"cairn/engine/services/connectors/transform/child"
 	"cairn/engine/services/connectors/transform/inference"
@@ -52,9 +51,6 @@ func (n *Node) run(ctx context.Context, env *task.Env) (err error) {
 	if err != nil {
 		return err
 	}
-	if err := r.checkStateIsProtected(ctx); err != nil {
-		return err
-	}
 	leave, err := n.enter(r.status, slot{admin: n.callerAs(r.spec.Creator).Admin, fail: env.Fail})
 	if err != nil {
 		return err
@@ -92,24 +88,6 @@ func (n *Node) run(ctx context.Context, env *task.Env) (err error) {
 			return err
 		}
 	}
-}
-
-// checkStateIsProtected fails if the state topic would have to be created while a node cannot protect
-// it. A transform that already has the topic keeps running.
-func (r *runner) checkStateIsProtected(ctx context.Context) error {
-	refusal := r.node.checkUpgraded()
-	if refusal == nil {
-		return nil
-	}
-	client, err := r.env.Kafka()
-	if err != nil {
-		return err
-	}
-	defer client.Close()
-	if _, err = localtopic.Describe(ctx, client, r.stateTopic()); errors.Is(err, kerr.UnknownTopicOrPartition) {
-		return refusal
-	}
-	return err
 }
 
 // runSession opens a session, runs it, and returns the cause of its end.

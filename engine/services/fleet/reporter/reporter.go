@@ -20,7 +20,6 @@ import (
 	"cairn/engine/api/fleet"
 	"cairn/engine/api/fleet/order"
 	"cairn/engine/base/backoff"
-	"cairn/engine/base/feature"
 	"cairn/engine/ensemble"
 	"cairn/engine/servicekit/host"
 	"cairn/engine/servicekit/remotekafka"
@@ -194,9 +193,7 @@ func (r *Reporter) report(ctx context.Context, s *session, config settings.Confi
 	report.Sender = strconv.FormatUint(r.nonce+term, 36)
 	if config.Has(order.KeysSetting) {
 		report.ClusterID, report.Orders, report.OrderSerial = r.orders.ClusterID(), states, new(api.Int64(serial))
-		if r.env.Require(feature.Orders2, feature.KnownNodes) == nil {
-			report.OrderVersion = order.Version
-		}
+		report.OrderVersion = order.Version
 	}
 	return fleet.Encode(report)
 }

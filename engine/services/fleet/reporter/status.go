@@ -2,7 +2,6 @@ package reporter
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"time"
@@ -20,9 +19,6 @@ const (
 	// Passed: the centre has accepted this site's last report. Grade: ok.
 	codeReportsSent doctor.Code = "fleet-reports-sent"
 )
-
-// olderLeader is the error after a downgrade, or after a node of an older release has returned.
-const olderLeader = "the ensemble's leader runs an older release, which sends no reports; upgrade all nodes"
 
 // centreIDQuery asks the node that reports for the result of CentreID.
 const centreIDQuery = "fleet.centre-id"
@@ -59,9 +55,7 @@ func (r *Reporter) status(ctx context.Context, s *session) (status *api.FleetLin
 	}
 	ctx, cancel := context.WithTimeout(ctx, link.StatusTimeout)
 	defer cancel()
-	if err := r.env.Host.Query(ctx, int32(ensemble.Leader), link.StatusQuery, s.zxid, &status); errors.Is(err, errors.ErrUnsupported) {
-		return &api.FleetLinkStatus{Node: int32(ensemble.Leader), Error: olderLeader}
-	} else if err != nil {
+	if err := r.env.Host.Query(ctx, int32(ensemble.Leader), link.StatusQuery, s.zxid, &status); err != nil {
 		return &api.FleetLinkStatus{Node: int32(ensemble.Leader), Error: fmt.Sprintf("node %d must report, and its status is unknown: %v", ensemble.Leader, err)}
 	}
 	return status
@@ -98,8 +92,6 @@ func (r *Reporter) linkFindings(s *session) []doctor.Finding {
 	switch {
 	case status == nil:
 		return nil
-	case status.Error == olderLeader:
-		return []doctor.Finding{{Grade: doctor.Bad, Code: codeReportsFailing, Subject: "cluster", Text: olderLeader}}
 	case status.Error == "":
 		return []doctor.Finding{{Grade: doctor.Fine, Code: codeReportsSent, Subject: "cluster", Text: "this site's reports reach the centre"}}
 	}

@@ -12,7 +12,6 @@ import (
 
 	v1 "cairn/engine/api"
 	"cairn/engine/auth/policy"
-	"cairn/engine/base/feature"
 	"cairn/engine/servicekit/resource"
 	"cairn/engine/servicekit/route"
 	"cairn/engine/servicekit/service"
@@ -77,9 +76,6 @@ func (t acls) create(ctx context.Context, in *struct{ Body v1.NewMQTTACLs }) (v1
 		if err := rights.Validate(a); err != nil {
 			return result, route.Invalid("%v", err)
 		}
-		if err := t.checkSupported(a); err != nil {
-			return result, route.ChangeProblem(err)
-		}
 	}
 	err := t.change(ctx, func(rows table.Rows) (table.Change[v1.MQTTACL], error) {
 		put := map[string]v1.MQTTACL{}
@@ -108,17 +104,6 @@ func (t acls) remove(ctx context.Context, s *selection) (result v1.MQTTACLs, _ e
 		return change, err
 	})
 	return result, err
-}
-
-// checkSupported refuses an ACL that some node could not read, which would then deny everything.
-func (t acls) checkSupported(a v1.MQTTACL) error {
-	if !rights.IsExtended(a) {
-		return nil
-	}
-	if err := t.env.Require(feature.MQTTImport, feature.AllNodes); err != nil {
-		return fmt.Errorf("the MQTT ACL for %q needs a newer release: %w", a.Filter, err)
-	}
-	return nil
 }
 
 // change is table.Table.Update for an authorized caller.

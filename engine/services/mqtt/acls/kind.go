@@ -24,9 +24,6 @@ func (t acls) kind() *resource.Kind {
 			return describe(found.ACLs), err
 		},
 		Check: func(_ context.Context, run *resource.Run, c *resource.Change) error {
-			if err := t.checkSupported(aclOf(c.Want)); err != nil {
-				return resource.Invalid("", "%v", err)
-			}
 			return run.CheckCount(c, CountMax, "MQTT ACLs")
 		},
 		Put: func(ctx context.Context, _ *resource.Run, c *resource.Change) error {

@@ -17,7 +17,6 @@ import (
 	v1 "cairn/engine/api"
 	"cairn/engine/auth"
 	"cairn/engine/auth/policy"
-	"cairn/engine/base/feature"
 	"cairn/engine/control/security"
 	"cairn/engine/servicekit/route"
 	"cairn/engine/servicekit/service"
@@ -67,9 +66,6 @@ func (r routes) describe(ctx context.Context, _ *struct{}) (v1.MQTTImportTarget,
 	for _, n := range status.Nodes {
 		describeNode(&target, &n, status.Policy)
 	}
-	if err := r.checkSupported(); err != nil {
-		target.Unsupported = err.Error()
-	}
 	return target, nil
 }
 
@@ -96,13 +92,6 @@ func describeNode(target *v1.MQTTImportTarget, n *security.Node, p *policy.Polic
 	}
 }
 
-func (r routes) checkSupported() error {
-	if err := r.env.Require(feature.MQTTImport, feature.AllNodes); err != nil {
-		return fmt.Errorf("an import from Mosquitto needs a newer release on all nodes: %w", err)
-	}
-	return nil
-}
-
 func (r routes) importUsers(ctx context.Context, in *struct{ Body v1.MQTTImportUsers }) (none route.None, _ error) {
 	hashes := make([]auth.MosquittoHash, len(in.Body.Users))
 	for i, u := range in.Body.Users {
@@ -114,9 +103,6 @@ func (r routes) importUsers(ctx context.Context, in *struct{ Body v1.MQTTImportU
 		if u.Name == "*" || u.Name == "ANONYMOUS" {
 			return none, route.Invalid("the name %s has a special meaning in ACLs", u.Name)
 		}
-	}
-	if err := r.checkSupported(); err != nil {
-		return none, route.ChangeProblem(err)
 	}
 	users := r.env.Accounts.Users
 	for i, u := range in.Body.Users {

@@ -74,17 +74,16 @@ func TestAClientIDCannotWidenARight(t *testing.T) {
 	}
 }
 
-// Releases before feature.MQTTImport must find such ACLs unreadable, and so deny everything.
 func TestExtendedACLs(t *testing.T) {
 	plain := v1.MQTTACL{User: "*", Permission: Allow, Operation: Read, Filter: "a/{user}/#"}
 	imported, client, part := plain, plain, plain
 	imported.Mosquitto, client.Filter, part.Filter = PatternLine, "a/{client}", "x-{user}"
-	if IsExtended(plain) || NameOf(imported) == NameOf(plain) {
-		t.Error("an earlier release would misread an ACL")
+	if NameOf(imported) == NameOf(plain) {
+		t.Error("an imported ACL has the name of a plain one")
 	}
 	for _, a := range []v1.MQTTACL{imported, client, part} {
-		if err := Validate(a); err != nil || !IsExtended(a) {
-			t.Errorf("%v: %v, extended: %t", a, err, IsExtended(a))
+		if err := Validate(a); err != nil {
+			t.Errorf("%v: %v", a, err)
 		}
 	}
 }

@@ -3,7 +3,6 @@ package rights
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"strings"
 
 	v1 "cairn/engine/api"
@@ -55,13 +54,6 @@ func Validate(a v1.MQTTACL) error {
 		return fmt.Errorf("the filter %q is invalid: %w", a.Filter, err)
 	}
 	return auth.CheckName(a.User)
-}
-
-// IsExtended reports whether a valid ACL needs feature.MQTTImport.
-func IsExtended(a v1.MQTTACL) bool {
-	return a.Mosquitto != "" || slices.ContainsFunc(strings.Split(a.Filter, "/"), func(level string) bool {
-		return level != userLevel && hasPlaceholder(level)
-	})
 }
 
 // Describe returns an ACL as text, which differs for different ACLs.

@@ -14,6 +14,9 @@ import (
 //go:embed codes.txt
 var codes string
 
+// retiredCodes belonged to findings of earlier releases. Site files may still ignore them.
+var retiredCodes = []string{"share-groups-suspended", "topic-feature-unsupported"}
+
 // UnknownCodes describes the ignored codes that no finding of this release has, or returns "".
 func (t *Target) UnknownCodes() string {
 	const shownMax, editsLimit = 5, 4
@@ -23,7 +26,8 @@ func (t *Target) UnknownCodes() string {
 	known := strings.Fields(codes)
 	var unknown []string
 	for code := range strings.SplitSeq(t.ignored(), ",") {
-		if _, found := slices.BinarySearch(known, code); found || code == "" || len(unknown) == shownMax {
+		_, found := slices.BinarySearch(known, code)
+		if found || code == "" || slices.Contains(retiredCodes, code) || len(unknown) == shownMax {
 			continue
 		}
 		text := fmt.Sprintf("no finding has the code %.64s", code)

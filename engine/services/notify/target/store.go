@@ -3,7 +3,6 @@ package target
 import (
 	"fmt"
 
-	"cairn/engine/base/feature"
 	"cairn/engine/servicekit/resource"
 	"cairn/engine/servicekit/service"
 	"cairn/engine/servicekit/settings"
@@ -34,25 +33,20 @@ func NewStore(env *service.Env) *table.Settings {
 	s.Loss = "deletes the target's secret address"
 	s.UpdateLoss = updateLoss
 	s.Identity = []string{pingSetting} // this site's pings would hide the failure of another
-	s.Admit = func(name string, values resource.Values) error { return admit(env, name, values) }
+	s.Admit = admit
 	s.RestoreNote = "the backup's notification targets are active; if the original cluster still runs, remove them here with `cairn notify delete`"
 	return s
 }
 
 // admit refuses what Parse must accept from a stored target, which another release may have
 // written.
-func admit(env *service.Env, name string, values resource.Values) error {
+func admit(name string, values resource.Values) error {
 	t, err := Parse(name, values)
 	if err != nil {
 		return err
 	}
 	if unknown := t.UnknownCodes(); unknown != "" {
 		return settings.Invalid(ignoreSetting, "%s; `cairn doctor --json` shows the code of each finding", unknown)
-	}
-	if format := t.config.String(formatSetting); format != formatJSON && format != formatText {
-		if err := env.Require(feature.ChatFormats, feature.KnownNodes); err != nil {
-			return settings.Invalid(formatSetting, "the cluster cannot use the format %s yet: %v", format, err)
-		}
 	}
 	return nil
 }

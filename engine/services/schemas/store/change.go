@@ -8,7 +8,6 @@ import (
 
 	"cairn/engine/api"
 	"cairn/engine/base/backoff"
-	"cairn/engine/base/feature"
 	"cairn/engine/kafka/catalog"
 	"cairn/engine/services/schemas/subjects"
 	"cairn/platform/heap"
@@ -159,12 +158,9 @@ func (s *Store) prepare(ctx context.Context, v *view) (*catalog.Topic, error) {
 	return t, s.log.adopt(ctx, t)
 }
 
-// CheckWritable returns a *subjects.Error if an older node or another registry rules out changes.
+// CheckWritable returns a *subjects.Error if another registry rules out changes.
 // Any other error means that this is not known.
 func (s *Store) CheckWritable(ctx context.Context) error {
-	if err := s.deps.Require(feature.Schemas, feature.KnownNodes); err != nil {
-		return subjects.Unavailable.Errorf("The schema registry is read-only for now, because %v", err)
-	}
 	// A group does not name its topic. So it counts only if cairn was not the last to write.
 	if v := s.current.Load(); v == nil || v.writer != 0 || !s.Exists() || v.offset == 0 && s.created.Load() {
 		return nil

@@ -23,7 +23,6 @@ import (
 
 	"cairn/engine/api"
 	"cairn/engine/base/backoff"
-	"cairn/engine/base/feature"
 	"cairn/engine/control/metastore"
 	"cairn/engine/format/schemafmt"
 	"cairn/engine/kafka/catalog"
@@ -62,8 +61,6 @@ type Deps struct {
 	Host    *host.Host
 	Tree    *metastore.Store
 	Catalog func() *catalog.Snapshot
-	// Require is service.Env.Require.
-	Require func(feature.Feature, feature.OfflinePolicy) error
 	// Sync waits until Catalog is current.
 	Sync func(context.Context) error
 	// HighWatermark returns the end of the topic if this node is its leader.

@@ -213,9 +213,6 @@ func (p *planner) planBridges() {
 
 func (p *planner) checkCluster() {
 	c := p.cluster
-	if c.Unsupported != "" {
-		p.block(Position{}, "%s", c.Unsupported)
-	}
 	if count := len(c.Users) + len(p.Users); len(p.Users) > 0 && c.UsersMax > 0 && count > int(c.UsersMax) {
 		p.block(Position{}, "the cluster would have %d users, and the limit is %d: give the nodes more memory with --memory", count, c.UsersMax)
 	}

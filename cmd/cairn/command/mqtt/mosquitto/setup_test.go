@@ -198,7 +198,6 @@ func TestAPlanNeverWidensARight(t *testing.T) {
 		"requires a login":        func(c *Cluster) { c.Users, c.LocksCallerOut = nil, true },
 		"more than 1 MQTT ACLs":   func(c *Cluster) { c.ACLsMax = 1 },
 		"the limit is 2":          func(c *Cluster) { c.UsersMax = 2 },
-		"upgrade node 2":          func(c *Cluster) { c.Unsupported = "upgrade node 2" },
 	} {
 		c := secured()
 		change(c)

@@ -16,7 +16,6 @@ import (
 	"time"
 
 	"cairn/engine/base/backoff"
-	"cairn/engine/base/feature"
 	"cairn/engine/control/doctor"
 	"cairn/engine/control/metastore"
 	"cairn/engine/ensemble"
@@ -70,17 +69,11 @@ type reconciler struct {
 
 // Entry returns the service, which also offers the connector types for MQTT.
 func Entry() service.Entry {
-	var node *service.Env // set before the node serves requests
-	requireBridges := func() error { return node.Require(feature.MQTTBridge, feature.AllNodes) }
 	types := func(offers offer.Set) []*task.Type {
-		builtin := mqttconnect.Builtin{Server: offer.Find[*server.Server](offers), RequireBridges: requireBridges}
+		builtin := mqttconnect.Builtin{Server: offer.Find[*server.Server](offers)}
 		return []*task.Type{mqttconnect.Source(builtin), mqttconnect.Sink(builtin), mqttconnect.Bridge(builtin)}
 	}
-	openOn := func(cfg service.Config, env *service.Env) (service.Service, error) {
-		node = env
-		return open(cfg, env)
-	}
-	return service.Entry{Name: "MQTT recording", Open: openOn, Offers: offer.Set{
+	return service.Entry{Name: "MQTT recording", Open: open, Offers: offer.Set{
 		task.Types(types), service.AutomaticTopic(DefaultTopic), service.UnusedTopic(UnusedTopic),
 	}}
 }
@@ -136,7 +129,6 @@ func (r *reconciler) run(ctx context.Context) {
 }
 
 // reconcile lists the subscriptions before the connectors, so it never removes that of a new source.
-// A running server also proves that every node's release can run the default source.
 func (r *reconciler) reconcile(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, metastore.RequestTimeout)
 	defer cancel()

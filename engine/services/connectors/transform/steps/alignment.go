@@ -35,7 +35,6 @@ func parseSize(s *settings) (millis int64, _ timefield.Length) {
 		if length.Months() > sizeMonthsMax {
 			s.fail("size", "must be at most %dmo, not %s", sizeMonthsMax, text)
 		}
-		s.newSetting = "a size in months"
 		return int64(length.Months()) * monthMillis, length
 	}
 	millis = s.duration("size", 1, 1)
@@ -45,12 +44,8 @@ func parseSize(s *settings) (millis int64, _ timefield.Length) {
 // align applies the settings day_start and time_zone.
 func (c *windowConfig) align(s *settings, length timefield.Length) {
 	text := s.text("day_start", "")
-	switch {
-	case text != "":
-		s.newSetting = "day_start"
-	case c.times.zone != "" && c.time == nil:
-		s.newSetting = "time_zone without time"
-	case length.Months() == 0:
+	zoneOnly := c.times.zone != "" && c.time == nil
+	if text == "" && !zoneOnly && length.Months() == 0 {
 		return
 	}
 	dayStart, err := timefield.ParseDayStart(cmp.Or(text, "00:00"))

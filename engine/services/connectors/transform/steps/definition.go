@@ -43,11 +43,9 @@ type router interface {
 
 type step struct {
 	config
-	typ, title  string
-	prefix      string // of its entries, if it is keyed
-	expected    []expected
-	newDuration string
-	newSetting  string
+	typ, title string
+	prefix     string // of its entries, if it is keyed
+	expected   []expected
 }
 
 // Anomaly names the field that an anomaly step watches, and the field that it adds.
@@ -116,7 +114,7 @@ func parseStep(number int, s *settings, outline bool) (step, error) {
 	if err := s.finish(); err != nil {
 		return step{}, fmt.Errorf("%s: %w", result.title, err)
 	}
-	result.expected, result.newDuration, result.newSetting = result.expects(), s.newDuration, s.newSetting
+	result.expected = result.expects()
 	return result, nil
 }
 
@@ -141,33 +139,6 @@ func collect[C config, T comparable](d *Definition, of func(C) []T) (list []T) {
 		}
 	}
 	return list
-}
-
-// NewDuration returns a duration that 4e93a59a cannot read in a step, or "". That release has no
-// weeks, and does not combine days with other units.
-func (d *Definition) NewDuration() string {
-	for _, s := range d.steps {
-		if s.newDuration != "" {
-			return s.newDuration
-		}
-	}
-	return ""
-}
-
-// NewSetting describes a setting that 4e93a59a refuses in a step, or returns "". That release cannot
-// align windows, or decode payloads without a schema ID.
-func (d *Definition) NewSetting() string {
-	for _, s := range d.steps {
-		if s.newSetting != "" {
-			return s.newSetting + " in " + s.title
-		}
-	}
-	return ""
-}
-
-// SelectsKeys reports whether a step has a key_filter, which 5dc0186c refuses.
-func (d *Definition) SelectsKeys() bool {
-	return slices.Contains(collect(d, func(c *jqConfig) []bool { return []bool{c.keys.IsSet()} }), true)
 }
 
 // Topics returns the topics to which steps may route, besides the default output.

@@ -98,10 +98,8 @@ func (g *Group) Rounding() (titles []string) {
 func parseDecode(s *settings) *schemaConfig {
 	c := parseSchemaStep(s)
 	c.unknown = s.choice("unknown_schema", UnknownAuto, UnknownWait, UnknownFail)
-	switch {
-	case c.query.Subject != "":
-		s.newSetting = "subject"
-	case s.get("subject") != nil || s.get("version") != nil || s.get("message") != nil:
+	needsSubject := s.get("subject") != nil || s.get("version") != nil || s.get("message") != nil
+	if c.query.Subject == "" && needsSubject {
 		s.fail("subject", "is missing: version and message apply to the subject that it names")
 	}
 	return c

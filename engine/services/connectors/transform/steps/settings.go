@@ -18,8 +18,6 @@ type settings struct {
 	values map[string]any
 	known  []string // the names that were asked for
 	err    error
-	// These are values for Definition.NewDuration and Definition.NewSetting.
-	newDuration, newSetting string
 }
 
 func newSettings(table map[string]any) *settings {
@@ -141,9 +139,6 @@ func (s *settings) duration(name string, otherwise, low int64) int64 {
 		return otherwise
 	}
 	text := strings.ReplaceAll(fmt.Sprint(s.get(name)), " ", "")
-	if strings.Contains(text, "w") || (strings.Contains(text, "d") && strings.ContainsAny(strings.TrimSuffix(text, "d"), "dhms")) {
-		s.newDuration = text
-	}
 	d, err := quantity.Duration(text)
 	if err != nil || d%time.Millisecond != 0 || d.Milliseconds() < low || d > high {
 		s.fail(name, `must be a duration from %dms to 366d with its unit, such as "500ms", "30s", "5m" or "1d", not %v`, low, s.get(name))

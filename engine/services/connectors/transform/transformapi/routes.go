@@ -107,7 +107,7 @@ func problemOf(err error) error {
 		return route.Errorf(http.StatusConflict, "transform_exists", "a transform or a connector of this name already exists")
 	case errors.Is(err, connect.ErrReadOnly):
 		return problem(http.StatusConflict, "transform_read_only")
-	case errors.Is(err, connect.ErrUnavailable), errors.Is(err, transform.ErrOutdated):
+	case errors.Is(err, connect.ErrUnavailable):
 		return route.WithStatus(http.StatusServiceUnavailable, err)
 	}
 	return err
