@@ -75,6 +75,7 @@ func TestCheckReadsTheDataDirectoryAndZooCfg(t *testing.T) {
 	const released = "format = 1\nid = 1\ncluster = \"c\"\n"
 	dir := t.TempDir()
 	ignored := writeFile(t, dir, "ignored.toml", "[kafka]\n'ssl.client.auth' = 'required'")
+	enforced := writeFile(t, dir, "enforced.toml", "heed-settings = true\n[kafka]\n'ssl.client.auth' = 'required'")
 	zoo := writeFile(t, dir, "zoo.cfg", "dataDir="+dir+"\nclientPort=2181\nsecureClientPort=2281\nssl.keyStore.location=/missing.jks\n")
 	logDirs := func(name string, dirs ...string) string {
 		return "--config " + writeFile(t, dir, name, "[kafka]\n'log.dirs' = '"+strings.Join(dirs, ",")+"'")
@@ -86,7 +87,8 @@ func TestCheckReadsTheDataDirectoryAndZooCfg(t *testing.T) {
 	}{
 		{"", "--config " + ignored, cli.ExitUsage, "cannot be honoured"},
 		{released, "--config " + ignored, cli.ExitOK, "ssl.client.auth has no effect"},
-		{released, "--heed-settings --config " + ignored, cli.ExitUsage, "cannot be honoured"},
+		{released, "--config " + enforced, cli.ExitUsage, "cannot be honoured"},
+		{released, "--join 127.0.0.1:1,127.0.0.1:2 --config " + writeFile(t, dir, "box-key.toml", "box = 2"), cli.ExitUsage, "belongs to node 1"},
 		{released, "--join 127.0.0.1:1,127.0.0.1:2 --node 2", cli.ExitUsage, "belongs to node 1"},
 		{released, "--join 127.0.0.1:1,127.0.0.1:2", cli.ExitOK, "The settings are right"},
 		{"format = 999\nid = 1\n", "", cli.ExitUsage, "newer version"},

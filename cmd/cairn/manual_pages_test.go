@@ -89,6 +89,10 @@ func settingsPage() string {
 			p.row(code("--"+f.Name), code("CAIRN_"+strings.ToUpper(strings.ReplaceAll(f.Name, "-", "_"))), code(given(f)), f.Usage)
 		}
 	})
+	p.row("`heed-settings` in the file", code("CAIRN_HEED_SETTINGS"), code("false"),
+		"Apply the configured security settings, such as TLS and SASL, and refuse to start if one is unsupported. "+
+			"Only a data directory of cairn's first release needs it, because its node otherwise ignores these settings.")
+	p.row("`box` in the file", code("CAIRN_BOX"), "", "The former name of `node`.")
 	p.row("`[kafka]` table in the file", "", "", "Kafka broker settings, listed below.")
 	p.row("`[connector.NAME]` tables in the file", "", "", "[Connectors](../connect/connectors.md#connectors-in-cairntoml), one table each.")
 

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"sync"
 	"syscall"
@@ -105,12 +104,14 @@ func (c *Cluster) add(cfg Config, members []string) *Node {
 	if !cfg.DefaultClock {
 		flags = append(flags, "--clock", "trusted")
 	}
-	if len(members) > 1 { // the first release has only --box
-		flags = append(flags, "--box", strconv.Itoa(id), "--join", strings.Join(members, ","))
+	prefix := n.confine(cfg)
+	if len(members) > 1 {
+		flags = append(flags, "--join", strings.Join(members, ","))
+		prefix = append(prefix, box.WithNodeID(id)...)
 	}
 	var err error
 	n.Node, err = box.New(box.Config{
-		Binary: cfg.Binary, Data: filepath.Join(n.Dir, "data"), Log: n.Log, Prefix: n.confine(cfg), Flags: append(flags, cfg.Flags...),
+		Binary: cfg.Binary, Data: filepath.Join(n.Dir, "data"), Log: n.Log, Prefix: prefix, Flags: append(flags, cfg.Flags...),
 	})
 	Must(t, err)
 	t.Cleanup(n.Kill)

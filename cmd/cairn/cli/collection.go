@@ -94,16 +94,12 @@ func (k Collection[T]) Action(verb, done, short string) *cobra.Command {
 	}
 	return &cobra.Command{
 		Use: verb + " NAME…", Short: short, Args: cobra.MinimumNArgs(1), Example: "  " + fmt.Sprintf(k.Example, verb),
-		Hidden: verb == "acknowledge", // `cairn acknowledge` replaces it
 		RunE: func(c *cobra.Command, names []string) error {
 			return k.Each(verb, names, func(name, path string) error {
 				if err := k.Area.Send(c, method, path+suffix, nil, nil); err != nil {
 					return err
 				}
 				text := fmt.Sprintf("%s%s %s is %s.", strings.ToUpper(k.Noun[:1]), k.Noun[1:], name, done)
-				if verb == "acknowledge" {
-					text = fmt.Sprintf("The incidents of %s %s are acknowledged.", k.Noun, name)
-				}
 				return NewPrinter(c).Result(text, map[string]any{"name": name, done: true})
 			})
 		},

@@ -48,7 +48,7 @@ func Ignored(f *zoocfg.Config, strict bool) (list []settings.IgnoredSetting) {
 		if set {
 			list = append(list, settings.IgnoredSetting{
 				Name: name, Fatal: true,
-				Why: "the data directory was created by the first release, which ignored this setting: start with --heed-settings to enforce it",
+				Why: "the data directory was created by the first release, which ignored this setting: set heed-settings = true in cairn.toml, or CAIRN_HEED_SETTINGS=true, to enforce it",
 			})
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -28,10 +29,12 @@ func Join(binary, dir string, count int, prefix ...string) ([]*Node, error) {
 			return nil, err
 		}
 		var flags []string
+		command := prefix
 		if count > 1 {
-			flags = []string{"--box", strconv.Itoa(i + 1), "--join", strings.Join(members, ",")}
+			flags = []string{"--join", strings.Join(members, ",")}
+			command = slices.Concat(prefix, WithNodeID(i+1))
 		}
-		made, err := New(Config{Binary: binary, Data: filepath.Join(home, "data"), Log: filepath.Join(home, "cairn.log"), Prefix: prefix, Flags: flags})
+		made, err := New(Config{Binary: binary, Data: filepath.Join(home, "data"), Log: filepath.Join(home, "cairn.log"), Prefix: command, Flags: flags})
 		if err != nil {
 			return nil, err
 		}
@@ -39,3 +42,7 @@ func Join(binary, dir string, count int, prefix ...string) ([]*Node, error) {
 	}
 	return all, nil
 }
+
+// WithNodeID returns a command prefix that sets a node's ID in every release. The first release
+// lacks the flag --node.
+func WithNodeID(id int) []string { return []string{"env", "CAIRN_NODE=" + strconv.Itoa(id)} }

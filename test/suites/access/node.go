@@ -64,7 +64,7 @@ func newCluster(binary, dir string, count int, settings ...string) (cluster, err
 	for i := range count {
 		flags := []string{"--memory", memory, "--clock", "trusted"}
 		if count > 1 {
-			flags = append(flags, "--box", strconv.Itoa(i+1), "--join", strings.Join(members, ","))
+			flags = append(flags, "--node", strconv.Itoa(i+1), "--join", strings.Join(members, ","))
 		}
 		n := &node{binary: binary, dir: filepath.Join(dir, fmt.Sprintf("node-%d", i+1))}
 		if err := n.make(flags, settings); err != nil {

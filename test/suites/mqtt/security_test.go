@@ -137,7 +137,7 @@ func TestPolicyAndACLs(t *testing.T) {
 
 	c.Restart(hub)
 	awaitOutput(t, c.hub(), "publish to plant/boiler/t", "mqtt", "status")
-	c.hub().CLI("mqtt", "acknowledge")
+	c.hub().CLI("acknowledge", "mqtt")
 	if out := fmt.Sprint(c.hub().TryCLI("", "doctor", "--json")); strings.Contains(out, "mqtt-messages-dropped") {
 		t.Errorf("an acknowledged loss is reported: %s", out)
 	}

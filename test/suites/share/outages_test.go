@@ -178,7 +178,7 @@ func TestFindingsSurviveKills(t *testing.T) {
 	q.Restart()
 	q.AwaitBrokers()
 	harness.Eventually(t, "the restart", q.reports(noWorkers+", "+losses))
-	q.CLI("group", "acknowledge", "jobs")
+	q.CLI("acknowledge", "group/jobs")
 	harness.Eventually(t, "the acknowledgement", q.reports(noWorkers))
 	sameValues(t, consumeWithCommand(q, 1), []string{"waits"})
 	harness.Eventually(t, "the progress", q.reports(""))

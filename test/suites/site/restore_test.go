@@ -93,8 +93,13 @@ func (s *site) mayResend(restored, delivered snapshot) {
 
 // acknowledge clears all incidents, so that those of the restored site can be told from the backup's.
 func (s *site) acknowledge() {
-	s.manage("acknowledge", s.connectors...)
-	s.retry("cluster", "acknowledge-trims")
+	paths := []string{"/trims/acknowledge"}
+	for _, name := range s.connectors {
+		paths = append(paths, "/connectors/"+name+"/acknowledge")
+	}
+	for _, path := range paths {
+		harness.Eventually(s.t, path, func() error { return s.Any().API("POST", path, nil, nil) })
+	}
 	harness.Eventually(s.t, "the acknowledgement", func() error {
 		all, err := s.findings()
 		if slices.ContainsFunc(all, func(f ledger.Finding) bool { return f.Effect != "" }) {

@@ -29,7 +29,7 @@ func Command() *cobra.Command {
 	cli.AddHTTP(c)
 	cli.Group(c)
 	c.AddCommand(clusterStatus(), clusterMembers(), clusterAdd(), clusterRole("promote", "participant", "Promote observers (non-voting nodes) to voters, in a single configuration change"),
-		clusterRole("demote", "observer", "Demote voting nodes to observers, which do not count toward the quorum"), clusterRemove(), clusterDrain(), clusterCA(), clusterInvite(), clusterSecret(), clusterEvict(), clusterTransfer(), clusterUpdate(), clusterRebalance(), clusterAcknowledgeTrims(), clusterRecover(), clusterRejoin(),
+		clusterRole("demote", "observer", "Demote voting nodes to observers, which do not count toward the quorum"), clusterRemove(), clusterDrain(), clusterCA(), clusterInvite(), clusterSecret(), clusterEvict(), clusterTransfer(), clusterUpdate(), clusterRebalance(), clusterRecover(), clusterRejoin(),
 		clusterTime(), clusterSetTime(), clusterConfirmTime(), clusterEncryption())
 	return c
 }

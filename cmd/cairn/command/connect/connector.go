@@ -30,7 +30,6 @@ func Command() *cobra.Command {
 		connectors.Action("resume", "resumed", "Resume paused or stopped connectors"),
 		connectors.Action("stop", "stopped", "Stop connectors, so that their offsets can be changed"),
 		connectors.Action("restart", "restarted", "Restart the tasks of connectors"),
-		connectors.Action("acknowledge", "acknowledged", "Clear the findings about records that connectors have lost or repeated"),
 		cli.ConfirmingLoss(connectors.Action("delete", "deleted", "Delete connectors, with their secrets and positions"), deletionLoss))
 	return c
 }

@@ -22,7 +22,7 @@ func Command() *cobra.Command {
 	cli.AddBootstrap(c)
 	cli.Group(c)
 	c.AddCommand(cli.Repeatable(groupList()), cli.Repeatable(groupDescribe()), cli.Repeatable(cli.AddYes(groupReset())), cli.AddYes(groupDelete()),
-		cli.Repeatable(groupSettings()), kafkaops.AcceptAssignments(groupAlter()), cli.Repeatable(groupAcknowledge()))
+		cli.Repeatable(groupSettings()), kafkaops.AcceptAssignments(groupAlter()))
 	return c
 }
 

@@ -33,7 +33,7 @@ func Command() *cobra.Command {
 	cli.Group(c)
 	cli.AddHTTP(c)
 	c.AddCommand(statusCommand(), publishCommand(), subscribeCommand(), retainedCommand(), clientsCommand(), disconnectCommand())
-	c.AddCommand(acknowledgeCommand(), importCommand())
+	c.AddCommand(importCommand())
 	return c
 }
 
@@ -78,21 +78,6 @@ func printDisconnectsAndLosses(out cli.Printer, s *api.MQTTDetails) error {
 		rows = append(rows, []any{l.Messages, l.Reason, l.Name})
 	}
 	return out.Table([]string{"MESSAGES", "REASON", "CLIENT"}, rows)
-}
-
-func acknowledgeCommand() *cobra.Command {
-	return &cobra.Command{
-		Use: "acknowledge", Hidden: true, Short: "Clear the findings about MQTT messages that were lost or refused", Args: cobra.NoArgs, Example: "  cairn mqtt acknowledge",
-		Long: "Clear the findings about MQTT messages that were lost or refused so far. `cairn mqtt status`\n" +
-			"lists the clients that have lost them. A later loss is reported again.",
-		RunE: func(c *cobra.Command, _ []string) error {
-			if err := area.Send(c, http.MethodPost, "/mqtt/acknowledge", nil, nil); err != nil {
-				return err
-			}
-			cli.Changed(c, "Acknowledged the losses of the MQTT server")
-			return nil
-		},
-	}
 }
 
 func disconnectCommand() *cobra.Command {

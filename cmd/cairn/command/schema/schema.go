@@ -24,21 +24,8 @@ func Command() *cobra.Command {
 	}
 	cli.Group(c)
 	cli.AddHTTP(c)
-	c.AddCommand(createCommand(), checkCommand(), listCommand(), describeCommand(), getCommand(), alterCommand(), deleteCommand(), acknowledgeCommand())
+	c.AddCommand(createCommand(), checkCommand(), listCommand(), describeCommand(), getCommand(), alterCommand(), deleteCommand())
 	return c
-}
-
-func acknowledgeCommand() *cobra.Command {
-	return &cobra.Command{
-		Use: "acknowledge", Hidden: true, Short: "Clear the finding about lost schemas",
-		Args: cobra.NoArgs, Example: "  cairn schema acknowledge",
-		RunE: func(c *cobra.Command, _ []string) error {
-			if err := schemaArea.Send(c, http.MethodPost, "/schemas/acknowledge", nil, nil); err != nil {
-				return err
-			}
-			return cli.NewPrinter(c).Result("the loss of schemas is acknowledged", map[string]any{"ok": true})
-		},
-	}
 }
 
 func call[T any](c *cobra.Command, method, path string, body any) (result T, _ error) {

@@ -53,7 +53,6 @@ func Command() *cobra.Command {
 	c.AddCommand(transformCreate(), transformUpdate(), transformList(), transformStatusCommand(), transformSteps(), transformStepTypes(), transformTest(),
 		transforms.Action("pause", "paused", "Pause transforms; they keep their positions and their state"),
 		transforms.Action("resume", "resumed", "Resume paused transforms, or restart failed ones"),
-		transforms.Action("acknowledge", "acknowledged", "Clear the findings about records that transforms have lost or altered"),
 		cli.ConfirmingLoss(transforms.Action("delete", "deleted", "Delete transforms, with their positions and their state; their topics remain"), positionLoss))
 	return c
 }
