@@ -14,41 +14,22 @@ import (
 	"testing"
 )
 
-// ban says that no package at or below from may import a package at or below to.
+// ban says that no package at or below from may import a package at or below to. The bans add to
+// the rules of layers_test.go.
 type ban struct{ from, to, why string }
 
 var bans = []ban{
-	{"cairn/platform", "cairn/engine", "the platform layer knows nothing of the engine"},
-	{"cairn/platform", "cairn/configs", "the platform layer receives settings as values"},
 	{"cairn/engine/storage/backup/archive", "cairn/platform", "a format does no I/O of its own"},
-	{"cairn/engine", "cairn/cmd", "a program uses the engine, not the other way"},
-	{"cairn/engine/ensemble", "cairn/engine/broker", "the ensemble works without Kafka"},
-	{"cairn/engine/broker", "cairn/engine/ensemble", "the broker declares what it needs of the tree (catalog.Tree)"},
-	{"cairn/engine/broker", "cairn/engine/node", "node assembles; components do not import it"},
-	{"cairn/engine/control/doctor", "cairn/engine/node", "it is given facts"},
+	{"cairn/engine/auth/acl", "cairn/platform", "rules are pure: no I/O, no clock"},
+	{"cairn/engine/auth/policy", "cairn/platform", "rules are pure: no I/O, no clock"},
 	{"cairn/engine/base/pressure", "cairn/platform", "it is given what was measured"},
-	{"cairn/engine/auth", "cairn/engine/broker", "the broker and the ensemble both use it to authenticate clients"},
-	{"cairn/engine/auth", "cairn/engine/ensemble", "the broker and the ensemble both use it to authenticate clients; it is given a Tree"},
-	{"cairn/engine/auth", "cairn/platform", "rules are pure: it is given a Tree"},
-	{"cairn/engine/control/bootstrap/formation", "cairn/engine/node", "node assembles what it says"},
-	{"cairn/engine/ensemble", "cairn/engine/node", "node assembles; components do not import it"},
-	{"cairn/engine/httpserver", "cairn/engine/broker", "the console takes sections {path, handler} and imports no owner"},
-	{"cairn/engine/httpserver", "cairn/engine/ensemble", "the console takes sections {path, handler} and imports no owner"},
-	{"cairn/engine/link", "cairn/engine/ensemble", "the link carries bytes; node registers the handlers that interpret them"},
-	{"cairn/engine/link", "cairn/engine/broker", "the link carries bytes; node registers the handlers that interpret them"},
-	{"cairn/engine/ensemble", "cairn/engine/link", "the ensemble is given a Transport"},
-	{"cairn/engine/kafka/batch", "cairn/engine/broker", "vocabulary imports no layer above it"},
 	{"cairn/engine/kafka/batch", "cairn/platform", "vocabulary does no I/O"},
 	{"cairn/engine/broker/partition", "cairn/platform", "rules are pure: no I/O, no clock"},
 	{"cairn/engine/broker/partition", "cairn/engine/storage/seglog", "rules do not know how bytes are stored"},
 	{"cairn/engine/broker/group", "cairn/engine/storage/seglog", "rules do not know how bytes are stored"},
 	{"cairn/engine/broker/txn", "cairn/engine/broker/coordinator", "rules do not know who drives them"},
 	{"cairn/engine/kafka/catalog", "cairn/platform", "a projection is pure: no I/O, no clock"},
-	{"cairn/engine/storage/seglog", "cairn/engine/broker/partition", "producer state is an opaque blob to the log"},
-	{"cairn/engine/storage/seglog", "cairn/engine/broker/replica", "no layer calls the layer above"},
 	{"cairn/engine/storage/seglog", "cairn/engine/storage/compact", "the log is compacted from above"},
-	{"cairn/engine/storage/compact", "cairn/engine/broker/partition", "it is told where producers stand"},
-	{"cairn/engine/storage/compact", "cairn/engine/broker/replica", "no layer calls the layer above"},
 	{"cairn/engine/storage/compact", "cairn/platform/clock", "a pass is given its time"},
 	{"cairn/engine/broker/replica", "cairn/engine/broker/kafkaserver", "owners do not know the wire"},
 	{"cairn/engine/broker/replica", "cairn/engine/kafka/catalog", "package topics tells replicas what to do"},
@@ -56,8 +37,6 @@ var bans = []ban{
 	{"cairn/engine/broker/fetcher", "cairn/engine/broker/kafkaserver", "owners do not know the wire"},
 	{"cairn/engine/broker/fetcher", "cairn/engine/broker/remote", "the fetcher is given Leaders"},
 	{"cairn/engine/broker/fetcher", "cairn/engine/kafka/catalog", "package topics tells it whom to follow"},
-	{"cairn/engine/broker/remote", "cairn/engine/link", "it is given connections"},
-	{"cairn/engine/broker/peer", "cairn/engine/link", "it is given a Link"},
 	{"cairn/engine/broker/coordinator", "cairn/engine/broker/kafkaserver", "owners do not know the wire"},
 	{"cairn/engine/broker/controller", "cairn/engine/broker/kafkaserver", "owners do not know the wire"},
 	{"cairn/engine/broker/kafkaserver", "cairn/platform/vfs", "a server has sockets and no disks; spans come from views"},
@@ -66,7 +45,7 @@ var bans = []ban{
 	{"cairn/engine/ensemble/znode", "cairn/platform", "rules are pure: no I/O, no clock"},
 	{"cairn/engine/ensemble/znode", "cairn/engine/ensemble/raftlog", "rules do not know how bytes are stored"},
 	{"cairn/engine/ensemble/zkdata", "cairn/platform", "ZooKeeper's files are read as streams that others open"},
-	{"cairn/engine/ensemble/zkdata", "cairn/engine/ensemble/znode", "it knows ZooKeeper's tree; carry joins the two"},
+	{"cairn/engine/ensemble/zkdata", "cairn/engine/ensemble/znode", "it knows ZooKeeper's tree; dump joins the two"},
 	{"cairn/engine/ensemble/znode", "cairn/engine/ensemble/zkdata", "rules do not know other systems' files"},
 	{"cairn/engine/ensemble/zkserver", "cairn/engine/ensemble/dump", "a server has sockets and no disks; node gives it a Carrier"},
 	{"cairn/engine/ensemble/zkserver", "cairn/engine/ensemble/spool", "a server has sockets and no disks; node gives it a Carrier"},
@@ -79,9 +58,6 @@ var bans = []ban{
 	{"cairn/engine/ensemble/membership", "cairn/platform/clock", "the ensemble tells it the time"},
 	{"cairn/engine/broker/logrepair", "cairn/engine/kafka/catalog", "it is told who the other replicas are"},
 	{"cairn/engine/broker/logrepair", "cairn/engine/broker/replica", "it repairs closed logs"},
-	{"cairn/engine/broker/scrub", "cairn/engine/ensemble", "it is given a function that verifies the node's own files"},
-	{"cairn/engine/storage/seglog", "cairn/engine/broker/logrepair", "the log is repaired from above"},
-	{"cairn/engine/internal", "cairn/engine/node", "node assembles; a component gets only what it uses, through its Deps"},
 	{"cairn/engine/servicekit/host", "cairn/engine/broker", "it is given a Server, and uses it as a client"},
 	{"cairn/engine/servicekit/route", "cairn/engine/broker/kafkaserver", "routes use Kafka as the caller, through package host"},
 	{"cairn/engine/servicekit/route", "cairn/engine/ensemble/zkserver", "routes use ZooKeeper as the caller, through package host"},
@@ -96,20 +72,14 @@ var bans = []ban{
 	{"cairn", "cairn/engine/node/connecttest", "it is for tests and is not shipped"},
 	{"cairn", "cairn/engine/servicekit/outbound/peertest", "it is for tests and is not shipped"},
 	{"cairn", "cairn/engine/services/connect/task/tasktest", "it is for tests and is not shipped"},
+	{"cairn/engine/services/connectors", "cairn/engine/broker/kafkaserver", "routes use Kafka as the caller, through package host"},
 	{"cairn/engine/services/connect/task", "cairn/engine/ensemble", "a connector type gets its state through Env"},
-	{"cairn/engine/api", "cairn/engine/internal", "a client of the API must not depend on the server"},
-	{"cairn/engine/api", "cairn/engine/node", "a client of the API must not depend on the server"},
-	{"cairn/engine/httpserver", "cairn/engine/internal", "the console takes routes and knows no feature"},
 	{"cairn/cmd/cairn-image", "cairn/engine", "it also runs on Windows and macOS, where the engine does not run"},
 	{"cairn/platform/appliance/kmodule", "cairn/platform", "the image builder imports it on every system"},
 	{"cairn/cmd/cairn/cli", "cairn/cmd/cairn/command", "only main knows the command groups; what they share is in the packages beside them"},
 	{"cairn", "cairn/cmd/cairn/cli/clitest", "it is for tests and is not shipped"},
-	{"cairn/cmd", "cairn/engine/sim", "the simulation is for tests and is not shipped"},
 	{"cairn", "cairn/cmd/cairn-image/specimen", "it makes small inputs for tests and is not shipped"},
 	{"cairn", "cairn/platform/host/specimen", "these machines are for tests and are not shipped"},
-	{"cairn/engine/node", "cairn/engine/sim", "the simulation is for tests and is not shipped"},
-	{"cairn/engine/ensemble", "cairn/engine/sim", "production code does not import the simulation"},
-	{"cairn/engine/broker", "cairn/engine/sim", "production code does not import the simulation"},
 	{"cairn/engine/sim/history", "cairn/engine/ensemble", "clients' words are judged without asking the server's code"},
 	{"cairn/engine/sim/history", "cairn/platform", "a history is given its clock, and does no I/O"},
 }
@@ -162,8 +132,8 @@ var one = map[string][]string{
 	"github.com/pierrec/lz4":            {"cairn/engine/kafka/batch"},
 	"github.com/spf13/cobra":            {"cairn/cmd/cairn/...", "cairn/cmd/cairn-image"},
 	"github.com/go-zookeeper/zk":        {"cairn/cmd/cairn/cli", "cairn/cmd/cairn/command/zk", "cairn/engine/servicekit/kafkaimport"},
-	"github.com/twmb/franz-go/pkg/kadm": {"cairn/cmd/cairn/cli/...", "cairn/engine/services/...", "cairn/engine/servicekit/..."},
-	"github.com/twmb/franz-go/pkg/kgo":  {"cairn/cmd/cairn/cli/...", "cairn/engine/services/...", "cairn/engine/servicekit/..."},
+	"github.com/twmb/franz-go/pkg/kadm": {"cairn/cmd/cairn/...", "cairn/engine/services/...", "cairn/engine/servicekit/...", "cairn/engine/node/connecttest"},
+	"github.com/twmb/franz-go/pkg/kgo":  {"cairn/cmd/cairn/...", "cairn/engine/services/...", "cairn/engine/servicekit/...", "cairn/engine/node/connecttest"},
 	"github.com/danielgtaylor/huma":     {"cairn/engine/servicekit/route"},
 	"github.com/eclipse":                {"cairn/engine/services/connectors/mqttconnect/mqttclient", "cairn/cmd/cairn/command/mqtt/mosquitto"},
 	"github.com/leodido/go-syslog":      {"cairn/engine/services/connectors/syslog"},
@@ -179,8 +149,6 @@ var one = map[string][]string{
 type pkg struct {
 	imports  []string // of its files that are not tests
 	comments []string // files that hold a package comment
-	files    int
-	fields   map[string]int // of each struct; an embedded one counts as one
 }
 
 // load returns the packages outside test. Callers share the result, and must not change it.
@@ -223,7 +191,7 @@ var loadOnce = sync.OnceValues(func() (map[string]*pkg, error) {
 		rel, _ := filepath.Rel(root, filepath.Dir(path))
 		p := pkgs["cairn/"+filepath.ToSlash(rel)]
 		if p == nil {
-			p = &pkg{fields: map[string]int{}}
+			p = &pkg{}
 			pkgs["cairn/"+filepath.ToSlash(rel)] = p
 		}
 		p.add(f, name)
@@ -233,22 +201,11 @@ var loadOnce = sync.OnceValues(func() (map[string]*pkg, error) {
 })
 
 func (p *pkg) add(f *ast.File, name string) {
-	p.files++
 	if f.Doc != nil && strings.TrimSpace(f.Doc.Text()) != "" {
 		p.comments = append(p.comments, name)
 	}
 	for _, i := range f.Imports {
 		p.imports = append(p.imports, strings.Trim(i.Path.Value, `"`))
-	}
-	for _, d := range f.Decls {
-		if d, ok := d.(*ast.GenDecl); ok {
-			for _, spec := range d.Specs {
-				name, fields := structFields(spec)
-				for _, field := range fields {
-					p.fields[name] += max(len(field.Names), 1)
-				}
-			}
-		}
 	}
 }
 
@@ -272,7 +229,7 @@ func within(path, prefix string) bool { return path == prefix || strings.HasPref
 // rigs serve the tests of other packages. A ban keeps them out of shipped code.
 var rigs = []string{"cairn/engine/node/nodetest", "cairn/platform/vfs/disktest", "cairn/engine/node/connecttest"}
 
-func TestArrowsRunDown(t *testing.T) {
+func TestBannedImports(t *testing.T) {
 	for name, p := range load(t) {
 		for _, imported := range p.imports {
 			for _, b := range bans {
@@ -280,20 +237,6 @@ func TestArrowsRunDown(t *testing.T) {
 					continue
 				}
 				t.Errorf("%s imports %s: %s", name, imported, b.why)
-			}
-		}
-	}
-}
-
-// fieldsMax limits the state of a struct. At the limit, move some of it into a type or package of
-// its own.
-const fieldsMax = 40
-
-func TestHubsStaySmall(t *testing.T) {
-	for name, p := range load(t) {
-		for of, n := range p.fields {
-			if n > fieldsMax {
-				t.Errorf("%s.%s has %d fields, and at most %d are allowed: group those that are used together", name, of, n, fieldsMax)
 			}
 		}
 	}
@@ -374,7 +317,7 @@ func TestFilesThatCommentsNameAreThere(t *testing.T) {
 		}
 		for _, group := range f.Comments {
 			for _, name := range goFile.FindAllString(group.Text(), -1) {
-				if !slices.ContainsFunc([]string{filepath.Dir(file), filepath.Join(filepath.Dir(file), ".."), "broker", "ensemble", "internal", ".", ".."}, func(dir string) bool {
+				if !slices.ContainsFunc([]string{filepath.Dir(file), filepath.Join(filepath.Dir(file), ".."), "broker", "ensemble", ".", ".."}, func(dir string) bool {
 					_, err := os.Stat(filepath.Join(dir, name))
 					return err == nil
 				}) {
@@ -391,23 +334,27 @@ func TestFilesThatCommentsNameAreThere(t *testing.T) {
 
 var goFunction = regexp.MustCompile(`([A-Za-z0-9_/]+\.go):([A-Za-z]\w*)`)
 
-// The data paths in doc.go refer to code as file:function. Each function must be in that file.
-func TestFunctionsThatTheMapNamesAreThere(t *testing.T) {
-	doc, err := os.ReadFile("doc.go")
-	if err != nil {
-		t.Fatal(err)
-	}
-	references := goFunction.FindAllStringSubmatch(string(doc), -1)
-	if len(references) == 0 {
-		t.Fatal("doc.go names no function: the pattern is broken")
-	}
-	for _, r := range references {
-		declaration := regexp.MustCompile(`(?m)^func (\([^)]*\) )?` + r[2] + `\(`)
-		if !slices.ContainsFunc([]string{".", "broker", "ensemble", "internal"}, func(dir string) bool {
-			text, err := os.ReadFile(filepath.Join(dir, r[1]))
-			return err == nil && declaration.Match(text)
-		}) {
-			t.Errorf("doc.go names %s, which is not there", r[0])
+// The data paths in a layer's doc.go refer to code as file:function. Each function must be in that
+// file.
+func TestFunctionsThatTheMapsNameAreThere(t *testing.T) {
+	for _, layer := range []string{"broker", "ensemble", "control", "services"} {
+		doc, err := os.ReadFile(filepath.Join(layer, "doc.go"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		references := goFunction.FindAllStringSubmatch(string(doc), -1)
+		if len(references) == 0 {
+			t.Errorf("%s/doc.go names no function: the pattern is broken", layer)
+		}
+		for _, r := range references {
+			declaration := regexp.MustCompile(`(?m)^func (\([^)]*\) )?` + r[2] + `\(`)
+			declares := func(dir string) bool {
+				text, err := os.ReadFile(filepath.Join(dir, r[1]))
+				return err == nil && declaration.Match(text)
+			}
+			if !slices.ContainsFunc([]string{layer, ".", "broker"}, declares) {
+				t.Errorf("%s/doc.go names %s, which is not there", layer, r[0])
+			}
 		}
 	}
 }

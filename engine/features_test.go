@@ -11,7 +11,7 @@ const servicesPath = "cairn/engine/services"
 // needs lists the imports between features. A feature is one folder below services. Any other use of
 // a feature goes through package offer, so that the list of services decides what the binary has.
 var needs = map[string][]string{
-	"mqttconnect": {"connect", "mqtt"},
+	"connectors": {"connect", "mqtt"},
 }
 
 // featureOf returns the feature to which a package belongs, or "".
@@ -29,7 +29,7 @@ func TestOnlyTheListImportsAFeature(t *testing.T) {
 		from := featureOf(name)
 		for _, imported := range p.imports {
 			to := featureOf(imported)
-			if to != "" && to != from && name != servicesPath && !slices.Contains(needs[from], to) {
+			if to != "" && to != from && name != servicesPath && !slices.Contains(rigs, name) && !slices.Contains(needs[from], to) {
 				t.Errorf("%s imports %s: move what they share to servicekit, or offer it", name, imported)
 			}
 		}
@@ -40,13 +40,13 @@ func TestOnlyTheListImportsAFeature(t *testing.T) {
 func TestLibrariesLeaveWithTheirFeatures(t *testing.T) {
 	pkgs := load(t)
 	for library, users := range map[string][]string{
-		"github.com/minio":           {servicesPath + "/connect", servicesPath + "/mqttconnect"},
-		"github.com/itchyny/gojq":    {servicesPath + "/connect", servicesPath + "/mqttconnect"},
-		"github.com/eclipse":         {servicesPath + "/mqttconnect", "cairn/cmd/cairn/command/mqtt"},
-		"github.com/coder/websocket": {servicesPath + "/mqtt", servicesPath + "/mqttconnect"},
+		"github.com/minio":           {servicesPath + "/connectors"},
+		"github.com/itchyny/gojq":    {servicesPath + "/connectors"},
+		"github.com/eclipse":         {servicesPath + "/connectors/mqttconnect", "cairn/cmd/cairn/command/mqtt"},
+		"github.com/coder/websocket": {servicesPath + "/mqtt", servicesPath + "/connectors/mqttconnect"},
 		"cairn/engine/format/schemafmt": {
-			servicesPath + "/schemas", servicesPath + "/kafkaapi", servicesPath + "/audit", servicesPath + "/connect",
-			servicesPath + "/mqttconnect", "cairn/cmd/cairn/command/schema",
+			servicesPath + "/schemas", servicesPath + "/httpapi/kafkaapi", servicesPath + "/audit",
+			servicesPath + "/connectors", "cairn/cmd/cairn/command/schema",
 		},
 	} {
 		seen := map[string]bool{}

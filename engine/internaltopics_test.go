@@ -13,7 +13,7 @@ import (
 // topicLike matches a string that is only a reserved name, or a pattern for such names.
 var topicLike = regexp.MustCompile(`^__[\w.*-]*$`)
 
-// Code asks the table in broker/catalog/internaltopics.go how to treat a topic, so that a new row
+// Code asks the table in kafka/catalog/internaltopics.go how to treat a topic, so that a new row
 // applies everywhere. Code for one particular topic uses that topic's constant.
 func TestOnlyTheTableSpellsInternalTopics(t *testing.T) {
 	declared := 0

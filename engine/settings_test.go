@@ -31,14 +31,7 @@ func settingsOf(comment string) (names []string) {
 // well do nothing, and some did.
 func TestEveryEffectiveSettingIsTested(t *testing.T) {
 	tests := map[string][]string{}
-	err := filepath.WalkDir("broker", gather(tests))
-	if err == nil {
-		err = filepath.WalkDir("node", gather(tests))
-	}
-	if err == nil {
-		err = filepath.WalkDir("internal", gather(tests))
-	}
-	if err != nil {
+	if err := filepath.WalkDir(".", gather(tests)); err != nil {
 		t.Fatal(err)
 	}
 	effective := map[string]bool{}

@@ -21,4 +21,15 @@
 //   - passwords.go: HTTP Basic authentication (RFC 7617)
 //   - delegation.go: delegation tokens (KIP-48)
 //   - loginlimiter.go: the rate limit on failed logins
+//
+// The other packages of this layer decide what an authenticated client may do, and serve other
+// kinds of credentials:
+//
+//	acl        Kafka's ACL rules; pure
+//	quota      Kafka's client quotas
+//	policy     the security policy, and the comparison of nodes' settings; pure
+//	authority  the cluster's CA, and the mapping of certificates to users; pure
+//	bearer     OAuth bearer tokens (JWT)
+//	oauth      downloads the keys that verify those tokens
+//	activity   which logins and rights each user has used, and which were refused
 package auth

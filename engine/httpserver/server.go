@@ -1,11 +1,3 @@
-// Package httpserver is the node's HTTP server. The code that assembles the node gives it sections
-// (routes), each with a path and a handler. The server serves them with limits on connections,
-// header size, body size and time. Once the cluster has users, it authenticates and authorizes each
-// request (login.go). It always protects the routes from web pages of other sites (browser.go).
-// HTTP and HTTPS share one port (sniff.go).
-//
-// It imports no component of the node and does not know what a section does. Its only goroutines
-// are those of net/http, and Close stops them.
 package httpserver
 
 import (
@@ -205,7 +197,7 @@ func (c *Server) Close() error {
 		_ = c.server.Close()
 	}
 	if err := <-c.served; !errors.Is(err, http.ErrServerClosed) {
-		return fmt.Errorf("console: %w", err)
+		return fmt.Errorf("HTTP server: %w", err)
 	}
 	return nil
 }

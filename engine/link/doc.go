@@ -7,7 +7,8 @@
 //   - Send queues a one-way message on a lane. Each protocol has two lanes to each peer: an urgent
 //     lane, whose messages never wait behind bulk traffic, and a bulk lane.
 //   - Stream sends a large payload on a dedicated connection.
-//   - Request sends one request and waits for the response, also without a free descriptor (tunnel.go).
+//   - Request sends one request and waits for the response, also without a free descriptor
+//     (tunnel.go).
 //   - Open returns a dedicated connection (a pipe) on which the caller speaks its own protocol.
 //
 // A lane is an outgoing connection with a bounded queue. It delivers messages in order. A message

@@ -1,7 +1,3 @@
-// Package services opens the features that run on top of Kafka and ZooKeeper, and connects them to
-// the node. list.go lists them, and package service defines their contract.
-//
-// It only wires, and starts no goroutine.
 package services
 
 import (

@@ -25,11 +25,11 @@
 //   - TestMQTT has MQTT devices on all nodes, and cuts the power right after acknowledgements.
 //   - TestProgress has clients of both protocols, and one lasting fault: a stalled disk, a starved
 //     node, or slowness of all nodes. No service may stop for longer than outageMax meanwhile.
-//   - TestSingleFault gives one of three nodes older files, a wrong clock, too little space, a wrong
-//     MTU or one-way links, and cuts the power of the whole site (singlefault_test.go). Every deletion
-//     must be justified (singledeletion_test.go), and doctor must name that node.
-//   - TestOrdinaryLife has the same rules for a machine that never returns or is replaced, a closed node
-//     port, a slow disk and a lossy cable (life_test.go).
+//   - TestSingleFault gives one of three nodes older files, a wrong clock, too little space, a
+//     wrong MTU or one-way links, and cuts the power of the whole site (singlefault_test.go). Every
+//     deletion must be justified (singledeletion_test.go), and doctor must name that node.
+//   - TestOrdinaryLife has the same rules for a machine that never returns or is replaced, a closed
+//     node port, a slow disk and a lossy cable (life_test.go).
 //
 // # Why a seed replays exactly
 //
@@ -41,8 +41,8 @@
 //   - Connections, and callers that wait for another node, have their own goroutines. These run in
 //     a testing/synctest bubble, and after each step the simulation waits until all of them are
 //     blocked again.
-//   - An overlay of the runtime (test/internal/replay) fixes the order of these goroutines, and that
-//     of maps, select cases and timers. Plain go test lacks it, and does not check replay.
+//   - An overlay of the runtime (test/internal/replay) fixes the order of these goroutines, and
+//     that of maps, select cases and timers. Plain go test lacks it, and does not check replay.
 //   - These goroutines cannot run during a step, because TestMain sets GOMAXPROCS to 1.
 //   - Garbage collection runs only between steps.
 //
