@@ -41,5 +41,5 @@ func (b *Broker) HeldBack(long time.Duration) HeldBack {
 func (b *Broker) LateTransactions() (names []string) { return b.coordinators.LateTransactions() }
 
 // ClientState returns the use of the budget for client state on all brokers, ordered by node.
-// Brokers that do not respond in time, or run an older release, are left out.
+// Brokers that do not respond in time are left out.
 func (b *Broker) ClientState() []budget.Usage { return b.coordinators.ClientState() }

@@ -71,8 +71,6 @@ func (b *Broker) readIntact(broker int32, topic catalog.UUID, partition int32, o
 	for {
 		r, err := await[intactResponse](b, broker, rpcIntact, q)
 		switch {
-		case errors.Is(err, kerr.UnsupportedVersion):
-			return seglog.Intact{}, logrepair.ErrUnsupported
 		case err != nil:
 			return seglog.Intact{}, err
 		case r.Outdated:

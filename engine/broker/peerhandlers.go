@@ -28,7 +28,7 @@ type (
 	epochsRequest struct {
 		// pagination: return only the partitions after this one
 		After *controller.PartitionEpoch `json:"After,omitempty"`
-		// Incarnation is the registered run of the receiver. Older releases do not send it.
+		// Incarnation is the registered run of the receiver.
 		Incarnation catalog.UUID `json:"Incarnation,omitzero"`
 	}
 	epochs struct {

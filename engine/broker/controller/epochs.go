@@ -15,9 +15,9 @@ type PartitionEpoch struct {
 	// Directory is the id of the replica's log directory. It is set only if the cluster metadata
 	// does not record a directory for the replica.
 	Directory catalog.UUID `json:"Directory,omitzero"`
-	Bytes     int64        `json:"Bytes,omitempty"` // size of the log; older releases do not report it
+	Bytes     int64        `json:"Bytes,omitempty"` // size of the log
 	// End is the log end offset, and LastEpoch the leader epoch of the last record, or -1. Leading is
-	// true if the replica accepts appends. Only brokers that compare logs report these.
+	// true if the replica accepts appends.
 	End       int64 `json:"End,omitempty"`
 	LastEpoch int32 `json:"LastEpoch,omitempty"`
 	Leading   bool  `json:"Leading,omitempty"`

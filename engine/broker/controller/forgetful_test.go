@@ -52,8 +52,8 @@ func TestNoStateChangeHidesAnUncleanRestart(t *testing.T) {
 				if !restarted || p.CountsOn(2) || p.Leader == catalog.NoLeader {
 					t.Fatalf("restarted: %v, leader %d, ISR %v, ELR %v", restarted, p.Leader, p.ISR, p.ELR)
 				}
-				r.run([]string{"commit"})
 				r.run([]string{"register", "1"}) // in case it has shut down
+				r.run([]string{"advance", "2m"}) // the election waits for an offline replica
 				r.run([]string{"catchup"})
 				if p := r.catalog.Current().Topic("t").Partition(0); !slices.Contains(p.ISR, 2) {
 					t.Errorf("the ISR is %v after broker 2 has caught up", p.ISR)

@@ -58,7 +58,7 @@ func (c *Coordinators) usage() (all []budget.Usage) {
 }
 
 // ClientState returns the use of the budget for client state on all brokers, ordered by node.
-// Brokers that do not respond in time, or run an older release, are left out.
+// Brokers that do not respond in time are left out.
 func (c *Coordinators) ClientState() []budget.Usage {
 	all := c.usage()
 	var others []int32

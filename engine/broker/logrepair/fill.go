@@ -13,9 +13,8 @@ import (
 // missing is a range of offsets of which no replica has supplied a verified copy.
 type missing struct {
 	span
-	unreachable       []int32 // replicas that could not be asked
-	outdated          []int32 // those of the unreachable replicas that returned ErrOutdated
-	leaderUnsupported bool
+	unreachable []int32 // replicas that could not be asked
+	outdated    []int32 // those of the unreachable replicas that returned ErrOutdated
 	// obsolete is true if the missing offsets do not count as data loss: their records were already
 	// deleted, or a later leader was elected without them.
 	obsolete bool
@@ -85,7 +84,6 @@ func (f *filling) step(at int64) (int64, error) {
 		if err != nil {
 			if !errors.Is(err, ErrNoCopy) {
 				m.unreachable = append(m.unreachable, source.ID)
-				m.leaderUnsupported = m.leaderUnsupported || source.LeaderEpoch >= 0 && errors.Is(err, ErrUnsupported)
 			}
 			if errors.Is(err, ErrOutdated) {
 				m.outdated = append(m.outdated, source.ID)

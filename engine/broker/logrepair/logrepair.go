@@ -32,9 +32,6 @@ import (
 var (
 	// ErrNoCopy is returned by Peer.Read if the replica has no log of the partition.
 	ErrNoCopy = errors.New("the replica has no log")
-	// ErrUnsupported is returned by Peer.Read if the replica's version of cairn does not support
-	// repair requests.
-	ErrUnsupported = errors.New("the replica's version of cairn does not support repair requests")
 	// ErrOutdated is returned by Peer.Read if the replica may have the batches, but has missed
 	// tombstones or transaction markers that compaction has since removed. Its copy could bring
 	// deleted or aborted records back.
@@ -83,9 +80,6 @@ type Outcome struct {
 	Detail string
 	// WaitFor lists the replicas that may have a good copy but could not be read.
 	WaitFor []int32
-	// LeaderUnsupported means that the leader is in WaitFor because its version of cairn does not
-	// support repair requests.
-	LeaderUnsupported bool
 	// LostOffsets is the number of offsets whose records were discarded.
 	LostOffsets int64
 }
@@ -188,7 +182,6 @@ func (r *repair) blocked(holes []*hole) (Outcome, bool) {
 			if !m.obsolete {
 				ranges = append(ranges, m.span)
 				out.WaitFor, outdated = append(out.WaitFor, m.unreachable...), append(outdated, m.outdated...)
-				out.LeaderUnsupported = out.LeaderUnsupported || m.leaderUnsupported
 			}
 		}
 	}

@@ -8,8 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-
 	"cairn/engine/broker/peer"
 	"cairn/engine/storage/damage"
 )
@@ -64,9 +62,6 @@ func (s *Scrubber) requestAll(q peerRequest) Cluster {
 				continue
 			}
 			peer.Request(k.Peers, id, RequestName, q, func(status Status, err error) {
-				if errors.Is(err, kerr.UnsupportedVersion) {
-					err = errors.New("the node runs an older version of cairn, which has no scrub")
-				}
 				if status.Node = id; err != nil {
 					status = Status{Node: id, Error: err.Error()}
 				}

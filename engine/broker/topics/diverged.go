@@ -3,8 +3,6 @@ package topics
 import (
 	"errors"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-
 	"cairn/engine/broker/logrepair"
 	"cairn/engine/broker/replica"
 	"cairn/engine/kafka/batch"
@@ -130,14 +128,11 @@ func (w *resolution) run() outcome {
 			log.Debug("cannot request an election before the leader's deletions are applied")
 			return retry
 		}
-		err := w.deps.Contest(w.topic, tp.Partition, w.Epoch)
-		if err == nil {
-			log.Warn("the leader lacks records that may be committed; requested an election")
-			return elect
-		}
-		if !errors.Is(err, kerr.UnsupportedVersion) {
+		if err := w.deps.Contest(w.topic, tp.Partition, w.Epoch); err != nil {
 			return retry
 		}
+		log.Warn("the leader lacks records that may be committed; requested an election")
+		return elect
 	}
 	setAside := w.to.setAside
 	if w.Unlikely {
@@ -164,7 +159,7 @@ func (w *resolution) leaderHasLastBatch() (bool, error) {
 		return false, err
 	}
 	got, err := w.deps.ReadIntact(w.leader, w.topic, w.view.TopicPartition().Partition, w.Offset-1)
-	if err != nil && !errors.Is(err, logrepair.ErrUnsupported) && !errors.Is(err, logrepair.ErrOutdated) {
+	if err != nil && !errors.Is(err, logrepair.ErrOutdated) {
 		return false, err
 	}
 	other, invalid := batch.Parse(got.Batches)

@@ -9,8 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-
 	"cairn/engine/broker/logrepair"
 	"cairn/engine/broker/partition"
 	"cairn/engine/broker/replica"
@@ -243,7 +241,6 @@ func TestDivergedRecordsGoOnlyIfTheyAreKeptSomewhere(t *testing.T) {
 		"an unreachable leader":     {read: io.EOF, want: retry},
 		"an outdated leader":        {read: logrepair.ErrOutdated, want: elect},
 		"an unreachable controller": {contest: io.EOF, want: retry},
-		"an older release":          {read: logrepair.ErrUnsupported, contest: kerr.UnsupportedVersion, want: truncate, reports: 1},
 	} {
 		g := writtenLeader(t)
 		o, p := g.part()

@@ -326,8 +326,6 @@ func (r *repairs) onRepaired(p *part, res *repaired) {
 	case res.err != nil:
 		x.outcome = logrepair.Outcome{State: damage.Repairing, Detail: "the repair failed and will be retried: " + res.err.Error()}
 		r.note(p, res.err)
-	case res.outcome.LeaderUnsupported:
-		d.unrepairable = true // the leader runs an older release: if the log does not open, copy it in full
 	case res.outcome.State == damage.Repaired || res.outcome.State == damage.Lost:
 		d.incidents = slices.DeleteFunc(d.incidents, func(other *incident) bool { return other == x })
 		if d.unrepairable = false; d.repaired == nil {

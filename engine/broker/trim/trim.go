@@ -8,7 +8,6 @@ package trim
 
 import (
 	"context"
-	"errors"
 	"maps"
 	"slices"
 	"sync"
@@ -242,14 +241,9 @@ func (w *await) query(broker int32, list []int) {
 		var followed []int
 		again := slices.Clone(later)
 		for j, i := range now {
-			switch {
-			// The broker runs an older release, which applies the deletion but cannot confirm it.
-			// Do not wait for that broker.
-			case errors.Is(err, kerr.UnsupportedVersion):
-				followed = append(followed, i)
-			case err != nil || slices.Contains(r.Late, j):
+			if err != nil || slices.Contains(r.Late, j) {
 				again = append(again, i)
-			default:
+			} else {
 				followed = append(followed, i)
 			}
 		}

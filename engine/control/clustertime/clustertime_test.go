@@ -1,7 +1,6 @@
 package clustertime
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -20,7 +19,7 @@ var built = time.Date(2026, time.December, 1, 0, 0, 0, 0, time.UTC)
 
 func plausible(at time.Time) bool { return at.After(built) && at.Year() < 2047 }
 
-// machine has its own wall clock and disk. It runs a Keeper, an older release, or nothing.
+// machine has its own wall clock and disk. It runs a Keeper, or nothing.
 type machine struct {
 	*clock.Virtual
 	ahead time.Duration
@@ -29,7 +28,6 @@ type machine struct {
 	lostTime, synchronised, owned bool
 	suspended                     time.Duration
 	keeper                        *Keeper
-	older                         bool
 	requests                      int
 }
 
@@ -102,10 +100,7 @@ func (r *rig) request(to uint64, request []byte, done func([]byte, error)) {
 	r.After(time.Millisecond, "request", func() {
 		m := r.machines[to]
 		m.requests++
-		var requested struct{ Condition bool }
 		switch {
-		case m.older && json.Unmarshal(request, &requested) == nil && requested.Condition:
-			done(fmt.Appendf(nil, `{"server":%d,"clock":%q,"clock_kept":false,"leads":3}`, to, m.Now().Wall.Format(time.RFC3339Nano)), nil)
 		case m.keeper != nil:
 			done(m.keeper.HandlePeerRequest(request), nil)
 		default:
@@ -161,18 +156,6 @@ func TestEveryNodeNamesTheClockThatSteps(t *testing.T) {
 			r.want(id, 0)
 		}
 	}
-}
-
-func TestOlderReleasesVote(t *testing.T) {
-	r := newRig(t, 3)
-	r.machines[1].ahead, r.machines[2].older, r.machines[3].older = 30*day, true, true
-	r.start(1)
-	r.want(1, 0, "bad clock-differs node/1")
-	r.machines[1].ahead, r.machines[3].ahead = 0, day
-	r.RunFor(2 * time.Second)
-	r.machines[3].ahead, r.machines[2].ahead = 0, day
-	r.RunFor(roundIntervalShort + time.Second)
-	r.want(1, 0, "bad clock-differs node/2")
 }
 
 func TestAnIsolatedNodeDoesNotKnowTheTime(t *testing.T) {

@@ -141,7 +141,7 @@ func FuzzDecode(f *testing.F) {
 		writeLine(t, file.fs, "/"+FileName, line)
 		state := agreement.New(file.load(clock.Now{Wall: built}), agreement.Start{Mono: 1})
 		round := agreement.Round{Mono: 2, Members: []uint64{1, 2}, Own: agreement.Reading{Node: 1}, Complete: true}
-		if reading, _, ok := (&Keeper{deps: Deps{Plausible: plausible}}).decodeResponse(2, []byte(line), time.Second); ok {
+		if reading, ok := (&Keeper{deps: Deps{Plausible: plausible}}).decodeResponse(2, []byte(line), time.Second); ok {
 			round.Peers = append(round.Peers, reading)
 		}
 		state.Observe(round)

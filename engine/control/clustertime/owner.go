@@ -36,7 +36,7 @@ type owner struct {
 	began    time.Duration
 	open     bool
 	peers    map[uint64]agreement.Reading
-	missing  int             // the peers that have not responded, or run an older release
+	missing  int             // the peers that have not responded
 	inFlight map[uint64]bool // at most one request per peer
 	finished []func(clock.Now)
 
@@ -124,12 +124,10 @@ func (o *owner) poll(node uint64, sent time.Duration) {
 		received := o.k.deps.Clock.Now().Mono
 		o.k.inbox.Post(func(now clock.Now) {
 			delete(o.inFlight, node)
-			reading, older, ok := o.k.decodeResponse(node, response, (sent+received)/2)
+			reading, ok := o.k.decodeResponse(node, response, (sent+received)/2)
 			if err == nil && ok && received-sent <= roundTripMax {
 				o.peers[node], o.announced[node] = reading, changes
-				if !older {
-					o.missing--
-				}
+				o.missing--
 				o.wanted = o.wanted || changes != o.changes
 			}
 			o.onProgress(now)

@@ -8,10 +8,8 @@ import (
 	"cairn/platform/clock"
 )
 
-// peerRequest asks another node for its clock. An older release sees only Condition, and responds
-// with its health.Condition, whose fields peerResponse shares.
+// peerRequest asks another node for its clock.
 type peerRequest struct {
-	Condition   bool `json:"condition"`
 	ClusterTime bool `json:"cluster_time"`
 	// Changed means that the sender has started, or that its clock or its time has changed.
 	Changed bool `json:"clock_changed,omitempty"`
@@ -20,7 +18,7 @@ type peerRequest struct {
 }
 
 func (q peerRequest) encode() []byte {
-	q.Condition, q.ClusterTime = true, true
+	q.ClusterTime = true
 	b, _ := json.Marshal(q) // fails only after the year 9999, and the peer then does not respond
 	return b
 }
@@ -29,10 +27,9 @@ type peerResponse struct {
 	Server       uint64    `json:"server"`
 	Clock        time.Time `json:"clock"`
 	Synchronised bool      `json:"clock_kept"`
-	// Time is the cluster's time. The first releases send none of the following fields.
-	Time   time.Time        `json:"cluster_time,omitzero"`
-	Source agreement.Source `json:"time_source,omitempty"`
-	// Release 5dc0186c sends neither of these.
+	// Time is the cluster's time.
+	Time     time.Time          `json:"cluster_time,omitzero"`
+	Source   agreement.Source   `json:"time_source,omitempty"`
 	Evidence agreement.Evidence `json:"clock_evidence,omitzero"`
 	History  *agreement.History `json:"time_history,omitempty"`
 }
@@ -76,16 +73,17 @@ func (o *owner) confirmForwarded(origin int64) {
 }
 
 // decodeResponse converts a node's response, which was made at the monotonic time mono.
-func (k *Keeper) decodeResponse(node uint64, b []byte, mono time.Duration) (r agreement.Reading, older, ok bool) {
+func (k *Keeper) decodeResponse(node uint64, b []byte, mono time.Duration) (r agreement.Reading, ok bool) {
 	var p peerResponse
-	if json.Unmarshal(b, &p) != nil || p.Server != node || p.Clock.IsZero() || (p.History != nil && !p.History.Valid()) {
-		return r, false, false
+	if json.Unmarshal(b, &p) != nil || p.Server != node || p.Clock.IsZero() || p.Time.IsZero() {
+		return r, false
+	}
+	if p.History != nil && !p.History.Valid() {
+		return r, false
 	}
 	r = k.readingOf(node, clock.Now{Mono: mono, Wall: p.Clock}, p.Synchronised)
-	r.Time = r.Clock
-	if p.Time.IsZero() {
-		return r, true, true
-	}
-	r.Time, r.Evidence, r.History = originOf(p.Time, mono), p.Evidence, p.History
-	return r, false, true
+	r.Time = originOf(p.Time, mono)
+	r.Evidence = p.Evidence
+	r.History = p.History
+	return r, true
 }

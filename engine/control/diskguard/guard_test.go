@@ -4,7 +4,6 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"slices"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -32,8 +31,8 @@ func TestAStallIsReportedFromTheTimeoutUntilItEnds(t *testing.T) {
 	if s.RunFor(defaultTimeout - 3*time.Second); g.CheckReady() != nil {
 		t.Fatalf("before the timeout: %v", g.CheckReady())
 	}
-	if b := g.HandlePeerRequest([]byte(`{"disk_stalls":true}`)); !strings.Contains(string(b), `"disk_impaired":true`) {
-		t.Errorf("the node offers to take over roles: %s", b)
+	if !g.State().Impaired {
+		t.Error("the node offers to take over roles")
 	}
 	s.RunFor(4 * time.Second)
 	if stalls := g.Stalls(1); len(stalls) != 1 || stalls[0].Directory != "/b" || stalls[0].Withdrawn || g.CheckReady() == nil {

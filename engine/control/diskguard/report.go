@@ -58,7 +58,7 @@ func (g *Guard) Stalls(self int32) []doctor.Stall {
 	others := slices.DeleteFunc(slices.Concat(s.Voters, s.Learners), func(id uint64) bool { return id == s.NodeID })
 	responses := make(chan []doctor.Stall, len(others))
 	for _, id := range others {
-		r.Request.stalls(s.NodeID, id, func(stalls []doctor.Stall) { responses <- ofNode(int32(id), stalls) })
+		r.Request.stalls(id, func(stalls []doctor.Stall) { responses <- ofNode(int32(id), stalls) })
 	}
 	timeout := time.After(peerTimeout)
 	for left := len(others); left > 0; left-- {

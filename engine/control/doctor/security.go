@@ -18,7 +18,7 @@ type Security struct {
 	NodePort policy.Mode
 	// Nodes holds what each node requires of clients, by node ID.
 	Nodes map[uint64]policy.Node
-	// Silent lists the online nodes that do not report their settings, as older releases do not.
+	// Silent lists the online nodes that do not report their settings.
 	Silent []uint64
 	// NoAdmin means that the cluster is known to have no admin user.
 	NoAdmin bool
@@ -38,7 +38,7 @@ func (d *diagnosis) security(s Security) {
 	}
 	for _, id := range s.Silent {
 		d.addf(Bad, codePolicyUnconfirmed, about(id),
-			"node %d does not confirm the security policy; if it runs an older release, it ignores the policy and may serve anonymous clients: upgrade or stop that node", id)
+			"node %d does not confirm the security policy, and may serve anonymous clients: restart or stop that node", id)
 	}
 	if s.NoAdmin {
 		d.addf(Bad, codeAdminMissing, wholeCluster,

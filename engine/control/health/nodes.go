@@ -47,7 +47,7 @@ type Condition struct {
 	LogDirFailed bool `json:"log_dir_failed,omitempty"`
 }
 
-// conditionRequest asks another node for its Condition. Older versions do not respond to it.
+// conditionRequest asks another node for its Condition.
 type conditionRequest struct {
 	Condition bool `json:"condition"`
 }

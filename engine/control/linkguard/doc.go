@@ -18,8 +18,6 @@
 // A node that is cut off, even in one direction, needs none of this: it loses its lease and its session.
 // The verdict is for the faults during which both ends of a link keep their leases.
 //
-// Releases before 5dc0186c drop the reports. They take over from a stalled disk, but not from a link.
-//
 // Safety does not depend on any of this, because it only drops messages and resets connections.
 // The rules are pure (monitor.go). One event loop owns their state, and must never block. Each
 // probe in progress has a goroutine.

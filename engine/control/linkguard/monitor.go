@@ -2,7 +2,6 @@ package linkguard
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 	"time"
 )
@@ -141,7 +140,7 @@ func (m *monitor) step(now time.Duration, in *sample) (d decision) {
 	d.reports, d.wake = m.sendReports(now, own)
 	d.aborts = m.abortPipes(now, in.node)
 	for _, p := range m.peers {
-		if p.report.Node == 0 && !p.suspect(now) && !in.impaired {
+		if p.report.Node == 0 && !p.suspect(now) {
 			continue
 		}
 		if !p.probing && now >= p.probeAt {
@@ -193,7 +192,6 @@ func (m *monitor) observe(now time.Duration, in *sample) *report {
 		if p.suspect(now) || p.losesAll {
 			m.concernedUntil = now + concernedFor
 		}
-		p.older = p.older && in.impaired
 		if p.fresh(now, m.factor) {
 			m.cluster.reports[p.id] = &p.report
 		}
@@ -231,12 +229,7 @@ func (m *monitor) decide(now time.Duration) {
 // replaceable reports whether the other voters can serve without this node. Of two nodes that have
 // both withdrawn, the one with the lower ID returns if the majority needs one of them.
 func (m *monitor) replaceable(now time.Duration, own *report) bool {
-	c := cluster{m.cluster.voters, maps.Clone(m.cluster.reports)}
-	for _, p := range m.peers {
-		if p.older && p.report.Node == 0 { // any running node is better than this one
-			c.reports[p.id] = &report{Node: p.id, Serving: true}
-		}
-	}
+	c := m.cluster
 	switch served := c.majority(func(r *report) bool { return r != own && r.Serving }); {
 	case served || !own.Withdrawn || now < m.trialEnd:
 		m.unservedSince = 0

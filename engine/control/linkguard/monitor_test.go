@@ -159,38 +159,23 @@ func TestSlowPausedAndRestartedNodesAreNoFault(t *testing.T) {
 				w.breakLink(n.in.node, w.pick().in.node, doctor.LosesAll, doctor.LosesAll)
 				w.run(w.between(0, 3*time.Second), w.checkQuiet)
 				clear(w.loss)
-			default: // a restart, an upgrade or a rollback
+			default: // a restart
 				n.down = true
 				w.run(w.between(6*time.Second, 20*time.Second), w.checkQuiet)
-				n.monitor, n.down, n.old = monitor{}, false, w.random.IntN(3) == 0
+				n.monitor, n.down = monitor{}, false
 			}
 			w.run(w.between(5*time.Second, 15*time.Second), w.checkQuiet)
 		}
 	})
 }
 
-func TestNoNodeWithdrawsInFavourOfAnOlderRelease(t *testing.T) {
-	w := newWorld(t, 1, 3)
-	w.nodes[2].old = true
-	w.run(10*time.Second, w.checkQuiet)
-	w.breakLink(1, 2, doctor.LosesLarge, doctor.LosesLarge)
-	w.run(time.Minute, nil)
-	if len(w.away()) > 0 || len(w.nodes[0].faults) == 0 || w.nodes[0].peer(3).probedAt != 0 {
-		t.Fatalf("nodes %v are away; node 1 has found %v, and knows %+v", w.away(), w.nodes[0].faults, w.nodes[0].peer(3))
-	}
-}
-
 func TestAStalledDiskNeedsAHealthyMajority(t *testing.T) {
 	for others, want := range map[string]bool{
 		"": false, "healthy": false, "healthy healthy": true, "healthy impaired": false, "healthy down": false,
-		"old old": true, "old healthy": true, "old down": false,
 		"healthy impaired healthy healthy": true, "healthy impaired down healthy": false,
 	} {
 		states := strings.Fields(others)
 		w := newWorld(t, 1, 1+len(states))
-		for i, state := range states {
-			w.nodes[i+1].old = state == "old"
-		}
 		w.run(30*time.Second, nil)
 		for i, state := range states {
 			w.nodes[i+1].in.impaired, w.nodes[i+1].down = state == "impaired", state == "down"

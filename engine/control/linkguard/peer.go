@@ -39,8 +39,6 @@ type peer struct {
 	report     report
 	writtenAt  time.Duration
 	receivedAt time.Duration // when a report last arrived without a relay
-	// older means that the peer runs a release without reports. Only an impaired node probes for that.
-	older bool
 
 	probing           bool
 	probedAt, probeAt time.Duration // the start of the last probe, and of the next
@@ -83,13 +81,11 @@ func (p *peer) startProbe(now time.Duration, factor int) time.Duration {
 func (p *peer) endProbe(now time.Duration, result outcome, factor int) {
 	// All peers are probed at the same instants, which wakes the process less often, and reveals
 	// the faulty links of one node together.
-	p.probing, p.older, p.probeAt = false, false, now-now%probeInterval+probeInterval
+	p.probing = false
+	p.probeAt = now - now%probeInterval + probeInterval
 	switch result {
 	case passed, passedConcerned:
 		p.failures, p.lost, p.losesLarge = 0, passed, false
-		return
-	case unsupported:
-		*p = peer{id: p.id, probeAt: p.probeAt, older: true}
 		return
 	case lostTo, lostFrom:
 		// A later failure to connect does not replace this, because a TLS handshake is large too.

@@ -38,7 +38,6 @@ const (
 	unreachable             // the dial or the small exchange has failed
 	lostTo                  // the full-size request has timed out
 	lostFrom                // the full-size response has timed out
-	unsupported             // the peer runs an older release
 )
 
 // prober probes one peer. Only one goroutine at a time may use it.
@@ -56,9 +55,7 @@ type prober struct {
 func (p *prober) probe(timeout time.Duration) outcome {
 	if p.conn == nil {
 		c, err := p.dial()
-		if errors.Is(err, errors.ErrUnsupported) {
-			return unsupported
-		} else if err != nil {
+		if err != nil {
 			return unreachable
 		}
 		p.conn, p.stop = c, context.AfterFunc(p.ctx, func() { _ = c.Close() })

@@ -39,7 +39,6 @@ func TestAProbeFindsTheDirectionThatLosesLargePackets(t *testing.T) {
 		"from the peer": {to: all, from: jumbo, want: lostFrom},
 		"nothing":       {to: all, want: unreachable},
 		"refused":       {dial: errors.New("refused"), want: unreachable},
-		"older release": {dial: errors.ErrUnsupported, want: unsupported},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			dials := 0

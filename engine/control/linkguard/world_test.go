@@ -32,8 +32,8 @@ type node struct {
 	monitor
 	in       sample
 	decision decision
-	// A node that is down sends and receives nothing. An old one drops reports and refuses probes.
-	down, old   bool
+	// A node that is down sends and receives nothing.
+	down        bool
 	stalled     bool // its disk
 	pausedUntil time.Duration
 	woken       bool
@@ -84,7 +84,7 @@ func (w *world) run(duration time.Duration, check func()) {
 			return due
 		})
 		for _, n := range w.nodes {
-			if !n.down && !n.old && n.pausedUntil <= w.now && (n.woken || n.decision.wake <= w.now) {
+			if !n.down && n.pausedUntil <= w.now && (n.woken || n.decision.wake <= w.now) {
 				w.step(n)
 			}
 		}
@@ -147,8 +147,6 @@ func (w *world) probe(from, to *node, timeout time.Duration) (outcome, time.Dura
 	switch {
 	case to.down || out == doctor.LosesAll || (back == doctor.LosesAll && !w.dialsOnly):
 		return unreachable, timeout
-	case to.old:
-		return unsupported, took
 	case took > timeout: // the peer may stop at any stage
 		return []outcome{unreachable, lostTo, lostFrom}[w.random.IntN(3)], timeout
 	case out == doctor.LosesLarge:
@@ -177,7 +175,7 @@ func (w *world) away() (ids []uint64) {
 // checkQuiet fails the test if a running node reports or does anything.
 func (w *world) checkQuiet() {
 	for _, n := range w.nodes {
-		if !n.down && !n.old && (n.decision.faulty || len(n.faults) > 0 || len(n.decision.aborts) > 0) {
+		if !n.down && (n.decision.faulty || len(n.faults) > 0 || len(n.decision.aborts) > 0) {
 			w.t.Fatalf("at %v, node %d has decided %+v because of %v", w.now, n.in.node, n.decision, n.faults)
 		}
 	}

@@ -33,8 +33,7 @@ func (p *Probes) Serve(serve func(net.Conn), receive func(from uint64, report []
 // Go runs f on a goroutine that Raft.Wait waits for.
 func (p *Probes) Go(f func()) { p.raft.running.Go(f) }
 
-// Dial opens a connection for probes. It can block for a few seconds. If the node runs an older
-// release, the error matches errors.ErrUnsupported.
+// Dial opens a connection for probes. It can block for a few seconds.
 func (p *Probes) Dial(to uint64) (net.Conn, error) { return p.raft.link.Open(link.Probe, to) }
 
 // SendReport sends a small message, and does not block.

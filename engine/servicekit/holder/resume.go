@@ -2,15 +2,11 @@ package holder
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"net"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"cairn/engine/control/brokerconn"
 	"cairn/engine/kafka/catalog"
-	"cairn/engine/kafka/kafkaread"
 	"cairn/engine/storage/hold"
 )
 
@@ -59,10 +55,6 @@ func (h *Holds) startOf(ctx context.Context, leader int32, id int64, topic strin
 		return hold.Mark{}, kerr.LeaderNotAvailable
 	}
 	report, err := h.query(ctx, leader, hold.Query{Hold: id, Positions: []hold.Position{p}, Count: true})
-	if errors.Is(err, kerr.UnsupportedVersion) { // the leader runs a release without holds
-		start, err := h.logStart(ctx, leader, topic, p.Index)
-		return hold.Anchor(p, h.table().Marks(id, p.Partition), start, start).Skip(start), err
-	}
 	if err != nil {
 		return hold.Mark{}, err
 	}
@@ -70,15 +62,4 @@ func (h *Holds) startOf(ctx context.Context, leader int32, id int64, topic strin
 		return hold.Mark{}, kerr.NotLeaderForPartition
 	}
 	return report.Partitions[0].Start, nil
-}
-
-// logStart asks another broker for a log start offset, in the Kafka protocol.
-func (h *Holds) logStart(ctx context.Context, leader int32, topic string, partition int32) (int64, error) {
-	const responseBytesMax = 4096 // ample for one partition
-	dial := func(_ context.Context, to int32) (net.Conn, error) { return h.dial(to) }
-	client := brokerconn.Client{Dial: dial, Timeout: queryTimeout, ResponseBytesMax: responseBytesMax}
-	defer client.Close()
-	wanted := []kafkaread.Partition{{Topic: topic, Index: partition, LeaderEpoch: -1}}
-	starts, _ := kafkaread.ListOffsets(ctx, client.Broker(leader, new([]byte)), wanted, kafkaread.Query{Timestamp: kafkaread.Earliest}) // the result has the error
-	return starts[0].Offset, starts[0].Err
 }

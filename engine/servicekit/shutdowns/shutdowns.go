@@ -22,8 +22,8 @@ import (
 // announceTimeout limits how long an unreachable node delays a shutdown.
 const announceTimeout = time.Second
 
-// queries each carry every announcement, because 4e93a59a has a tracker for each of these names.
-var queries = [...]string{"notify-shutdown", "fleet-shutdown"}
+// query carries the announcements.
+const query = "notify-shutdown"
 
 // Deps are the components that a Tracker uses.
 type Deps struct {
@@ -56,9 +56,7 @@ type announcement struct {
 func New(node int32, deps Deps) *Tracker {
 	t := &Tracker{node: node, deps: deps, since: map[int32]time.Duration{}, users: map[string]bool{}}
 	t.ctx, t.cancel = context.WithCancel(context.Background())
-	for _, query := range queries {
-		deps.Host.Handle(query, host.Decoded(t.handle))
-	}
+	deps.Host.Handle(query, host.Decoded(t.handle))
 	return t
 }
 
@@ -115,11 +113,7 @@ func (t *Tracker) announceReady() {
 func (t *Tracker) announce(ctx context.Context, a announcement) {
 	ctx, cancel := context.WithTimeout(ctx, announceTimeout)
 	defer cancel()
-	var requests sync.WaitGroup
-	for _, query := range queries {
-		requests.Go(func() { host.QueryOthers[any](ctx, t.deps.Host, t.deps.Members(), query, a) })
-	}
-	requests.Wait()
+	host.QueryOthers[any](ctx, t.deps.Host, t.deps.Members(), query, a)
 }
 
 func (t *Tracker) handle(a announcement) (any, error) {

@@ -49,12 +49,9 @@ const (
 	// A connector for every node does not run on some, for lack of memory or of its type.
 	// Grade: bad.
 	codeIncomplete task.Code = "connector-not-on-all-nodes"
-	// Some nodes run no connectors, because they are starting or have an older release. It is bad
+	// Some nodes run no connectors, because they are starting. It is bad
 	// after a day. Grade: note or bad.
 	codeNoWorker task.Code = "connectors-unsupported"
-	// The task runs on a node with an older release, whose findings have no codes. It has the grade
-	// that the node has given it. Grade: note or bad.
-	codeOlderRelease task.Code = "connector-finding-without-code"
 )
 
 // subject returns the subject of a finding. slot is 0 unless it is about the task of one node among

@@ -20,8 +20,7 @@ var (
 	ErrUnsupported = errors.New("not supported by this connector type")
 	// ErrTooMany means that the cluster has limits.ConnectorsMax connectors.
 	ErrTooMany = errors.New("too many connectors")
-	// ErrUnavailable means that a retry may help: there is no quorum, a node is unreachable, or a
-	// node runs an older release.
+	// ErrUnavailable means that a retry may help: there is no quorum, or a node is unreachable.
 	ErrUnavailable = errors.New("connectors are unavailable")
 )
 

@@ -140,8 +140,8 @@ func (r *Runtime) Findings() (list []task.Finding, healthy int) {
 		}
 	}
 	if without != nil {
-		list = append(list, task.Finding{Code: codeNoWorker, Subject: "cluster", BadAfter: doctor.Deliberate, Text: fmt.Sprintf("connectors do not run on %s: a node with an older release runs none, and its retention "+
-			"does not spare unsent records; upgrade it, unless it is just starting", nodeList(without))})
+		text := fmt.Sprintf("connectors do not run on %s yet; if that lasts after the start, read the node's log", nodeList(without))
+		list = append(list, task.Finding{Code: codeNoWorker, Subject: "cluster", BadAfter: doctor.Deliberate, Text: text})
 	}
 	return list, healthy
 }

@@ -1,7 +1,6 @@
 package connect
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -116,7 +115,7 @@ func (c *connector) taskFindings(node int32, reported, incidents []task.Finding)
 	open := slices.ContainsFunc(incidents, func(f task.Finding) bool { return f.Code == ledger.CodeDeadLetters })
 	for _, f := range reported {
 		if open || f.Code != ledger.CodeDeadLetterShare {
-			f.Code, f.Subject = cmp.Or(f.Code, codeOlderRelease), subject(c.name, c.slot(node), f.Subject)
+			f.Subject = subject(c.name, c.slot(node), f.Subject)
 			list = append(list, f)
 		}
 	}

@@ -9,7 +9,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"maps"
 	"net/http"
@@ -115,7 +114,7 @@ func (l *lockouts) Describe(ctx context.Context) map[string]string {
 func (l *lockouts) Forget(ctx context.Context, user string) error {
 	l.log.Forget(user)
 	for _, r := range host.QueryOthers[bool](ctx, l.env.Host, l.online(), forgetQuery, user) {
-		if r.Err != nil && !errors.Is(r.Err, errors.ErrUnsupported) {
+		if r.Err != nil {
 			return fmt.Errorf("node %d: %w", r.Node, r.Err)
 		}
 	}

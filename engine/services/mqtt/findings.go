@@ -25,9 +25,8 @@ const (
 	// or disk space. This is bad while its disk is full, or if it has refused sessions or retained
 	// messages. Grade: note or bad.
 	codeLimit doctor.Code = "mqtt-limit"
-	// MQTT clients have sent unauthorized, malformed or oversized requests in the last 24 hours. This
-	// is bad while a hub of an earlier release keeps closing a client for a denied message.
-	// Grade: note or bad.
+	// MQTT clients have sent unauthorized, malformed or oversized requests in the last 24 hours.
+	// Grade: note.
 	codeRefused doctor.Code = "mqtt-requests-refused"
 	// Records of the MQTT server's log were lost on all replicas. Sessions may have been reset, and
 	// retained messages may be missing or outdated. This lasts for seven days, or until
@@ -39,8 +38,6 @@ const (
 	// outageMin is longer than an election.
 	outageMin                  = 10 * time.Second
 	findingLifetime state.Time = 24 * 3600 * 1000
-	// retryIntervalMax is longer than the pause between a blocked client's attempts.
-	retryIntervalMax state.Time = 10 * 60 * 1000
 	// namesShown limits the clients in a finding.
 	namesShown = 6
 )
@@ -68,10 +65,6 @@ func tallyFindings(s *server.Status) (all []doctor.Finding) {
 		all = append(all, doctor.Finding{Grade: doctor.Bad, Code: codeLimit, Subject: "cluster", Text: fmt.Sprintf(
 			"the MQTT server refuses QoS 1 and 2 because the disk of node %d is full, so free some space there", s.Node)})
 	}
-	blocked := doctor.Note
-	if s.Now-s.Tallies[state.ClosedDenied].At <= retryIntervalMax {
-		blocked = doctor.Bad
-	}
 	for _, rule := range []struct {
 		cause      state.Cause
 		code       doctor.Code
@@ -95,7 +88,6 @@ func tallyFindings(s *server.Status) (all []doctor.Finding) {
 		{state.RefusedDiskFull, codeLimit, doctor.Note, "message", "refused %[1]s because its disk was full"},
 		{state.EvictedSessions, codeLimit, doctor.Note, "session", "evicted %s (latest: %q), so give clients stable IDs or clean sessions"},
 		{state.ClosedStalled, codeLimit, doctor.Note, "connection", "closed %s that stalled and blocked other clients (latest: %q), so check those clients or raise --memory"},
-		{state.ClosedDenied, codeRefused, blocked, "connection", "closed %s for a denied message that blocks an MQTT 3 client (latest: %q), so allow that topic or use MQTT 5"},
 		{state.RefusedDenied, codeRefused, doctor.Note, "request", "refused %s without permission (latest: %q)"},
 		{state.RefusedOwner, codeRefused, doctor.Note, "connection", "refused %s to another user's session (latest: %q), so change the client ID or delete that session"},
 		{state.RefusedTooLarge, codeRefused, doctor.Note, "packet", "refused %s above 1 MiB, 1,024 properties or 16 KiB of aliases (latest: %q)"},

@@ -64,15 +64,3 @@ func TestAFullDiskIsBadOnlyWhileItIsFull(t *testing.T) {
 		}
 	}
 }
-
-func TestABlockedClientIsBadWhileItRetries(t *testing.T) {
-	const name = "bridge: publish to a/b"
-	for now, want := range map[state.Time]doctor.Grade{retryIntervalMax: doctor.Bad, retryIntervalMax + 1: doctor.Note} {
-		s := server.Status{Now: now}
-		s.Tallies[state.ClosedDenied] = state.Tally{Count: 1, Name: name}
-		s.Tallies[state.RefusedDenied] = state.Tally{Count: 2, Name: "another", At: now}
-		if got := tallyFindings(&s); len(got) != 1 || got[0].Grade != want || !strings.Contains(got[0].Text, name) {
-			t.Errorf("after %d ms: %+v", now, got)
-		}
-	}
-}

@@ -46,7 +46,7 @@ func (s *notifier) handleState(q stateRequest) (any, error) {
 }
 
 // exchange merges the books of other nodes, and returns the states of those that have responded.
-// A node that is down, lacks the target or runs an older release takes no part.
+// A node that is down or lacks the target takes no part.
 func (n *node) exchange(ctx context.Context, nodes []int32, q stateRequest) (states []*state) {
 	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()

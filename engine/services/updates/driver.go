@@ -137,8 +137,7 @@ func (d *driver) survey(ctx context.Context) (members []member, _ error) {
 	for i, r := range host.QueryEach(nodes, func(node int32) (nodeState, error) { return d.stateOf(ctx, node) }) {
 		m := &members[i]
 		m.state = r.Value
-		m.state.older = errors.Is(r.Err, errors.ErrUnsupported)
-		m.Alive = m.Alive && (r.Err == nil || m.state.older)
+		m.Alive = m.Alive && r.Err == nil
 	}
 	return members, nil
 }

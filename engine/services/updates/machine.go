@@ -28,8 +28,6 @@ type nodeState struct {
 	Installing bool             `json:"installing"`
 	Installed  string           `json:"installed"`
 	Files      map[string]int64 `json:"files"`
-
-	older bool // the node does not know the query
 }
 
 func (u *updates) ownState() nodeState {

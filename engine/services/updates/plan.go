@@ -78,8 +78,6 @@ func (j *job) decide(members []member, t timers) decision {
 func (j *job) check(m *member) error {
 	switch s := m.state.Machine; {
 	case !m.Alive:
-	case m.state.older:
-		return fmt.Errorf("node %d runs an older release, which only `cairn cluster update` can update", m.Number)
 	case s == nil:
 		return rollout.NoImage(m.Number)
 	case s.NeedsRecoveryKey && j.Serial != 0 && s.Version != j.version():

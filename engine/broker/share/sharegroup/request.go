@@ -105,8 +105,8 @@ type Response struct {
 	Full bool `json:"Full"`
 	// Created is set if a load has stored the first state of a share-partition.
 	Created bool `json:"Created"`
-	// Counted is set if the coordinator counts Store.Losses, which earlier releases do not. Lost is
-	// set if some of them were new.
+	// Counted is set if the coordinator has counted Store.Losses; a leader of release b0ad1b00 would
+	// otherwise count them too. Lost is set if some of them were new.
 	Counted bool `json:"Counted"`
 	Lost    bool `json:"Lost"`
 	// Watching is set if a Review has found waiting records, which can become a Problem.

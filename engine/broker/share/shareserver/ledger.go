@@ -145,13 +145,6 @@ func (l *ledger) count(c share.Counts) {
 	l.compacted.AddInt64(c.Missing)
 }
 
-// keepLosses reports losses from memory, because their coordinator's release does not store them.
-func (l *ledger) keepLosses(p *partition, losses share.Losses) {
-	if losses != (share.Losses{}) {
-		l.update(p, true, func(r *Report) { r.addLosses(losses) })
-	}
-}
-
 func (p *partition) compacted() bool {
 	t := p.s.deps.Catalog().TopicByID(p.id.Topic)
 	return t != nil && t.Settings.Compact

@@ -152,9 +152,6 @@ func (p *partition) load() *sharegroup.Response {
 	p.window.Truncate(end)
 	if g := p.configure(); a.Created && !g.Earliest && g.Lookback == 0 {
 		p.window.Counts.Skipped = max(p.window.End()-v.Start, 0)
-		if !a.Counted {
-			p.s.ledger.keepLosses(p, share.Losses{share.Skipped: p.window.Counts.Skipped})
-		}
 	}
 	p.settle()
 	p.store.checked = checks
@@ -184,9 +181,6 @@ func (p *partition) write() *sharegroup.Response {
 	version, checks, losses := p.window.Version(), p.store.checks, p.store.losses
 	a := p.send(p.window.State(), losses)
 	if a.Err == nil {
-		if !a.Counted {
-			p.s.ledger.keepLosses(p, losses.Since(p.store.storedLosses))
-		}
 		p.store.storedLosses = losses
 		if p.store.checked < checks {
 			p.waiters.wake()

@@ -283,17 +283,5 @@ func (e *exporter) measureBacklog(ctx context.Context) {
 // backlog returns an upper bound of the queued messages, or server.ErrNotFound.
 func (e *exporter) backlog(ctx context.Context) (int64, error) {
 	view, err := e.server.WatchFeed(ctx, e.name, false)
-	if err == nil || errors.Is(err, server.ErrNotFound) {
-		return view.Feed.Behind, err
-	}
-	status, err := e.server.Status(ctx) // a hub of an earlier release has only this
-	if err != nil {
-		return 0, err
-	}
-	for _, feed := range status.Feeds {
-		if feed.Name == e.name {
-			return feed.Behind, nil
-		}
-	}
-	return 0, server.ErrNotFound
+	return view.Feed.Behind, err
 }

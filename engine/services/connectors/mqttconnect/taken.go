@@ -24,14 +24,7 @@ const codeUnwritten task.Code = "mqtt-qos0-unwritten"
 func (r *recorder) take(ctx context.Context) error {
 	token := rand.Uint64() | 1
 	if err := r.retry(ctx, func() (err error) {
-		if r.taken, err = r.server.TakeFeed(ctx, r.name, r.at.Offset, token); err == nil {
-			return nil
-		}
-		// A server that works and still fails has moved to an earlier release, which offers
-		// nothing.
-		if _, err = r.server.Status(ctx); err == nil {
-			r.taken, _ = r.server.TakeFeed(ctx, r.name, r.at.Offset, token)
-		}
+		r.taken, err = r.server.TakeFeed(ctx, r.name, r.at.Offset, token)
 		return err
 	}); err != nil || len(r.taken) == 0 {
 		return err

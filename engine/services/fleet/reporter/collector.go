@@ -2,7 +2,6 @@ package reporter
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -19,8 +18,7 @@ const collectTimeout = 10 * time.Second
 
 const (
 	// A node is online, but its findings are missing from the site's report. This is a note if the
-	// node restarts or runs an older release. Only fleet reports have this code. Grade: note or
-	// bad.
+	// node restarts. Only fleet reports have this code. Grade: note or bad.
 	codeNodeOmitted doctor.Code = "fleet-node-omitted"
 )
 
@@ -53,9 +51,6 @@ func unknownHealth(node int32, err error) diagnoses.Summary {
 	f := doctor.Finding{
 		Grade: doctor.Bad, Code: codeNodeOmitted, Subject: fmt.Sprint("node/", node),
 		Text: fmt.Sprintf("node %d is online, but has not sent its findings (%v); run `cairn doctor` on that node", node, err),
-	}
-	if errors.Is(err, errors.ErrUnsupported) {
-		f.Grade = doctor.Note
 	}
 	return diagnoses.Summary{Findings: []doctor.Finding{f}}
 }

@@ -27,8 +27,7 @@ func TestFailedQueryIsAProblemExceptInAnUpgrade(t *testing.T) {
 	var r api.FleetReport
 	addNode(&r, unknownHealth(2, errors.New("timeout")))
 	addNode(&r, unknownHealth(3, errors.New("refused")))
-	addNode(&r, unknownHealth(4, errors.ErrUnsupported))
-	if demoteRestarts(&r, []int32{3}); len(r.Problems) != 1 || r.Problems[0].Subject != "node/2" || len(r.Notes) != 1 {
+	if demoteRestarts(&r, []int32{3}); len(r.Problems) != 1 || r.Problems[0].Subject != "node/2" || len(r.Notes) != 0 {
 		t.Errorf("the problems are %v, and the notes %v", r.Problems, r.Notes)
 	}
 }

@@ -37,7 +37,7 @@ func (n *routes) ownProblems(ctx context.Context) resolved.Log {
 	return n.problems.Log()
 }
 
-// listResolved omits what only the nodes know that are unreachable or run an older release.
+// listResolved omits what only the nodes know that are unreachable.
 func (n *routes) listResolved(ctx context.Context, _ *struct{}) (ResolvedFindings, error) {
 	logs := []resolved.Log{n.ownProblems(ctx)}
 	ctx, cancel := context.WithTimeout(ctx, peerTimeout)

@@ -104,13 +104,13 @@ func (s *Server) TakeFeed(ctx context.Context, name string, from int64, token ui
 	return p.messages, p.err
 }
 
-// WatchFeed is hub.Hub's. It fails while the hub runs an earlier release.
+// WatchFeed is hub.Hub's.
 func (s *Server) WatchFeed(ctx context.Context, name string, recorder bool) (FeedView, error) {
 	p := s.call(ctx, &request{Op: opWatchFeed, Name: name, Recorder: recorder})
 	return p.FeedView, p.err
 }
 
-// ReleaseFeed is hub.Hub's. It fails while the hub runs an earlier release.
+// ReleaseFeed is hub.Hub's.
 func (s *Server) ReleaseFeed(ctx context.Context, name string) error {
 	return s.call(ctx, &request{Op: opReleaseFeed, Name: name}).err
 }
