@@ -1,6 +1,34 @@
 version: "2"
 run:
-  build-tags: [ageing, backups, connectors, console, corruption, devices, events, failover, fleet, hardware, httpapi, kubernetes, mqtt, nethttpomithttp2, notify, schemadata, schemas, security, share, site, sitefile, slow, summaries, transforms, uplink]
+  build-tags:
+    - nethttpomithttp2
+    # The suites in test/suites. The linter skips the files of a tag that is missing here.
+    - ageing
+    - backups
+    - connectors
+    - console
+    - corruption
+    - devices
+    - events
+    - failover
+    - fleet
+    - hardware
+    - httpapi
+    - kubernetes
+    - migrate
+    - mqtt
+    - notify
+    - outage
+    - schemadata
+    - schemas
+    - security
+    - share
+    - site
+    - sitefile
+    - slow
+    - summaries
+    - transforms
+    - uplink
 linters:
   default: standard
   enable:
