@@ -59,7 +59,8 @@ type store struct{ *table.Table[[]byte] }
 func newStore(env *service.Env) store {
 	return store{&table.Table[[]byte]{
 		Ensemble: env.Ensemble, Path: storePath, CountMax: 100,
-		Encode: func(data []byte) []byte { return data }, Decode: func(_ string, data []byte) ([]byte, error) { return data, nil },
+		Encode: func(data []byte) []byte { return data },
+		Decode: func(_ string, data []byte) ([]byte, error) { return data, nil },
 	}}
 }
 
@@ -86,18 +87,24 @@ func (s store) load(name string, into any) error {
 func (s store) replace(ctx context.Context, kind string, last, next record, attached map[string]any) error {
 	ctx, cancel := context.WithTimeout(ctx, metastore.RequestTimeout)
 	defer cancel()
-	c := table.Change[[]byte]{Put: map[string][]byte{kind: table.EncodeJSON(next)}}
-	if next.active() {
-		for suffix, value := range attached {
-			c.Put[kind+suffix] = table.EncodeJSON(value)
-		}
-	} else {
-		c.Delete = []string{kind + bodySuffix, kind + baselineSuffix}
-	}
 	return s.Update(ctx, func(rows table.Rows) (table.Change[[]byte], error) {
-		if stored := recordsIn(rows)[kind]; stored != last && stored != next {
-			return c, errOvertaken
-		}
-		return c, nil
+		return planReplace(rows, kind, last, next, attached)
 	})
+}
+
+// planReplace returns the change that replace makes to the stored rows, or errOvertaken. The stored
+// record may already be next, because a write whose outcome is unknown is planned again.
+func planReplace(rows table.Rows, kind string, last, next record, attached map[string]any) (table.Change[[]byte], error) {
+	if stored := recordsIn(rows)[kind]; stored != last && stored != next {
+		return table.Change[[]byte]{}, errOvertaken
+	}
+	c := table.Change[[]byte]{Put: map[string][]byte{kind: table.EncodeJSON(next)}}
+	if !next.active() {
+		c.Delete = []string{kind + bodySuffix, kind + baselineSuffix}
+		return c, nil
+	}
+	for suffix, value := range attached {
+		c.Put[kind+suffix] = table.EncodeJSON(value)
+	}
+	return c, nil
 }
