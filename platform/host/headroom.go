@@ -2,7 +2,6 @@ package host
 
 import (
 	"os"
-	"path"
 	"strconv"
 )
 
@@ -11,19 +10,24 @@ import (
 // machine's RAM. The page cache counts as free, and so does half of the usable swap, because
 // compressed swap takes RAM itself. Both results are 0 if they are unknown.
 func (r Root) Headroom() (free, limit int64) {
-	machine := r.fields(":", "proc/meminfo")
-	swap := int64(kilobytes(machine["SwapFree"]))
-	if machine["MemAvailable"] != "" {
-		free, limit = int64(kilobytes(machine["MemAvailable"]))+swap/2, int64(kilobytes(machine["MemTotal"]))
+	var swap int64
+	if machine, err := r.virtualMemory(); err == nil && machine.Total > 0 {
+		swap = int64(machine.SwapFree)
+		free = int64(machine.Available) + swap/2
+		limit = int64(machine.Total)
 	}
-	for _, g := range memoryGroups(r.path("proc/self/cgroup"), r.path("sys/fs/cgroup")) {
+	for _, g := range r.memoryGroups() {
 		if swap > 0 {
 			swap = g.swapFree(swap)
 		}
-		if bytes, ok := g.limit(); ok {
-			if left := max(int64(bytes)-g.unreclaimable()+swap/2, 0); limit == 0 || left < free {
-				free, limit = left, int64(bytes)
-			}
+		bytes, ok := g.limit()
+		if !ok {
+			continue
+		}
+		left := max(int64(bytes)-g.unreclaimable()+swap/2, 0)
+		if limit == 0 || left < free {
+			free = left
+			limit = int64(bytes)
 		}
 	}
 	return free, limit
@@ -58,11 +62,6 @@ func (g memoryGroup) swapFree(free int64) int64 {
 	return max(free, 0)
 }
 
-// AnonymousBytes returns the resident anonymous memory of a process, or 0 if it has ended.
-func (r Root) AnonymousBytes(pid int) int64 {
-	return int64(kilobytes(r.fields(":", path.Join("proc", strconv.Itoa(pid), "status"))["RssAnon"]))
-}
-
 // OOMKills counts the processes that the kernel has killed for lack of memory.
 type OOMKills struct {
 	// Boot identifies the boot, and Machine counts all kills in it.
@@ -77,14 +76,15 @@ type OOMKills struct {
 func (r Root) OOMKills() OOMKills {
 	k := OOMKills{Boot: r.BootID()}
 	k.Machine, _ = strconv.ParseInt(r.fields(" ", "proc/vmstat")["oom_kill"], 10, 64) // absent before Linux 4.13
-	for _, g := range memoryGroups(r.path("proc/self/cgroup"), r.path("sys/fs/cgroup")) {
+	for _, g := range r.memoryGroups() {
 		file := "memory.events"
 		if g.v1 {
 			file = "memory.oom_control"
 		}
 		count, countErr := strconv.ParseInt(g.dir.fields(" ", file)["oom_kill"], 10, 64)
 		if info, err := os.Stat(string(g.dir)); err == nil && countErr == nil {
-			k.GroupID, k.Group = InodeOf(info).Number, count
+			k.GroupID = InodeOf(info).Number
+			k.Group = count
 			break
 		}
 	}

@@ -3,6 +3,17 @@
 // else from /proc and /sys: the board, the disks and which disk holds a directory, network
 // interfaces, temperatures and the power supply.
 //
+// gopsutil supplies the machine's memory and its swap devices (memory.go). The rest is read
+// directly, because gopsutil v3 gives other facts or none:
+//
+//   - It has no cgroup limits that include the ancestors, OOM kills, RssAnon, board name, disk kind
+//     or wear, I/O scheduler, network driver or queues, hardware clock or power supply.
+//   - Its disk counters lack flushes, and its mounts lack the IDs that tell which mount hides another.
+//   - Its temperatures lack the trip points of thermal zones.
+//   - Its package cpu reads /proc/stat twice during initialization, which every command would pay for.
+//   - It takes the kernel's release and architecture from uname, which ignores a Root.
+//   - It reports a container and a hypervisor as one fact, so it misses one inside the other.
+//
 // The package changes nothing except the timer slack of this process (TimerSlack). It runs no
 // programs, opens no sockets and starts no goroutines.
 package host
@@ -10,12 +21,7 @@ package host
 import (
 	"fmt"
 	"os"
-	"path"
 	"runtime"
-	"strconv"
-	"strings"
-
-	"github.com/shirou/gopsutil/v3/mem"
 )
 
 // Facts describes the host.
@@ -31,70 +37,15 @@ type Facts struct {
 
 // Read queries the operating system for the host's Facts.
 func Read() (Facts, error) {
-	vm, err := mem.VirtualMemory()
+	vm, err := This.virtualMemory()
 	if err != nil {
 		return Facts{}, fmt.Errorf("read the host's memory: %w", err)
 	}
 	f := Facts{MemoryBytes: vm.Total, MemoryFrom: "host", CPUs: runtime.GOMAXPROCS(0)}
-	if limit, ok := cgroupMemory("/proc/self/cgroup", "/sys/fs/cgroup"); ok && limit < f.MemoryBytes {
-		f.MemoryBytes, f.MemoryFrom = limit, "cgroup"
+	if limit, ok := This.cgroupMemory(); ok && limit < f.MemoryBytes {
+		f.MemoryBytes = limit
+		f.MemoryFrom = "cgroup"
 	}
 	f.Hostname, _ = os.Hostname()
 	return f, nil
-}
-
-// cgroupMemory returns the smallest memory limit among the process's control group and all groups
-// above it, for cgroup versions 1 and 2.
-func cgroupMemory(self, root string) (uint64, bool) {
-	var least uint64
-	for _, g := range memoryGroups(self, root) {
-		if limit, ok := g.limit(); ok && (least == 0 || limit < least) {
-			least = limit
-		}
-	}
-	return least, least > 0
-}
-
-// memoryGroup is a control group that may have the memory controller.
-type memoryGroup struct {
-	dir Root
-	v1  bool
-}
-
-// memoryGroups returns the process's control groups, each followed by its ancestors.
-func memoryGroups(self, root string) (groups []memoryGroup) {
-	for line := range strings.Lines(Root(self).text()) {
-		fields := strings.SplitN(strings.TrimSpace(line), ":", 3)
-		if len(fields) != 3 {
-			continue
-		}
-		base, v1 := root, strings.Contains(","+fields[1]+",", ",memory,")
-		if v1 {
-			base = path.Join(root, "memory")
-		} else if fields[0] != "0" || fields[1] != "" {
-			continue
-		}
-		for dir := path.Clean("/" + fields[2]); ; dir = path.Dir(dir) {
-			if groups = append(groups, memoryGroup{Root(path.Join(base, dir)), v1}); dir == "/" {
-				break
-			}
-		}
-	}
-	return groups
-}
-
-func (g memoryGroup) limit() (uint64, bool) {
-	if g.v1 {
-		return readLimit(g.dir.path("memory.limit_in_bytes"))
-	}
-	return readLimit(g.dir.path("memory.max"))
-}
-
-func readLimit(name string) (uint64, bool) {
-	b, err := os.ReadFile(name)
-	if err != nil {
-		return 0, false
-	}
-	n, err := strconv.ParseUint(strings.TrimSpace(string(b)), 10, 64)
-	return n, err == nil && n > 0 && n < 1<<60 // version 1 writes a huge number for "no limit", version 2 the word max
 }

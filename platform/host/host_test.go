@@ -29,11 +29,11 @@ func TestTheSmallestLimitOnTheWayUpCounts(t *testing.T) {
 		"nonsense":                       {"what\n", nil, 0},
 	} {
 		dir := t.TempDir()
-		write(t, dir+"/self", c.self)
+		write(t, dir+"/proc/self/cgroup", c.self)
 		for f, text := range c.files {
-			write(t, filepath.Join(dir, "fs", f), text)
+			write(t, filepath.Join(dir, "sys/fs/cgroup", f), text)
 		}
-		got, ok := cgroupMemory(dir+"/self", dir+"/fs")
+		got, ok := Root(dir).cgroupMemory()
 		if got != c.want || ok != (c.want > 0) {
 			t.Errorf("%s: %d %v, want %d", name, got, ok, c.want)
 		}

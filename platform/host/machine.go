@@ -2,7 +2,6 @@ package host
 
 import (
 	"os"
-	"path"
 	"runtime"
 	"strconv"
 	"strings"
@@ -32,30 +31,6 @@ type CPU struct {
 	Architecture string `json:"architecture"` // the kernel's, such as x86_64, aarch64 or armv6l
 }
 
-// Memory is what the machine and this process may use, in bytes.
-type Memory struct {
-	Total uint64 `json:"total_bytes"`
-	Limit uint64 `json:"limit_bytes,omitempty"` // cgroup limit of the process; 0 if none
-	Swaps []Swap `json:"swaps,omitempty"`
-}
-
-// Usable is the memory that the process may use.
-func (m Memory) Usable() uint64 {
-	if m.Limit > 0 && m.Limit < m.Total {
-		return m.Limit
-	}
-	return m.Total
-}
-
-// Swap is a swap device or swap file.
-type Swap struct {
-	Name       string `json:"name"`
-	Bytes      uint64 `json:"bytes"`
-	Compressed bool   `json:"compressed"` // zram: compressed RAM rather than a disk
-	// Disks are the names of the underlying disks, if they are visible.
-	Disks []string `json:"disks,omitempty"`
-}
-
 // Machine reads the whole description. It takes a few milliseconds and runs no programs.
 func (r Root) Machine() Machine {
 	return Machine{
@@ -70,7 +45,8 @@ func (r Root) board() string {
 		return model
 	}
 	for _, names := range [][2]string{{"sys_vendor", "product_name"}, {"board_vendor", "board_name"}} {
-		vendor, name := r.firmware(names[0]), r.firmware(names[1])
+		vendor := r.firmware(names[0])
+		name := r.firmware(names[1])
 		if name != "" {
 			return strings.TrimSpace(strings.TrimPrefix(vendor+" ", name+" ") + name)
 		}
@@ -181,42 +157,4 @@ func (r Root) online() (count int) {
 		}
 	}
 	return count
-}
-
-func (r Root) memory() Memory {
-	m := Memory{Total: kilobytes(r.fields(":", "proc/meminfo")["MemTotal"])}
-	m.Limit, _ = cgroupMemory(r.path("proc/self/cgroup"), r.path("sys/fs/cgroup"))
-	for line := range strings.Lines(r.text("proc/swaps")) {
-		if f := strings.Fields(line); len(f) >= 3 && strings.HasPrefix(f[0], "/") {
-			s := Swap{Name: f[0], Bytes: kilobytes(f[2]), Compressed: strings.HasPrefix(path.Base(f[0]), "zram")}
-			if device := r.device(f[0]); device != "" {
-				s.Disks = r.below(device, 0)
-			} else {
-				s.Disks = r.Location(f[0]).Disks
-			}
-			m.Swaps = append(m.Swaps, s)
-		}
-	}
-	return m
-}
-
-// kilobytes parses a value such as "3884 kB" and returns bytes.
-func kilobytes(text string) uint64 {
-	n, _ := strconv.ParseUint(strings.TrimSpace(strings.TrimSuffix(text, "kB")), 10, 54)
-	return n << 10
-}
-
-// MemoryNow is the current memory usage, in bytes. 0 means unknown.
-type MemoryNow struct {
-	Total, Available uint64 // machine-wide: MemTotal and MemAvailable
-	Limit            uint64 // cgroup limit of this process; 0 if none
-	Own              uint64 // anonymous resident memory of this process (RssAnon)
-}
-
-// MemoryNow reads the current memory usage.
-func (r Root) MemoryNow() MemoryNow {
-	machine := r.fields(":", "proc/meminfo")
-	m := MemoryNow{Total: kilobytes(machine["MemTotal"]), Available: kilobytes(machine["MemAvailable"]), Own: kilobytes(r.fields(":", "proc/self/status")["RssAnon"])}
-	m.Limit, _ = cgroupMemory(r.path("proc/self/cgroup"), r.path("sys/fs/cgroup"))
-	return m
 }
