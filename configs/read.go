@@ -9,7 +9,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/BurntSushi/toml"
 
@@ -40,9 +39,9 @@ func (c *Config) ReadFile(name string) error {
 
 // textOf converts a file's contents to UTF-8 with line endings that TOML accepts.
 func textOf(file []byte) (string, error) {
-	text, _ := plaintext.Decode(file)
-	if !utf8.Valid(text) {
-		return "", fmt.Errorf("line %d is not valid UTF-8: save the file as UTF-8", lineOfBadText(text))
+	text, err := plaintext.Text(file)
+	if err != nil {
+		return "", err
 	}
 	if !bytes.ContainsRune(text, '\n') {
 		text = bytes.ReplaceAll(text, []byte("\r"), []byte("\n")) // CR-only line endings from old editors
@@ -114,17 +113,6 @@ func misplaced(table, key string) error {
 		return nil
 	}
 	return fmt.Errorf("%s does not belong in the table [%s]: move it above the first table of the file", key, table)
-}
-
-func lineOfBadText(text []byte) int {
-	line := 1
-	for l := range bytes.Lines(text) {
-		if !utf8.Valid(l) {
-			return line
-		}
-		line++
-	}
-	return line
 }
 
 // kubernetesMade matches the variables that Kubernetes injects into every pod for a Service whose

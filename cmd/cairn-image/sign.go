@@ -128,7 +128,7 @@ func (o *signOptions) readKey() (_ signing.Key, err error) {
 			return signing.Key{}, err
 		}
 	}
-	password, _ := plaintext.Decode(files[2].Content)
+	password := plaintext.Decode(files[2].Content)
 	return signing.Parse(files[0], files[1], strings.TrimRight(string(password), "\r\n"))
 }
 

@@ -79,7 +79,7 @@ func (s Source) read() (r raw, err error) {
 		if err != nil {
 			return r, fmt.Errorf("password of %s: %w", s, err)
 		}
-		b, _ = plaintext.Decode(b)
+		b = plaintext.Decode(b)
 		r.password = strings.TrimSuffix(strings.TrimSuffix(string(b), "\n"), "\r")
 	}
 	if inline := cmp.Or(s.PEM, s.Content); inline != "" {
@@ -93,8 +93,8 @@ func (s Source) read() (r raw, err error) {
 	if err == nil && (isASN1(key) || isASN1(r.data)) {
 		err = fmt.Errorf("%s: both files must be in PEM format", s)
 	}
-	chain, _ := plaintext.Decode(r.data) // the files may differ in their encodings
-	key, _ = plaintext.Decode(key)
+	chain := plaintext.Decode(r.data) // the files may differ in their encodings
+	key = plaintext.Decode(key)
 	r.data = slices.Concat(chain, []byte("\n"), key)
 	return r, err
 }

@@ -33,7 +33,7 @@ var (
 // Decode returns the PEM blocks in a text, and an error for each block that is damaged. The errors
 // contain none of a block's content.
 func Decode(data []byte) (blocks []*pem.Block, damaged []error) {
-	decoded, _ := plaintext.Decode(data)
+	decoded := plaintext.Decode(data)
 	text := whitespace.Replace(withoutComments(string(decoded)))
 	marks := boundary.FindAllStringSubmatchIndex(text, -1)
 	isBegin := func(i int) bool { return text[marks[i][2]:marks[i][3]] == "BEGIN" }

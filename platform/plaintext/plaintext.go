@@ -1,18 +1,14 @@
-// Package plaintext reads small text files as editors save them: in UTF-8 with or without a
-// byte-order mark, or in UTF-16, as Windows writes it.
+// Package plaintext turns the bytes of a file into text. A byte order mark selects UTF-8 or UTF-16,
+// as Windows writes it. Without a mark, the file has the encoding that the caller names, or UTF-8.
+// The package never guesses an encoding from the content.
 //
-// It also escapes untrusted text for terminals and metrics (escape.go).
-//
-// It never guesses a legacy code page. It starts no goroutine.
+// It also escapes untrusted text for terminals and metrics (escape.go). It starts no goroutine.
 package plaintext
 
 import (
-	"bytes"
-	"encoding/binary"
 	"fmt"
 	"io"
 	"os"
-	"unicode/utf16"
 )
 
 // BytesMax is the maximum size of a settings file. A larger file is almost certainly the wrong one.
@@ -31,41 +27,4 @@ func ReadFile(name string) ([]byte, error) {
 		err = fmt.Errorf("read %s: the file is larger than the limit of %d bytes for a settings file", name, BytesMax)
 	}
 	return b, err
-}
-
-var (
-	markUTF8  = []byte{0xef, 0xbb, 0xbf}
-	markLower = []byte{0xff, 0xfe} // UTF-16, little-endian
-	markUpper = []byte{0xfe, 0xff}
-)
-
-// Decode converts text to UTF-8 without a byte-order mark. The second result reports whether the
-// encoding could be detected; if it could not, the bytes are returned unchanged.
-//
-// UTF-16 without a byte-order mark is recognised if the file begins with an ASCII character, as
-// every settings file does. One of the first two bytes is then zero, which happens in no other
-// encoding.
-func Decode(b []byte) (text []byte, marked bool) {
-	switch {
-	case bytes.HasPrefix(b, markUTF8):
-		return b[len(markUTF8):], true
-	case bytes.HasPrefix(b, markLower):
-		return fromUTF16(b[2:], binary.LittleEndian), true
-	case bytes.HasPrefix(b, markUpper):
-		return fromUTF16(b[2:], binary.BigEndian), true
-	case len(b) >= 2 && len(b)%2 == 0 && b[0] != 0 && b[1] == 0:
-		return fromUTF16(b, binary.LittleEndian), true
-	case len(b) >= 2 && len(b)%2 == 0 && b[0] == 0 && b[1] != 0:
-		return fromUTF16(b, binary.BigEndian), true
-	}
-	return b, false
-}
-
-// fromUTF16 converts UTF-16 to UTF-8. It drops an odd byte at the end.
-func fromUTF16(b []byte, order binary.ByteOrder) []byte {
-	units := make([]uint16, len(b)/2)
-	for i := range units {
-		units[i] = order.Uint16(b[2*i:])
-	}
-	return []byte(string(utf16.Decode(units)))
 }

@@ -4,44 +4,55 @@ import (
 	"encoding/binary"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"unicode/utf16"
 
+	"golang.org/x/text/encoding/charmap"
 	"pgregory.net/rapid"
 )
 
 func TestFilesAsEditorsSaveThem(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		want := "a" + rapid.String().Draw(t, "text")
-		encode := func(order binary.AppendByteOrder, mark bool) []byte {
-			var b []byte
-			units := utf16.Encode([]rune(want))
-			if mark {
-				units = slices.Concat([]uint16{0xfeff}, units)
-			}
-			for _, u := range units {
-				b = order.AppendUint16(b, u)
+		want := rapid.String().Draw(t, "text")
+		encode := func(order binary.AppendByteOrder) (b []byte) {
+			for _, unit := range utf16.Encode([]rune("\ufeff" + want)) {
+				b = order.AppendUint16(b, unit)
 			}
 			return b
 		}
-		for name, b := range map[string][]byte{
-			"UTF-8 with a mark": append([]byte("\xef\xbb\xbf"), want...),
-			"UTF-16LE":          encode(binary.LittleEndian, true), "UTF-16BE": encode(binary.BigEndian, true),
-			"UTF-16LE without a mark": encode(binary.LittleEndian, false), "UTF-16BE without a mark": encode(binary.BigEndian, false),
+		for name, file := range map[string][]byte{
+			"UTF-8":    []byte("\ufeff" + want),
+			"UTF-16LE": encode(binary.LittleEndian),
+			"UTF-16BE": encode(binary.BigEndian),
 		} {
-			if got, marked := Decode(b); string(got) != want || !marked {
-				t.Errorf("%s: %q, marked %v, want %q", name, got, marked, want)
+			if got := Decode(file); string(got) != want {
+				t.Errorf("%s: %q, want %q", name, got, want)
+			}
+			if got := DecodeFrom(file, charmap.Windows1252); string(got) != want {
+				t.Errorf("%s, with another encoding named: %q, want %q", name, got, want)
 			}
 		}
 	})
 }
 
 func TestOtherFilesStayAsTheyAre(t *testing.T) {
-	for _, text := range []string{"", "1", "12\n", "dataDir=/d\xe9\n", "\x00\x00"} {
-		if got, marked := Decode([]byte(text)); string(got) != text || marked {
+	for _, text := range []string{"", "1", "\xff", "12\n", "dataDir=/d\xe9\n", "a\x00b\x00"} {
+		if got := Decode([]byte(text)); string(got) != text {
 			t.Errorf("%q became %q", text, got)
+		}
+	}
+}
+
+func TestTextRefusesOtherEncodings(t *testing.T) {
+	for file, want := range map[string]string{
+		"a\nK\xfcche":       "line 2 is not valid UTF-8",
+		"\ufeffa\nK\xfcche": "line 2 is not valid UTF-8",
+		"a\x00\n\x00":       "line 1 has a NUL byte",
+		"\x00\xfc\x00\n":    "line 1 has a NUL byte",
+	} {
+		if _, err := Text([]byte(file)); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%q: %v, want %q", file, err, want)
 		}
 	}
 }

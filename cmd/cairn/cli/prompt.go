@@ -56,8 +56,7 @@ func ReadPassword(c *cobra.Command, prompts ...string) (string, error) {
 		if err != nil {
 			return "", fmt.Errorf("read the password: %w", err)
 		}
-		text, _ = plaintext.Decode(text)
-		return FirstLine(text), nil
+		return PasswordOf(text)
 	}
 	replies, err := terminal.Prompt(in.(*os.File), c.ErrOrStderr(), prompts...)
 	if err != nil {
@@ -75,8 +74,18 @@ func passwordIn(file string) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("--password-file: %w", err)
 	}
-	text, _ := plaintext.Decode(b)
-	return FirstLine(text), nil
+	password, err := PasswordOf(b)
+	if err != nil {
+		return "", fmt.Errorf("--password-file: %w", err)
+	}
+	return password, nil
+}
+
+// PasswordOf returns the first line of a file's content. It need not be UTF-8, because other systems
+// accept such passwords.
+func PasswordOf(file []byte) (string, error) {
+	password := FirstLine(plaintext.Decode(file))
+	return password, plaintext.CheckNUL([]byte(password))
 }
 
 // FirstLine returns the first line of a file.

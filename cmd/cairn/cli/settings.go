@@ -48,7 +48,7 @@ func Settings(c *cobra.Command, args, files []string) (map[string]string, error)
 				return nil, fmt.Errorf("--from-file %s: %w", key, err)
 			}
 		}
-		if !utf8.ValidString(key) || !utf8.ValidString(value) {
+		if !utf8.ValidString(key) || !utf8.ValidString(value) || strings.Contains(value, "\x00") {
 			return nil, Usage("the value of %s is not UTF-8 text; certificates and keys must be in PEM format", key)
 		}
 		settings[key] = value
@@ -75,7 +75,7 @@ func readSetting(c *cobra.Command, key, file string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	data, _ = plaintext.Decode(data)
+	data = plaintext.Decode(data)
 	text := strings.TrimRight(strings.ReplaceAll(string(data), "\r\n", "\n"), "\r\n")
 	if text == "" {
 		return "", errors.New("the value is empty")

@@ -71,8 +71,9 @@ func readStore[T any](c *cobra.Command, flag string, parse func(keystore.Source)
 		if err != nil {
 			return entries, Usage("--%s-password-file: %w", flag, err)
 		}
-		text, _ = plaintext.Decode(text)
-		source.Password = FirstLine(text)
+		if source.Password, err = PasswordOf(text); err != nil {
+			return entries, Usage("--%s-password-file: %w", flag, err)
+		}
 	}
 	switch entries, err = parse(source); {
 	case errors.Is(err, keystore.ErrUnknownFormat):

@@ -65,7 +65,7 @@ func (s *source) read(ctx context.Context) ([]byte, error) {
 	defer func() { _ = r.Close() }() // it was only read
 	text, err := io.ReadAll(io.LimitReader(r, bearer.KeysBytesMax+1))
 	if len(text) <= bearer.KeysBytesMax {
-		text, _ = plaintext.Decode(text)
+		text = plaintext.Decode(text)
 	}
 	return text, err
 }

@@ -9,6 +9,8 @@ import (
 	"unicode"
 	"unicode/utf16"
 
+	"golang.org/x/text/encoding/charmap"
+
 	"cairn/platform/plaintext"
 )
 
@@ -24,11 +26,17 @@ const fileBytesMax = 1 << 20
 //   - The key ends at the first unescaped '=', ':' or whitespace.
 //   - \t, \n, \r, \f and \uXXXX are escapes.
 //   - If a key is repeated, the last value wins.
+//
+// Unlike Java, Parse refuses a file with a NUL byte, which is most likely UTF-16 without a mark.
 func Parse(file []byte) (map[string]string, error) {
 	if len(file) > fileBytesMax {
 		return nil, fmt.Errorf("the file has %d bytes; the maximum for a configuration file is %d", len(file), fileBytesMax)
 	}
-	text := characters(file)
+	decoded := plaintext.DecodeFrom(file, charmap.ISO8859_1)
+	if err := plaintext.CheckNUL(decoded); err != nil {
+		return nil, err
+	}
+	text := []rune(string(decoded))
 	p := map[string]string{}
 	for len(text) > 0 {
 		var line []rune
@@ -48,18 +56,6 @@ func Parse(file []byte) (map[string]string, error) {
 		p[k] = v
 	}
 	return p, nil
-}
-
-func characters(file []byte) []rune {
-	text, marked := plaintext.Decode(file)
-	if marked {
-		return []rune(string(text))
-	}
-	all := make([]rune, len(text))
-	for i, b := range text {
-		all[i] = rune(b) // ISO-8859-1: the byte is the code point
-	}
-	return all
 }
 
 // logicalLine returns the next line joined with its continuation lines. The line is empty for a

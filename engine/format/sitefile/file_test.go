@@ -60,7 +60,7 @@ func TestFilesAsEditorsSaveThem(t *testing.T) {
 		"LF": strings.Clone, "CRLF": crlf, "CR": strings.NewReplacer("\n", "\r").Replace,
 		"BOM":              func(s string) string { return "\ufeff" + crlf(s) },
 		"UTF-16LE":         func(s string) string { return inUTF16(binary.LittleEndian, "\ufeff"+crlf(s)) },
-		"UTF-16BE":         func(s string) string { return inUTF16(binary.BigEndian, s) },
+		"UTF-16BE":         func(s string) string { return inUTF16(binary.BigEndian, "\ufeff"+s) },
 		"no final newline": func(s string) string { return strings.TrimSuffix(s, "\n") },
 		"blank lines":      func(s string) string { return s + "\n\n" },
 	} {

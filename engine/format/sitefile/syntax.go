@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/BurntSushi/toml"
 
@@ -43,15 +42,8 @@ func textOf(file []byte) (string, error) {
 	if len(file) > plaintext.BytesMax {
 		return "", fmt.Errorf("the file is larger than the limit of %d bytes", plaintext.BytesMax)
 	}
-	decoded, _ := plaintext.Decode(file)
-	text := strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(decoded))
-	number := 0
-	for line := range strings.Lines(text) {
-		if number++; !utf8.ValidString(line) {
-			return "", fmt.Errorf("line %d is not valid UTF-8: save the file as UTF-8", number)
-		}
-	}
-	return text, nil
+	text, err := plaintext.Text(file)
+	return strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(text)), err
 }
 
 // decode parses TOML. Its errors quote no value, because that may be a secret.

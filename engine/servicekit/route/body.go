@@ -12,7 +12,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"unicode/utf8"
 
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/validation"
@@ -62,8 +61,9 @@ func (in *input) decode(contentType string, data []byte, into any) error {
 // Text returns a body as UTF-8 without a byte order mark. Editors and shells on Windows write such a
 // mark, or UTF-16. The error is a *Problem.
 func Text(data []byte) ([]byte, error) {
-	if data, _ = plaintext.Decode(data); !utf8.Valid(data) {
-		return nil, Invalid("the body is not valid UTF-8; use base64 for binary values")
+	data, err := plaintext.Text(data)
+	if err != nil {
+		return nil, Invalid("the body is not valid UTF-8 text; save a file as UTF-8, and use base64 for binary values")
 	}
 	return data, nil
 }

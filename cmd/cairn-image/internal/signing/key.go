@@ -107,7 +107,7 @@ func join(key, certificate File) (store keystore.Source, _ error) {
 	if _, err := bundle.ParseSigner(key.Content); err == nil {
 		return store, fmt.Errorf("%s: %w", key.Name, errNotRSA)
 	}
-	content, _ := plaintext.Decode(key.Content)
+	content := plaintext.Decode(key.Content)
 	_, notPKCS1 := x509.ParsePKCS1PrivateKey(content)
 	if _, notPKCS8 := x509.ParsePKCS8PrivateKey(content); notPKCS1 == nil || notPKCS8 == nil {
 		content = pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: content})

@@ -83,7 +83,7 @@ func (s Store) Load() (File, error) {
 	if err != nil {
 		return f, err
 	}
-	text, _ = plaintext.Decode(text)
+	text = plaintext.Decode(text)
 	if len(bytes.TrimSpace(text)) == 0 {
 		return f, nil
 	}

@@ -19,7 +19,7 @@ func SecretIn(file string) (*identity.Secret, error) {
 	if err != nil {
 		return nil, fmt.Errorf("secret-file: %w", err)
 	}
-	text, _ := plaintext.Decode(b)
+	text := plaintext.Decode(b)
 	s, err := ParseSecret(string(text))
 	if err != nil {
 		return nil, fmt.Errorf("secret-file %s: %w", file, err)

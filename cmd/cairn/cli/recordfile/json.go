@@ -28,7 +28,7 @@ func eachJSONLine(r io.Reader, yield func(Record) error) error {
 // every digit, and fields keep their order.
 func yieldCompact(r Record, yield func(Record) error) error {
 	if !utf8.Valid(r.Value) {
-		return errorAt(r.Line, "the text is not valid UTF-8")
+		return errStreamEncoding(r.Line) // Open has verified a file
 	}
 	compact := bytes.NewBuffer(make([]byte, 0, len(r.Value)))
 	if err := json.Compact(compact, r.Value); err != nil {

@@ -14,13 +14,11 @@ import (
 // save encodes a text as some editor would.
 func save(t *rapid.T, text string) string {
 	text = strings.ReplaceAll(text, "\n", rapid.SampledFrom([]string{"\n", "\r\n", "\r"}).Draw(t, "line end"))
-	switch encoding := rapid.SampledFrom([]string{"plain", "marked", "utf-16le", "utf-16be", westernName}).Draw(t, "encoding"); encoding {
+	switch encoding := rapid.SampledFrom([]string{"plain", "marked", "utf-16le", "utf-16be"}).Draw(t, "encoding"); encoding {
 	case "plain":
 		return text
 	case "marked":
 		return "\ufeff" + text
-	case westernName:
-		return encode(encoding, text)
 	default:
 		return encode(encoding, "\ufeff"+text)
 	}

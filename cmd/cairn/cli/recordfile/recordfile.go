@@ -20,6 +20,7 @@ import (
 	"path"
 	"strings"
 
+	"cairn/engine/format/charset"
 	"cairn/engine/format/recordfmt"
 	"cairn/engine/format/timefield"
 	"cairn/platform/lazy"
@@ -68,7 +69,7 @@ type Header struct {
 // Options override what Open would detect. The zero value detects everything.
 type Options struct {
 	Format Format
-	// Encoding is one of the names that Encodings returns.
+	// Encoding is a charset.Charset's name. It applies to a file without a byte order mark.
 	Encoding string
 	// KeyField names the CSV column or top-level JSON field that supplies each record's key.
 	KeyField string
@@ -104,8 +105,8 @@ type File struct {
 	repeats         *repeats
 }
 
-// Open detects the encoding and the layout of a file. The name serves only as a hint of the format.
-// Open does not validate every record: call Each for that.
+// Open verifies the encoding of a file, and detects its layout. The name serves only as a hint of the
+// format. Open does not validate every record: call Each for that.
 func Open(name string, source io.ReaderAt, size int64, o Options) (*File, error) {
 	t, err := openText(source, size, o.Encoding)
 	if err != nil {
@@ -113,7 +114,7 @@ func Open(name string, source io.ReaderAt, size int64, o Options) (*File, error)
 	}
 	auto := o.Format == Auto || o.Format == ""
 	f := &File{Format: o.Format, text: t, keyField: o.KeyField, detected: auto}
-	mayBeExport := auto && !o.CSV.isSet() && o.KeyField == "" && o.Time.Fields == nil && t.encodingName != Binary
+	mayBeExport := auto && !o.CSV.isSet() && o.KeyField == "" && o.Time.Fields == nil && !t.isBinary()
 	if f.Format == Export || mayBeExport {
 		f.exportDelimiter = recordfmt.DetectCSV(t.head)
 	}
@@ -121,8 +122,9 @@ func Open(name string, source io.ReaderAt, size int64, o Options) (*File, error)
 		f.Format = Export
 	} else if auto {
 		f.Format = detectFormat(name, t, o.CSV.isSet())
-		if f.Format == Lines && o.Time.Fields != nil && t.encodingName != Binary { // only a table or JSON has fields
-			if f.Format = CSV; startOfJSON().Match(t.head) {
+		if f.Format == Lines && o.Time.Fields != nil && !t.isBinary() { // only a table or JSON has fields
+			f.Format = CSV
+			if startOfJSON().Match(t.head) {
 				f.Format = detectJSON(t.head)
 			}
 		}
@@ -130,11 +132,7 @@ func Open(name string, source io.ReaderAt, size int64, o Options) (*File, error)
 	if err := o.check(f.Format); err != nil {
 		return nil, err
 	}
-	how := fmt.Sprintf("reading %s in %s", f.Format.describe(), t.encodingName)
-	if t.guessed {
-		how += " (a guess: if accented letters come out wrong, use --encoding)"
-	}
-	f.Notes = []string{how}
+	f.Notes = []string{fmt.Sprintf("reading %s in %s", f.Format.describe(), t.encodingName())}
 	if f.exportDelimiter != 0 {
 		f.Notes = append(f.Notes, "each row is a whole record, and the columns after headers are ignored; to produce the rows as JSON objects, use --input-format csv")
 	}
@@ -163,7 +161,9 @@ func Open(name string, source io.ReaderAt, size int64, o Options) (*File, error)
 func (f *File) surveyTimes(o TimeOptions) error {
 	times := &timeReader{TimeOptions: o}
 	repeats, note, err := times.survey(func(yield func(Record) error) error { return f.Each(nil, yield) })
-	if f.times, f.repeats = times, repeats; note != "" {
+	f.times = times
+	f.repeats = repeats
+	if note != "" {
 		f.Notes = append(f.Notes, note)
 	}
 	return err
@@ -178,8 +178,8 @@ func (o Options) check(f Format) error {
 		return fmt.Errorf("--time-field applies to CSV and JSON values, but the input is read as %s; --input-format selects another format", f.describe())
 	case o.CSV.isSet() && f != CSV:
 		return fmt.Errorf("the --csv flags apply only to CSV, but the input is read as %s", f.describe())
-	case o.Encoding == Binary && f != Lines:
-		return fmt.Errorf("--encoding %s applies only to --input-format lines", Binary)
+	case o.Encoding == charset.Binary && f != Lines:
+		return fmt.Errorf("--encoding %s applies only to --input-format lines", charset.Binary)
 	}
 	return nil
 }
@@ -214,7 +214,12 @@ func Stream(r io.Reader, o Options, yield func(Record) error) error {
 	if first, _, err := buffered.ReadRune(); err == nil && first != '\ufeff' {
 		_ = buffered.UnreadRune() // cannot fail after ReadRune
 	}
-	if head, _ := buffered.Peek(buffered.Buffered()); o.Format == Export && recordfmt.DetectCSV(head) != 0 {
+	head, _ := buffered.Peek(buffered.Buffered())
+	firstLine, _, _ := bytes.Cut(head, []byte("\n"))
+	if bytes.IndexByte(firstLine, 0) >= 0 { // UTF-16, in which the first digit of a number is a JSON value
+		return errStreamEncoding(1)
+	}
+	if o.Format == Export && recordfmt.DetectCSV(head) != 0 {
 		return errorAt(1, "the input is an export in CSV, which cannot be streamed; add --file -")
 	}
 	return each(buffered, o.Format, withKeyField(o.KeyField, yield))
@@ -264,7 +269,7 @@ func detectFormat(name string, t text, csvOptions bool) Format {
 	case csvOptions, extension == ".csv", extension == ".tsv", extension == ".tab":
 		return CSV
 	case extension == ".json", extension == ".jsonl", extension == ".ndjson":
-	case t.encodingName == Binary:
+	case t.isBinary():
 		return Lines
 	case campbellStart().Match(t.head):
 		return CSV
@@ -285,7 +290,8 @@ func excerpt(text string) string {
 	const runesMax = 40
 	runes := 0
 	for i := range text {
-		if runes++; runes > runesMax {
+		runes++
+		if runes > runesMax {
 			return fmt.Sprintf("%q…", text[:i])
 		}
 	}

@@ -14,7 +14,7 @@ import (
 	"testing/iotest"
 	"unicode/utf8"
 
-	"golang.org/x/text/encoding/charmap"
+	"cairn/engine/format/charset"
 )
 
 func readAll(name, content string, o Options) (records []Record, f *File, err error) {
@@ -41,7 +41,8 @@ func values(records []Record) string {
 }
 
 func encode(name, text string) string {
-	encoded, err := encodings[name].NewEncoder().String(text)
+	c, _ := charset.Lookup(name)
+	encoded, err := c.Encoding.NewEncoder().String(text)
 	if err != nil {
 		panic(err)
 	}
@@ -55,8 +56,8 @@ func TestSavedCSVGivesTheCleanRecords(t *testing.T) {
 	const want = `{"room":"Küche","note":"a,\nb","t":21.5}` + "\n" + `{"room":"Hall","note":null,"t":-1234.25}`
 	const german = "room;note;t\r\nKüche;\"a,\r\nb\";21,5\r\nHall;;-1.234,25\r\n"
 	for name, content := range map[string]string{
-		"clean": clean, "byte-order mark": "\ufeff" + clean, "German Excel": encode(westernName, german),
-		"UTF-16 with a mark": encode("utf-16le", "\ufeff"+german), "UTF-16 without a mark": encode("utf-16be", clean),
+		"clean": clean, "byte-order mark": "\ufeff" + clean, "German Excel": german,
+		"UTF-16 with a mark":  encode("utf-16le", "\ufeff"+german),
 		"Macintosh line ends": strings.ReplaceAll(clean, "\n", "\r"),
 		"sep line":            "sep=;\r\n" + german,
 		"title":               "Readings, \"hall\" 2\n\n" + german,
@@ -85,9 +86,13 @@ func TestRecords(t *testing.T) {
 		{"a.txt", "\ufeffone\r\n\r\n two \r\n", Options{}, "one\n two "},
 		{"a.log", "{\"a\": 1}\n[INFO] up\n", Options{}, "{\"a\": 1}\n[INFO] up"},
 		{"a", "[INFO] up\n", Options{}, "[INFO] up"},
-		{"a", "\xff\xfe\x00\n\x1f\n", Options{Encoding: Binary}, "\xff\xfe\x00\n\x1f"},
+		{"a", "\xff\xfe\x00\n\x1f\n", Options{Encoding: charset.Binary}, "\xff\xfe\x00\n\x1f"},
 		{"a.txt", encode("windows-1251", "Привет\n"), Options{Encoding: "windows-1251"}, "Привет"},
-		{"a.txt", encode(westernName, "Größe: 5 m², 21 °C, 3 €, informação, l’œuf à São\n"), Options{}, "Größe: 5 m², 21 °C, 3 €, informação, l’œuf à São"},
+		{"a.txt", encode("windows-1252", "Größe: 3 €\n"), Options{Encoding: "windows-1252"}, "Größe: 3 €"},
+		{"a.txt", encode("shift_jis", "温度\n"), Options{Encoding: "shift_jis"}, "温度"},
+		{"a.txt", encode("utf-16be", "é\ufffd\n"), Options{Encoding: "utf-16be"}, "é\ufffd"},
+		{"a.txt", encode("utf-16be", "\ufeffé\n"), Options{Encoding: "windows-1252"}, "é"},
+		{"a.txt", "a\x00b\n", Options{Encoding: "utf-8"}, "a\x00b"},
 		{"a.json", "[\n {\"id\": 9007199254740993},\n [1, 2], \"<\", null\n]\n", Options{}, "{\"id\":9007199254740993}\n[1,2]\n\"<\"\nnull"},
 		{"a.jsonl", `[{"a":1},{"a":2}]`, Options{}, "{\"a\":1}\n{\"a\":2}"},
 		{"a.json", "[1,2]\n\n[3,4]\n", Options{}, "[1,2]\n[3,4]"},
@@ -147,10 +152,6 @@ func TestErrorsNameTheLineAndTheCause(t *testing.T) {
 		{"a.csv", "a\n\"" + strings.Repeat("x\n", rowBytesMax), 2, "limit of 2 MiB"},
 		{"a.csv", strings.Repeat("a,", columnsMax) + "a\n", 1, "the limit is 16384"},
 		{"a.csv", "PK\x03\x04", 1, "save the sheet as CSV"},
-		{"a.csv", "city\n" + encode("windows-1251", "Москва\n"), 2, "--encoding"},
-		{"a.csv", "city\n" + encode("windows-1250", "Łódź\n"), 2, "--encoding"},
-		{"a.csv", "city\n" + encode("macintosh", "Zürich\n"), 2, "--encoding"},
-		{"a.csv", "city\n\xb1\xb1\xbe\xa9\n", 2, "--encoding"}, // GBK
 		{"a.csv", "city\nZ\xfcrich\nZürich\n", 2, "not valid UTF-8"},
 		{"a.csv", encode("utf-16le", "\ufeffa\nb") + "\x00", 2, "not valid UTF-16"},
 		{"a.jsonl", "{}\n\n{\"a\":\n{}\n", 3, "invalid JSON"},
@@ -217,12 +218,12 @@ func TestAHeaderRowThatMayBeDataIsNoted(t *testing.T) {
 }
 
 func TestNotesSayWhatWasAssumed(t *testing.T) {
-	content, _ := charmap.Windows1252.NewEncoder().String("Title\nroom;t;price\nKüche;1,5;$3\nHall;n/a;$4\n")
-	_, f, err := readAll("a.csv", content, Options{})
+	content := encode("windows-1252", "Title\nroom;t;price\nKüche;1,5;$3\nHall;n/a;$4\n")
+	_, f, err := readAll("a.csv", content, Options{Encoding: "windows-1252"})
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"windows-1252 (a guess", "header row, which is on line 2", `"t" (number; decimal comma; placeholders`, `"$3" has a unit`} {
+	for _, want := range []string{"CSV in windows-1252", "header row, which is on line 2", `"t" (number; decimal comma; placeholders`, `"$3" has a unit`} {
 		if notes := strings.Join(f.Notes, "\n"); !strings.Contains(notes, want) {
 			t.Errorf("%q is not in\n%s", want, notes)
 		}

@@ -5,38 +5,49 @@ import (
 	"errors"
 	"io"
 
-	"golang.org/x/text/encoding"
 	"golang.org/x/text/transform"
+
+	"cairn/engine/format/charset"
+	"cairn/platform/plaintext"
 )
 
 // text is a file that can be read any number of times as UTF-8, with "\n" as the only line end.
 type text struct {
-	source       io.ReaderAt
-	start, size  int64             // start is the length of the byte-order mark
-	encoding     encoding.Encoding // nil if the bytes need no conversion
-	encodingName string
-	guessed      bool   // the encoding was inferred from the letters that the file uses
-	loneCR       bool   // lines end in "\r" alone, as in Excel's "CSV (Macintosh)"
-	head         []byte // the first headBytes of the text
+	source  io.ReaderAt
+	size    int64
+	charset charset.Charset
+	loneCR  bool   // lines end in "\r" alone, as in Excel's "CSV (Macintosh)"
+	head    []byte // the first headBytes of the text
 }
 
 func openText(source io.ReaderAt, size int64, encodingName string) (text, error) {
 	t := text{source: source, size: size}
-	if err := t.detectEncoding(encodingName); err != nil {
+	if err := t.setEncoding(encodingName); err != nil {
 		return t, err
 	}
 	var err error
 	if t.head, err = io.ReadAll(io.LimitReader(t.reader(nil), headBytes)); err != nil {
 		return t, err
 	}
-	if t.encodingName != Binary && !bytes.Contains(t.head, []byte("\n")) {
-		t.loneCR, t.head = true, bytes.ReplaceAll(t.head, []byte("\r"), []byte("\n"))
+	if !t.isBinary() && !bytes.Contains(t.head, []byte("\n")) {
+		t.loneCR = true
+		t.head = bytes.ReplaceAll(t.head, []byte("\r"), []byte("\n"))
 	}
 	return t, nil
 }
 
-// raw returns a reader of the bytes that follow the byte-order mark.
-func (t *text) raw() io.Reader { return io.NewSectionReader(t.source, t.start, t.size-t.start) }
+func (t *text) isBinary() bool { return t.charset.Name == charset.Binary }
+
+// encodingName returns the name of the encoding in which the file is read.
+func (t *text) encodingName() string {
+	if t.charset.Name == charset.Auto {
+		return charset.UTF8
+	}
+	return t.charset.Name
+}
+
+// raw returns a reader of the file's bytes.
+func (t *text) raw() io.Reader { return io.NewSectionReader(t.source, 0, t.size) }
 
 func (t *text) reader(progress func(int64)) io.Reader {
 	return transform.NewReader(t.decoded(progress), lineEnds{loneCR: t.loneCR})
@@ -44,11 +55,11 @@ func (t *text) reader(progress func(int64)) io.Reader {
 
 // decoded returns a reader of the text with its original line ends.
 func (t *text) decoded(progress func(int64)) io.Reader {
-	var r io.Reader = &meter{r: t.raw(), read: t.start, size: t.size, report: progress}
-	if t.encoding != nil {
-		r = t.encoding.NewDecoder().Reader(r)
+	r := &meter{r: t.raw(), size: t.size, report: progress}
+	if t.isBinary() {
+		return r
 	}
-	return r
+	return transform.NewReader(r, plaintext.NewDecoder(t.charset.Encoding))
 }
 
 // meter reports progress, and detects a file that has become shorter since it was opened.
@@ -60,7 +71,8 @@ type meter struct {
 
 func (m *meter) Read(b []byte) (int, error) {
 	n, err := m.r.Read(b)
-	if m.read += int64(n); m.report != nil {
+	m.read += int64(n)
+	if m.report != nil {
 		m.report(m.read)
 	}
 	if err == io.EOF && m.read < m.size {
@@ -122,7 +134,9 @@ func (w *window) Read(b []byte) (int, error) {
 // consume drops the text before an offset.
 func (w *window) consume(offset int64) {
 	n := int(offset - w.offset)
-	w.pending, w.offset, w.line = w.pending[n:], offset, w.lineAt(n)
+	w.line = w.lineAt(n)
+	w.pending = w.pending[n:]
+	w.offset = offset
 }
 
 // lineAt returns the line on which pending[i] is.

@@ -13,6 +13,7 @@ import (
 
 	"cairn/cmd/cairn/cli"
 	"cairn/cmd/cairn/cli/recordfile"
+	"cairn/engine/format/charset"
 	"cairn/engine/format/timefield"
 )
 
@@ -56,7 +57,7 @@ func AddRecordFlags(c *cobra.Command) *RecordFlags {
 	f.BoolVar(&r.Repartition, "repartition", false, "ignore the partitions of exported records, and let the producer choose the partitions by key")
 	f.StringVar(&r.File, "file", "", "file to read the records from, or - for standard input; the whole file is checked before any record is produced")
 	f.StringVar(&r.format, "input-format", string(recordfile.Auto), "format of the input: lines, jsonl, json, csv, records (the output of consume --json or --csv), or auto, which detects the format of --file")
-	f.StringVar(&r.encoding, "encoding", "", "character encoding of --file, such as windows-1250, or binary to keep the bytes of each line (default: detected)")
+	f.StringVar(&r.encoding, "encoding", "", "character encoding of a --file without a byte order mark, such as windows-1252, shift_jis or utf-16le, or binary to keep the bytes of each line (default: utf-8)")
 	f.StringVar(&r.delimiter, "csv-delimiter", "", "character that separates the cells, or tab (default: detected)")
 	f.StringVar(&r.decimal, "csv-decimal", "", "decimal separator of numbers: point or comma (default: detected)")
 	f.IntVar(&r.csv.HeaderLine, "csv-header-line", 0, "number of the line that has the column names (default: detected)")
@@ -122,10 +123,14 @@ func (r *RecordFlags) parseFileOptions() error {
 	if !slices.Contains(recordfile.Formats, r.Options.Format) {
 		return cli.Usage("--input-format %q, want lines, jsonl, json, csv, records or auto", r.format)
 	}
-	var ok bool
-	if r.Options.Encoding, ok = recordfile.EncodingName(r.encoding); !ok && r.encoding != "" {
-		return cli.Usage("--encoding %q, want one of %s; save a file in any other encoding as UTF-8", r.encoding, strings.Join(recordfile.Encodings(), ", "))
+	if r.encoding != "" {
+		named, err := charset.Lookup(r.encoding)
+		if err != nil {
+			return cli.Usage("--encoding: %w", err)
+		}
+		r.Options.Encoding = named.Name
 	}
+	var ok bool
 	if r.Options.CSV.Decimal, ok = map[string]rune{"": 0, "point": '.', ".": '.', "comma": ',', ",": ','}[r.decimal]; !ok {
 		return cli.Usage("--csv-decimal %q, want point or comma", r.decimal)
 	}

@@ -19,7 +19,7 @@ func ReadAuditFile(c *cobra.Command, name, field string) ([]byte, error) {
 	if err == nil && len(data) > auditBytesMax {
 		return nil, fmt.Errorf("%s is larger than %d MiB", name, auditBytesMax>>20)
 	}
-	text, _ := plaintext.Decode(data)
+	text := plaintext.Decode(data)
 	// Windows tools save the dash of a signature line in a legacy code page, or decode it as one.
 	for _, dash := range [...]string{"\x97 cairn-audit ", "â€” cairn-audit ", "ΓÇö cairn-audit ", "ÔÇö cairn-audit "} {
 		if bytes.Contains(text, []byte(dash)) {

@@ -79,7 +79,7 @@ func readSettings(c *cobra.Command, file string) (settings api.FleetEnrolment, _
 	if err != nil {
 		return settings, err
 	}
-	text, _ := plaintext.Decode(data)
+	text := plaintext.Decode(data)
 	if len(data) > fileBytesMax || json.Unmarshal(text, &settings) != nil || len(settings.Settings) == 0 {
 		return settings, cli.Usage("%s is not the output of `cairn fleet add --json` for one site; a [fleet] table belongs in the site file", file)
 	}

@@ -107,11 +107,13 @@ func reachSettings(c *cobra.Command) (map[string]string, error) {
 	}
 	for flag, key := range map[string]string{"trust": trustSetting, "proxy-password-file": "proxy.password"} {
 		if name, _ := c.Flags().GetString(flag); name != "" {
-			file, err := plaintext.ReadFile(name)
+			text, err := plaintext.ReadFile(name)
+			if err == nil {
+				text, err = plaintext.Text(text)
+			}
 			if err != nil {
 				return nil, cli.Usage("--%s: %w", flag, err)
 			}
-			text, _ := plaintext.Decode(file)
 			settings[key] = strings.TrimRight(string(text), "\r\n")
 		}
 	}

@@ -69,7 +69,7 @@ func addRecoveryKey(c *cobra.Command) func() (settings.RecoveryKey, error) {
 		}
 		file, err := plaintext.ReadFile(*name)
 		if err == nil {
-			text, _ := plaintext.Decode(file)
+			text := plaintext.Decode(file)
 			key, err = settings.RecoveryKeyIn(string(text))
 		}
 		if err != nil {

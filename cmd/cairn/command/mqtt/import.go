@@ -167,8 +167,9 @@ func (i *importer) copyRetained(setup *mosquitto.Setup, messageBytesMax int) (_ 
 		if err != nil {
 			return nil, fmt.Errorf("cannot read the password for the retained messages: %w", err)
 		}
-		content, _ = plaintext.Decode(content)
-		i.login.Password = cli.FirstLine(content)
+		if i.login.Password, err = cli.PasswordOf(content); err != nil {
+			return nil, fmt.Errorf("%s: %w", i.passwordFile, err)
+		}
 	} else if i.login.User != "" {
 		if i.login.Password, err = cli.ReadPassword(i.command, "Mosquitto's password for "+i.login.User+": "); err != nil {
 			return nil, err

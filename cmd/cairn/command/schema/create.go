@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 
@@ -100,8 +99,8 @@ func (f *file) read(c *cobra.Command, name string) error {
 	if len(data) > schemafmt.TextBytesMax {
 		return fmt.Errorf("%s is larger than %s, the limit for a schema", name, cli.Mebibytes(schemafmt.TextBytesMax))
 	}
-	if data, _ = plaintext.Decode(data); !utf8.Valid(data) {
-		return fmt.Errorf("%s is not UTF-8 or UTF-16 text: save it as UTF-8", name)
+	if data, err = plaintext.Text(data); err != nil {
+		return fmt.Errorf("%s: %w", name, err)
 	}
 	f.Schema = strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(data))
 	if f.Type = constant(f.Type); f.Type == "" {

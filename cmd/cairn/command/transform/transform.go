@@ -143,7 +143,10 @@ func readSteps(c *cobra.Command, file string) (text string, err error) {
 	} else if data, err = io.ReadAll(io.LimitReader(c.InOrStdin(), plaintext.BytesMax+1)); len(data) > plaintext.BytesMax {
 		err = fmt.Errorf("standard input has more than %d bytes", plaintext.BytesMax)
 	}
-	if data, _ = plaintext.Decode(data); err == nil && len(bytes.TrimSpace(data)) == 0 {
+	if err == nil {
+		data, err = plaintext.Text(data)
+	}
+	if err == nil && len(bytes.TrimSpace(data)) == 0 {
 		err = errors.New("the file is empty")
 	}
 	return string(data), err

@@ -26,7 +26,7 @@ func (l *loader) jaas(section, superPassword string) {
 		l.fatal("-D"+jaasKey, "%v", err)
 		return
 	}
-	text, _ = plaintext.Decode(text)
+	text = plaintext.Decode(text)
 	modules, err := parseJAAS(string(text), section)
 	if err != nil {
 		l.fatal("-D"+jaasKey, "%s: %v", file, err)

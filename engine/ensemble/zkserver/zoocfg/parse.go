@@ -34,7 +34,7 @@ func Load(src Source) (*Config, error) {
 		return nil, fmt.Errorf("Error processing %s: %w", src.File, err) //nolint:staticcheck // ZooKeeper's message
 	}
 	l := loader{src: src, c: defaults(), respelled: map[string]string{}}
-	shown, _ := plaintext.Decode(text)
+	shown := plaintext.Decode(text)
 	l.c.File, l.c.Text = src.File, withoutPasswords(string(shown))
 	for _, flags := range src.JVMFlags {
 		l.c.Properties.jvmFlags(flags)
@@ -298,7 +298,7 @@ func (l *loader) readMyID() error {
 	if err != nil {
 		return fmt.Errorf("read %s: %w", name, err)
 	}
-	text, _ = plaintext.Decode(text)
+	text = plaintext.Decode(text)
 	line, _, _ := strings.Cut(strings.TrimSpace(string(text)), "\n")
 	id, err := strconv.ParseInt(strings.TrimSpace(line), 10, 64)
 	if err != nil {

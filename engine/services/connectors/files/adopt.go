@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"cairn/engine/base/limits"
+	"cairn/engine/format/charset"
 )
 
 // copyWait is how long a file that repeats another log must be unchanged to count as a log of its
@@ -136,7 +137,7 @@ func (c *candidate) repeats(opened, original *content) bool {
 		if head, _ := opened.read(0, markBytes); !original.startsWith(head) {
 			return false
 		}
-		end, err := opened.end(charset{})
+		end, err := opened.end(charset.Charset{})
 		if err != nil {
 			return false
 		}

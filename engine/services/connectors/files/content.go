@@ -9,6 +9,7 @@ import (
 	"os"
 	"syscall"
 
+	"cairn/engine/format/charset"
 	"cairn/platform/descriptors"
 	"cairn/platform/host"
 )
@@ -95,7 +96,8 @@ func (c *content) close() { _ = c.file.Close() } // read-only
 func (c *content) read(offset int64, n int) ([]byte, error) {
 	if c.compressed {
 		data, err := c.decompress(offset, n)
-		if c.failure = nil; errors.As(err, new(*os.PathError)) {
+		c.failure = nil
+		if errors.As(err, new(*os.PathError)) {
 			c.failure = err
 		}
 		return data, err
@@ -144,7 +146,7 @@ func (c *content) endsAt(offset int64) bool {
 }
 
 // end returns the progress of a reader that has reached the content's end.
-func (c *content) end(text charset) (p progress, err error) {
+func (c *content) end(text charset.Charset) (p progress, err error) {
 	if p.Offset, err = c.size(); err != nil || p.Offset == 0 {
 		return progress{}, err
 	}
@@ -152,13 +154,15 @@ func (c *content) end(text charset) (p progress, err error) {
 	if err != nil {
 		return progress{}, err
 	}
-	if p.format = text.detect(head); p.Units != plainBytes {
+	p.format = formatOf(head, text)
+	if p.Units != plainBytes {
 		p.Offset &^= 1
 	}
 	n := min(p.Offset, markBytes)
 	p.HeadBytes = min(len(head), int(n))
 	tail, err := c.read(p.Offset-n, int(n))
-	p.Head, p.Tail = hash(head[:p.HeadBytes]), hash(tail)
+	p.Head = hash(head[:p.HeadBytes])
+	p.Tail = hash(tail)
 	return p, err
 }
 

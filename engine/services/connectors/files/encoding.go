@@ -3,15 +3,12 @@ package files
 import (
 	"bytes"
 	"encoding/binary"
-	"fmt"
-	"strings"
-	"unicode/utf16"
 	"unicode/utf8"
 
 	"golang.org/x/text/encoding"
-	"golang.org/x/text/encoding/htmlindex"
-	"golang.org/x/text/encoding/ianaindex"
+	"golang.org/x/text/encoding/unicode"
 
+	"cairn/engine/format/charset"
 	"cairn/engine/servicekit/logline"
 )
 
@@ -26,7 +23,8 @@ const (
 
 const byteOrderMark = "\ufeff"
 
-// format is what the start of a file says about its text.
+// format is what the start of a file says about its text. It is stored with the file's progress,
+// because reading resumes in the middle of the file.
 type format struct {
 	Units units `json:"encoding,omitempty"`
 	// UTF8 means that the file has the byte order mark of UTF-8.
@@ -35,59 +33,16 @@ type format struct {
 	CR bool `json:"cr,omitempty"`
 }
 
-// charset is the setting "encoding". The zero value is "auto".
-type charset struct {
-	units units
-	fixed bool              // only a byte order mark overrides units
-	page  encoding.Encoding // nil for Unicode
-}
-
-// parseCharset accepts the names and aliases of IANA and of the WHATWG Encoding Standard.
-func parseCharset(name string) (charset, error) {
-	name = strings.ToLower(strings.TrimSpace(name))
-	short := strings.NewReplacer("-", "", "_", "").Replace(name)
-	switch short {
-	case "auto":
-		return charset{}, nil
-	case "utf8", "binary":
-		return charset{fixed: true}, nil
-	case "utf16":
-		return charset{units: littleEndian}, nil
-	case "utf16le":
-		return charset{units: littleEndian, fixed: true}, nil
-	case "utf16be":
-		return charset{units: bigEndian, fixed: true}, nil
-	case "latin9":
-		name = "iso-8859-15"
-	case "cp932":
-		name = "shift_jis"
+// formatOf returns the format of a file whose encoding is c, unless it has a byte order mark.
+func formatOf(start []byte, c charset.Charset) (f format) {
+	if marked, found := charset.Marked(start); found {
+		c = marked
+		f.UTF8 = marked.Name == charset.UTF8
 	}
-	// Lines are found before they are decoded, which rules out EBCDIC and encodings with shift states.
-	const ascii = "a\r\n\x1b$B~{"
-	for _, find := range []func(string) (encoding.Encoding, error){ianaindex.IANA.Encoding, htmlindex.Get} {
-		for _, spelling := range []string{name, short} {
-			if page, err := find(spelling); err == nil && page != nil {
-				if text, err := page.NewDecoder().String(ascii); err == nil && text == ascii {
-					return charset{fixed: true, page: page}, nil
-				}
-			}
-		}
-	}
-	return charset{}, fmt.Errorf("%q is not a supported encoding; use auto, utf-8, utf-16le, utf-16be, or a name such as windows-1252, iso-8859-2 or shift_jis", name)
-}
-
-// detect recognizes UTF-16 by its byte order mark, or by two ASCII characters at the start.
-func (c charset) detect(start []byte) format {
-	ascii := func(low, high int) bool {
-		return !c.fixed && len(start) >= 4 && start[low] != 0 && start[high] == 0 && start[low+2] != 0 && start[high+2] == 0
-	}
-	f := format{Units: c.units}
-	switch {
-	case bytes.HasPrefix(start, []byte(byteOrderMark)):
-		f = format{UTF8: true}
-	case bytes.HasPrefix(start, []byte{0xff, 0xfe}) || ascii(0, 1):
+	switch c.Name {
+	case charset.UTF16, charset.UTF16LE:
 		f.Units = littleEndian
-	case bytes.HasPrefix(start, []byte{0xfe, 0xff}) || ascii(1, 0):
+	case charset.UTF16BE:
 		f.Units = bigEndian
 	}
 	f.CR = f.Units.onlyCR(start)
@@ -133,15 +88,23 @@ func (u units) onlyCR(b []byte) bool {
 // decoder finds and converts the lines of one file.
 type decoder struct {
 	format
-	page encoding.Encoding
+	from encoding.Encoding // nil if the bytes are stored as they are
 }
 
-func (c charset) decoder(f format) decoder {
-	if f.UTF8 || f.Units != plainBytes {
-		return decoder{format: f}
+// newDecoder returns the decoder for a file's format and the connector's encoding.
+func newDecoder(f format, c charset.Charset) decoder {
+	switch {
+	case f.Units == littleEndian:
+		return decoder{f, unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM)}
+	case f.Units == bigEndian:
+		return decoder{f, unicode.UTF16(unicode.BigEndian, unicode.IgnoreBOM)}
+	case !f.UTF8 && c.IsCodePage():
+		return decoder{f, c.Encoding}
 	}
-	return decoder{f, c.page}
+	return decoder{format: f}
 }
+
+func (d decoder) isCodePage() bool { return d.from != nil && d.Units == plainBytes }
 
 // lineEnd returns the position after the first line, or -1.
 func (d decoder) lineEnd(b []byte) int {
@@ -160,8 +123,8 @@ func (f format) endsInLine(b []byte) bool {
 // cut returns a position near n, which is even and less than len(b), that splits no character.
 func (d decoder) cut(b []byte, n int) int {
 	switch {
-	case d.page != nil: // the decoder stops with an error before an incomplete character
-		_, n, _ = d.page.NewDecoder().Transform(make([]byte, 3*n+utf8.UTFMax), b[:n], false)
+	case d.isCodePage(): // the decoder stops with an error before an incomplete character
+		_, n, _ = d.from.NewDecoder().Transform(make([]byte, 3*n+utf8.UTFMax), b[:n], false)
 	case d.Units == plainBytes:
 		n = logline.Cut(b, n)
 	case d.Units.first(b[n-2:])&0xfc00 == 0xd800: // a high surrogate
@@ -173,20 +136,15 @@ func (d decoder) cut(b []byte, n int) int {
 // text converts b to UTF-8, and its line ends to LF. It removes a byte order mark and the final line
 // ends. The result may point into b.
 func (d decoder) text(b []byte) []byte {
-	if d.page != nil {
-		b, _ = d.page.NewDecoder().Bytes(b) // invalid bytes become U+FFFD
-	} else if d.Units != plainBytes {
-		all := make([]uint16, len(b)/2)
-		for i := range all {
-			all[i] = d.Units.first(b[2*i:])
-		}
-		b = []byte(string(utf16.Decode(all)))
+	if d.from != nil {
+		b, _ = d.from.NewDecoder().Bytes(b[:d.Units.whole(len(b))]) // invalid bytes become U+FFFD
 	}
 	b = bytes.TrimRight(bytes.TrimPrefix(b, []byte(byteOrderMark)), "\r\n")
 	if bytes.IndexByte(b, '\r') < 0 {
 		return b
 	}
-	if b = bytes.ReplaceAll(b, []byte("\r\n"), []byte("\n")); d.CR {
+	b = bytes.ReplaceAll(b, []byte("\r\n"), []byte("\n"))
+	if d.CR {
 		return bytes.ReplaceAll(b, []byte("\r"), []byte("\n"))
 	}
 	return b

@@ -9,11 +9,15 @@ import (
 	"unicode/utf16"
 
 	"pgregory.net/rapid"
+
+	"cairn/engine/format/charset"
 )
+
+var auto, _ = charset.Lookup(charset.Auto)
 
 // splitAll feeds data to a splitter in reads of the given sizes. A "+" marks a part with more to come.
 func splitAll(s splitter, data []byte, readSize func() int) (texts []string) {
-	e := decoder{format: charset{}.detect(data)}
+	e := newDecoder(formatOf(data, auto), auto)
 	for start, end := 0, 0; ; {
 		next := s.next(data[start:end], e, end == len(data))
 		switch start += next.size; {
@@ -43,8 +47,8 @@ func TestAFileGivesTheSameEntriesHoweverItIsSaved(t *testing.T) {
 	for name, data := range map[string][]byte{
 		"clean": []byte(clean), "CRLF": []byte(windows), "BOM": []byte("\ufeff" + clean), "no last newline": []byte(strings.TrimSpace(clean)),
 		"UTF-16LE": encodeUTF16("\ufeff"+windows, binary.LittleEndian), "UTF-16BE": encodeUTF16("\ufeff"+clean, binary.BigEndian),
-		"UTF-16 without BOM": encodeUTF16(windows, binary.LittleEndian), "hole": append(make([]byte, 5000), clean...),
-		"CR": []byte(strings.ReplaceAll(clean, "\n", "\r")), "hole in a line": []byte(holed), "hole in UTF-16": encodeUTF16(holed, binary.LittleEndian),
+		"hole": append(make([]byte, 5000), clean...),
+		"CR":   []byte(strings.ReplaceAll(clean, "\n", "\r")), "hole in a line": []byte(holed), "hole in UTF-16": encodeUTF16("\ufeff"+holed, binary.LittleEndian),
 	} {
 		for start, want := range map[*regexp.Regexp]string{
 			nil:                          `["12:00 zu heiß Ċਊ 🔥" "  at pump" "  at main" "12:01 ok"]`,
@@ -59,7 +63,7 @@ func TestAFileGivesTheSameEntriesHoweverItIsSaved(t *testing.T) {
 
 func TestOversizedLinesAreSplitBetweenCharacters(t *testing.T) {
 	const text = "aaa🔥🔥bb\nc\n"
-	for want, data := range map[string][]byte{`["aaa🔥+" "🔥bb" "c"]`: []byte(text), `["aaa+" "🔥🔥+" "bb" "c"]`: encodeUTF16(text, binary.LittleEndian)} {
+	for want, data := range map[string][]byte{`["aaa🔥+" "🔥bb" "c"]`: []byte(text), `["aa+" "🔥🔥+" "bb" "c"]`: encodeUTF16("\ufeff"+text[1:], binary.LittleEndian)} {
 		if got := fmt.Sprintf("%q", splitAll(splitter{bytesMax: 8}, data, func() int { return 1 })); got != want {
 			t.Errorf("got %s, want %s", got, want)
 		}
@@ -75,7 +79,7 @@ func checkSplit(t interface{ Fatalf(string, ...any) }, data []byte, multiline bo
 	if fmt.Sprintf("%q", whole) != fmt.Sprintf("%q", piecewise) {
 		t.Fatalf("read at once: %q; in pieces: %q", whole, piecewise)
 	}
-	if (charset{}).detect(data).Units == plainBytes && strings.Count(strings.Join(whole, ""), "b") != strings.Count(string(data), "b") {
+	if formatOf(data, auto).Units == plainBytes && strings.Count(strings.Join(whole, ""), "b") != strings.Count(string(data), "b") {
 		t.Fatalf("bytes are lost or repeated: %q", whole)
 	}
 }

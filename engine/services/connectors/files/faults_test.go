@@ -284,7 +284,7 @@ func TestEncodings(t *testing.T) {
 		{"Windows-1252", "21 \xb0C \x80\r\nok\r\n", "21 °C €"}, {"cp1252", "\ufeff21 °C\nok\n", "21 °C"}, {"latin-1", "hei\xdf\rok\r", "heiß"},
 		{"ISO-8859-2", "\xb3\xf3d\xbc\nok\n", "łódź"}, {"latin9", "\xa4\nok\n", "€"}, {"cp850", "\x81\nok\n", "ü"}, {"shift_jis", "\x89\xb7\x93x\nok\n", "温度"},
 		{"utf-16le", ")n\xa6^\n\x00o\x00k\x00\n\x00", "温度"}, {"utf-16", "\xfe\xff\x01\x00\x00\r\x00o\x00k\x00\r", "Ā"}, {"utf-8", "a\x00b\x00\xff\nok\n", "a\x00b\x00\xff"},
-		{"auto", "\xb0\nok\n", "\xb0"},
+		{"auto", "\xb0\nok\n", "\xb0"}, {"auto", "a\x00b\x00\nok\n", "a\x00b\x00"},
 	} {
 		r := newRig(t, map[string]string{"paths": "app.log", "encoding": c[0]})
 		for _, b := range []byte(c[1]) {
@@ -294,11 +294,17 @@ func TestEncodings(t *testing.T) {
 		}
 		r.want(c[2], "ok")
 	}
-	for _, name := range []string{"klingon", "ibm037", "iso-2022-jp", "utf-32", "replacement"} {
-		if _, err := parseCharset(name); err == nil {
-			t.Errorf("%s is accepted", name)
-		}
-	}
+}
+
+// Release b0ad1b00 recognized UTF-16 without a byte order mark, and stored that with the position.
+func TestAStoredEncodingOutlivesTheSetting(t *testing.T) {
+	r := newRig(t, map[string]string{"paths": "app.log", "encoding": "utf-16le"})
+	r.append("app.log", "a\x00\n\x00")
+	r.want("a")
+	r.stop()
+	r.env.Config = tasktest.NewEnv(t, Type(), map[string]string{"topic": "logs", "paths": r.path("app.log")}).Config
+	r.append("app.log", "\xe9\x00\n\x00")
+	r.want("a", "é")
 }
 
 // The state is that of release 3a362fa after 50 readings, with a rotated file that is older than it.

@@ -23,6 +23,7 @@ import (
 
 	"cairn/engine/base/backoff"
 	"cairn/engine/base/limits"
+	"cairn/engine/format/charset"
 	"cairn/engine/servicekit/logline"
 	"cairn/engine/servicekit/records"
 	"cairn/engine/servicekit/settings"
@@ -44,8 +45,8 @@ func Type() *task.Type {
 				Doc: "A regular expression for the first line of an entry. Other lines are added to the entry before them.",
 			},
 			{
-				Name: "encoding", Default: "auto", Check: func(name string) error { _, err := parseCharset(name); return err },
-				Doc: "The encoding of the files, such as windows-1252, iso-8859-2, shift_jis or utf-16le. Entries are converted to UTF-8. auto recognizes UTF-16, and stores other bytes as they are.",
+				Name: "encoding", Default: "auto", Check: func(name string) error { _, err := charset.Lookup(name); return err },
+				Doc: "The encoding of the files, such as windows-1252, iso-8859-2, shift_jis or utf-16le. Entries are converted to UTF-8. A byte order mark overrides this setting. auto stores the bytes of a file without a mark as they are.",
 			},
 			{Name: "poll.ms", Kind: settings.Duration, Default: "1000", Min: int64(10 * time.Millisecond), Max: int64(time.Minute), Doc: "How often the files are checked."},
 			{Name: "flush.ms", Kind: settings.Duration, Default: "5000", Max: int64(time.Hour), Doc: "How long a file must be idle before its incomplete last entry is stored."},
@@ -100,7 +101,7 @@ func newFollower(env *task.Env) (_ *follower, err error) {
 		patterns: patternsOf(c), splitter: splitter{bytesMax: limits.LogEntryBytes}, flushAfter: c.Duration("flush.ms"),
 		skipStored: c.String("start.from") == "latest", host: []byte(collect.Hostname()), incident: env.Incident,
 	}
-	r.charset, _ = parseCharset(c.String("encoding")) // the setting's check has parsed it
+	r.charset, _ = charset.Lookup(c.String("encoding")) // the setting's check has parsed it
 	if c.Has("multiline.start") {
 		r.splitter.start = regexp.MustCompile(c.String("multiline.start")) // the setting's check has compiled it
 	}

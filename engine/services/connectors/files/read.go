@@ -39,10 +39,14 @@ type cut struct {
 }
 
 func (c *chunk) mark(at cut) mark {
-	p, read := c.from, c.data[:c.lead+at.size]
-	p.Offset, p.Part, p.Tail = p.Offset+int64(at.size), at.part, hash(read[max(len(read)-markBytes, 0):])
+	read := c.data[:c.lead+at.size]
+	p := c.from
+	p.Offset += int64(at.size)
+	p.Part = at.part
+	p.Tail = hash(read[max(len(read)-markBytes, 0):])
 	if at.records > 0 {
-		p.Records, p.Last = p.Records+int64(at.records), digestOf(at.last).sum
+		p.Records += int64(at.records)
+		p.Last = digestOf(at.last).sum
 	}
 	return mark{c.id, p}
 }
@@ -69,7 +73,8 @@ func (g *gathered) position(n int) (p position) {
 		if !all && n <= len(c.ends) {
 			return append(p, c.mark(c.ends[n-1]))
 		}
-		p, n = append(p, c.mark(c.end)), n-len(c.ends)
+		p = append(p, c.mark(c.end))
+		n -= len(c.ends)
 	}
 	return p
 }
@@ -83,7 +88,8 @@ func (r *follower) gather(now time.Duration, wall time.Time) *gathered {
 			byOrigin[f.Origin] = append(byOrigin[f.Origin], f)
 		}
 	}
-	g, origins := &gathered{time: wall.UnixMilli()}, oneZstdLog(slices.Sorted(maps.Keys(byOrigin)), byOrigin)
+	g := &gathered{time: wall.UnixMilli()}
+	origins := oneZstdLog(slices.Sorted(maps.Keys(byOrigin)), byOrigin)
 	defer r.noteUndecodable(g)
 	r.turn++
 	for i := range origins {
@@ -136,12 +142,17 @@ func (r *follower) readNext(g *gathered, f *file, superseded bool, now time.Dura
 		return
 	}
 	f.trimPadding(c)
-	atEnd, how := len(c.data)-c.lead < readBytes, unended
-	if f.inLine = c.from.endsInLine(c.data[c.lead:]); atEnd && err == nil {
+	f.inLine = c.from.endsInLine(c.data[c.lead:])
+	atEnd := len(c.data)-c.lead < readBytes
+	how := unended
+	if atEnd && err == nil {
 		how = r.endingOf(f, superseded, now)
 	}
 	complete := r.split(g, f, c, how, true)
-	if f.drained, f.leftover, f.failure = atEnd && complete, len(c.data)-c.lead-c.end.size, err; err != nil {
+	f.drained = atEnd && complete
+	f.leftover = len(c.data) - c.lead - c.end.size
+	f.failure = err
+	if err != nil {
 		r.problems.unreadable(string(f.Path), err)
 		f.leftover = 0
 	}
@@ -150,7 +161,9 @@ func (r *follower) readNext(g *gathered, f *file, superseded bool, now time.Dura
 	}
 	// The last records must be acknowledged before the file is saved as complete.
 	if f.content.compressed && f.drained && err == nil && f.leftover == 0 && !f.content.unfinished {
-		if f.Complete, f.drained = c.end.size == 0, c.end.size == 0; f.Complete {
+		f.Complete = c.end.size == 0
+		f.drained = f.Complete
+		if f.Complete {
 			f.Trailer = f.content.trailer(f.Size)
 			r.set(f.key(), f)
 		}
@@ -162,14 +175,14 @@ func (r *follower) readNext(g *gathered, f *file, superseded bool, now time.Dura
 func (r *follower) load(f *file, from progress, n int) (*chunk, error) {
 	lead := int(min(from.Offset, markBytes))
 	data, err := f.content.read(from.Offset-int64(lead), lead+n)
-	if len(data) < lead || lead > 0 && hash(data[:lead]) != from.Tail {
+	if len(data) < lead || (lead > 0 && hash(data[:lead]) != from.Tail) {
 		if err == nil {
 			return nil, nil
 		}
 		return &chunk{id: f.ID, from: from}, err
 	}
 	if from.Offset == 0 {
-		from.format = r.charset.detect(data)
+		from.format = formatOf(data, r.charset)
 	} else if from.Offset <= markBytes {
 		from.CR = from.CR || from.Units.onlyCR(data)
 	}
@@ -180,18 +193,22 @@ func (p path) header() []byte { return []byte(strings.ToValidUTF8(string(p), "\u
 
 // split adds a chunk's entries to the write. It returns false if it has stopped at the write's limit.
 func (r *follower) split(g *gathered, f *file, c *chunk, how ending, limited bool) (complete bool) {
-	name, d := f.Name.header(), r.charset.decoder(c.from.format)
+	name := f.Name.header()
+	d := newDecoder(c.from.format, r.charset)
 	plain := []batch.HeaderField{{Key: logline.Host, Value: r.host}, {Key: logline.File, Value: name}}
 	var leveled [logline.Debug + 1][]batch.HeaderField
 	headers := plain
 	for !limited || !g.full() {
 		e := r.splitter.next(c.data[c.lead+c.end.size:], d, how != unended)
-		if complete = e.size == 0; complete {
+		complete = e.size == 0
+		if complete {
 			break
 		}
-		e.more = e.more || how == paused && len(e.text) > 0 && c.end.size+e.size == d.Units.whole(len(c.data)-c.lead)
-		if d.page != nil && bytes.Contains(e.text, []byte(string(utf8.RuneError))) {
-			g.undecodable, g.undecodableIn = g.undecodable+1, f.Name
+		isLast := c.end.size+e.size == d.Units.whole(len(c.data)-c.lead)
+		e.more = e.more || (how == paused && len(e.text) > 0 && isLast)
+		if d.isCodePage() && bytes.Contains(e.text, []byte(string(utf8.RuneError))) {
+			g.undecodable++
+			g.undecodableIn = f.Name
 		}
 		if c.from.HeadBytes == 0 {
 			c.from.HeadBytes = min(e.size, markBytes)
@@ -210,12 +227,17 @@ func (r *follower) split(g *gathered, f *file, c *chunk, how ending, limited boo
 		if c.end.part > 0 || e.more {
 			record.Headers = append(slices.Clip(headers), batch.HeaderField{Key: logline.Part, Value: strconv.AppendInt(nil, int64(c.end.part+1), 10)})
 		}
-		if c.end.size, c.end.part = c.end.size+e.size, c.end.part+1; !e.more {
+		c.end.size += e.size
+		c.end.part++
+		if !e.more {
 			c.end.part = 0
 		}
-		if g.bytes += max(e.size, len(e.text)); len(e.text) > 0 {
-			c.end.records, c.end.last = c.end.records+1, e.text
-			g.records, c.ends = append(g.records, record), append(c.ends, c.end)
+		g.bytes += max(e.size, len(e.text))
+		if len(e.text) > 0 {
+			c.end.records++
+			c.end.last = e.text
+			c.ends = append(c.ends, c.end)
+			g.records = append(g.records, record)
 		}
 	}
 	if c.end.size > 0 {
@@ -231,8 +253,9 @@ func (r *follower) replay(to position, wall time.Time) []delivery.Record {
 		if f := r.files[m.ID]; f != nil && f.content != nil && m.Offset > f.Offset {
 			n := int(m.Offset - f.Offset)
 			if c, err := r.load(f, f.progress, n); c != nil && err == nil && len(c.data)-c.lead == n && c.mark(cut{size: n}).Tail == m.Tail {
+				c.from.format = m.format
 				how := ended
-				if c.from.format = m.format; m.Part > 0 {
+				if m.Part > 0 {
 					how = paused
 				}
 				r.split(g, f, c, how, false)

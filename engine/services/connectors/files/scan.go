@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"cairn/engine/format/charset"
 	"cairn/engine/services/connect/task"
 )
 
@@ -33,7 +34,7 @@ type follower struct {
 	skipStored bool // the first scan starts at the end of each file
 	upgraded   bool // the state is from a release that did not read zstd
 	host       []byte
-	charset    charset
+	charset    charset.Charset
 	history    history
 	incident   func(task.Incident)
 

@@ -127,7 +127,10 @@ func readLines(name string) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	text, _ := plaintext.Decode(b)
+	text := plaintext.Decode(b)
+	if err := plaintext.CheckNUL(text); err != nil {
+		return nil, fmt.Errorf("%s: %w", name, err)
+	}
 	lines := strings.Split(strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(text)), "\n")
 	for i := range lines {
 		lines[i] = strings.TrimSpace(lines[i])

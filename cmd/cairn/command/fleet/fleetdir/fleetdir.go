@@ -158,7 +158,7 @@ func (d Dir) read(name string, into any) error {
 
 func (d Dir) text(name string) (string, error) {
 	data, err := plaintext.ReadFile(d.path(name))
-	text, _ := plaintext.Decode(data)
+	text := plaintext.Decode(data)
 	return strings.TrimSpace(string(text)), err
 }
 

@@ -219,7 +219,7 @@ func (s *Setup) readPEM(l line) (text string, err error) {
 	for i := 0; i < len(files) && err == nil; i++ {
 		var content []byte
 		content, err = readFile(files[i])
-		content, _ = plaintext.Decode(content)
+		content = plaintext.Decode(content)
 		if pem := lineEnds.Replace(string(content)); !strings.Contains(text, pem) { // a hashed name links to another file
 			text += strings.TrimSpace(pem) + "\n"
 		}

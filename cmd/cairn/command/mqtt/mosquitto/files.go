@@ -33,7 +33,7 @@ func isBlank(r rune) bool { return unicode.IsSpace(r) || r == '\ufeff' }
 // linesOf yields a file's lines without the spaces around them. It skips comments and empty lines.
 func linesOf(file string, content []byte) iter.Seq2[Position, string] {
 	return func(yield func(Position, string) bool) {
-		decoded, _ := plaintext.Decode(content)
+		decoded := plaintext.Decode(content)
 		at := Position{File: file}
 		for text := range strings.SplitSeq(lineEnds.Replace(string(decoded)), "\n") {
 			at.Line++
@@ -90,7 +90,13 @@ func readFile(name string) ([]byte, error) {
 	if err == nil && len(content) > fileBytesMax {
 		err = fmt.Errorf("%s is larger than the limit of %d MiB", name, fileBytesMax>>20)
 	}
-	return content, err
+	if err != nil {
+		return nil, err
+	}
+	if err := plaintext.CheckNUL(plaintext.Decode(content)); err != nil {
+		return nil, fmt.Errorf("%s: %w", name, err)
+	}
+	return content, nil
 }
 
 // readNamed reads the file that a line names. A failure blocks the import.
