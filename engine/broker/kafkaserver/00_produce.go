@@ -30,18 +30,12 @@ import (
 // become the leader, the request waits for that (produce_wait.go). A request with acks=0 gets no
 // response; any error closes the connection instead, so that the client refreshes its metadata.
 //
-// From version 10 on, a NOT_LEADER_OR_FOLLOWER response names the current leader (KIP-951). Only
-// the admin client may write to internal topics.
+// From version 10 on, a NOT_LEADER_OR_FOLLOWER response names the current leader (KIP-951). The
+// connection's privileges (privileges.go) decide whether it may write to internal topics, and how
+// its batches are appended.
 //
 // A partition is added to a transaction before the transaction's records are appended
 // (txn_join.go).
-
-// adminClientID is the only client id that Kafka allows to write to internal topics.
-const adminClientID = "__admin_client"
-
-// logsClientID is the client id of the connectors that collect logs. They flush their positions after
-// each write, so the leader flushes their records in any topic.
-const logsClientID = "cairn-logs"
 
 // produce is the state of an in-flight Produce request. It is pooled together with its slices.
 type produce struct {
@@ -85,8 +79,10 @@ func (s *Server) takeProduce(r *request) *produce {
 		p = &produce{s: s, class: class}
 		p.putBack = p.release
 	}
-	p.r, p.req, p.snap = r, req, s.deps.Catalog.Current()
-	p.acks, p.converted = p.req.Acks, 0
+	p.r, p.req = r, req
+	p.snap = s.deps.Catalog.Current()
+	p.acks = req.Acks
+	p.converted = 0
 	return p
 }
 
@@ -96,12 +92,14 @@ func (p *produce) release() {
 		a.Conditions.Release()
 		a.Batch, a.Behind, a.leader, a.topic, a.in, a.out, a.Err, a.Conditions = nil, nil, nil, nil, nil, nil, nil, nil
 	}
-	p.r, p.req, p.snap, p.used = nil, nil, nil, 0
+	p.r, p.req, p.snap = nil, nil, nil
+	p.used = 0
 	p.failed.Store(false)
 	if p.cancelWait != nil {
 		p.cancelWait()
 	}
-	p.recent, p.waitCtx, p.cancelWait = false, nil, nil
+	p.recent = false
+	p.waitCtx, p.cancelWait = nil, nil
 	if p.class == produceClasses {
 		return
 	}
@@ -126,6 +124,24 @@ func (p *produce) newAppend() *produceAppend {
 	a := p.appends[p.used]
 	p.used++
 	return a
+}
+
+// reset prepares a pooled append for the records of a request, with its connection's privileges.
+func (a *produceAppend) reset(records []byte, timeout time.Duration) {
+	a.Batch = records
+	a.Acks = a.p.acks
+	a.Timeout = timeout
+	a.ExpectedEpoch = replica.Any
+	a.Internal = false
+
+	granted := a.p.r.privileges
+	a.Exact = granted.has(appendAtOffset)
+	a.Restored = granted.has(appendVerbatim)
+	a.Flush = granted.has(appendFlushed)
+
+	a.Verified = 0
+	a.Times = batch.Times{}
+	a.Taken, a.Kept, a.Responded = 0, 0, 0
 }
 
 func (s *Server) handle00Produce(r *request) {
@@ -174,7 +190,8 @@ func (s *Server) handle00Produce(r *request) {
 
 // prepare allocates a response entry for every partition, and validates every batch.
 func (p *produce) prepare() {
-	p.resp.Brokers, p.resp.ThrottleMillis = p.resp.Brokers[:0], 0
+	p.resp.Brokers = p.resp.Brokers[:0]
+	p.resp.ThrottleMillis = 0
 	p.resp.Topics = grow(p.resp.Topics, len(p.req.Topics))
 	timeout := time.Duration(max(p.req.TimeoutMillis, 1)) * time.Millisecond
 	now := p.s.deps.Clock.Now()
@@ -204,11 +221,7 @@ func (p *produce) prepare() {
 			*a.out = kmsg.NewProduceResponseTopicPartition()
 			a.out.Partition = in.Partitions[j].Partition
 			a.out.BaseOffset, a.out.LogAppendTime, a.out.LogStartOffset = -1, -1, -1
-			a.Batch, a.Acks, a.Timeout = in.Partitions[j].Records, p.acks, timeout
-			a.Exact = p.r.fromRegistry()
-			a.ExpectedEpoch, a.Internal, a.Verified, a.Restored = replica.Any, false, 0, a.Exact || p.r.fromBackup()
-			a.Flush = p.r.clientID == logsClientID
-			a.Taken, a.Kept, a.Responded, a.Times = 0, 0, 0, batch.Times{}
+			a.reset(in.Partitions[j].Records, timeout)
 			if code != codeNone {
 				a.fail(code, nil)
 				continue
@@ -302,7 +315,9 @@ func (p *produce) done1() {
 	}
 	p.r.moments.of(p.appends[:p.used])
 	if p.acks == 0 {
-		r, failed, lost := p.r, p.failed.Load(), ""
+		r := p.r // release clears it
+		failed := p.failed.Load()
+		var lost string
 		if failed {
 			lost = p.lost()
 		}

@@ -13,10 +13,6 @@ import (
 // Support for full backups. The node that runs a backup or a restore is a Kafka client of every
 // broker, on the same kind of connection as a client of the Unix socket.
 
-// BackupClientID is the client id of the node that runs a backup or a restore. It has no special
-// meaning on a network listener.
-const BackupClientID = "__cairn_backup"
-
 // A backup sends an instruction to a broker as the first state filter of a ListTransactions request.
 // A release that does not support the instruction reports it as an unknown filter.
 const (
@@ -39,16 +35,11 @@ const (
 // the request timeout of Kafka's clients.
 const CommitPauseMax = 10 * time.Second
 
-// fromBackup reports whether the request comes from a node that runs a backup or a restore.
-func (r *request) fromBackup() bool {
-	return r.conn.listener == localListener && r.clientID == BackupClientID
-}
-
 // followBackupInstruction carries out the instruction in a ListTransactions request, if there is
 // one, and removes the instruction from the request. It returns true if it has taken over the
 // response.
 func (s *Server) followBackupInstruction(r *request, req *kmsg.ListTransactionsRequest) bool {
-	if !r.fromBackup() || len(req.StateFilters) == 0 {
+	if !r.privileges.has(runBackups) || len(req.StateFilters) == 0 {
 		return false
 	}
 	resp := kmsg.NewPtrListTransactionsResponse()
@@ -119,12 +110,16 @@ func (b *backupPauses) pauseCommits(c *conn) (idle bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.resumed == nil {
-		b.resumed, b.commits = make(chan struct{}), map[*conn]func(){}
+		b.resumed = make(chan struct{})
+		b.commits = map[*conn]func(){}
 	}
 	if b.commits[c] == nil {
 		ctx, cancel := context.WithTimeout(c.ctx, CommitPauseMax)
 		stop := context.AfterFunc(ctx, func() { b.resumeCommits(c) })
-		b.commits[c] = func() { stop(); cancel() }
+		b.commits[c] = func() {
+			stop()
+			cancel()
+		}
 	}
 	return b.committing == 0
 }
@@ -138,7 +133,8 @@ func (b *backupPauses) resumeCommits(c *conn) bool {
 		return false
 	}
 	stop()
-	if delete(b.commits, c); len(b.commits) == 0 {
+	delete(b.commits, c)
+	if len(b.commits) == 0 {
 		close(b.resumed)
 		b.resumed = nil
 	}

@@ -45,6 +45,7 @@ type conn struct {
 	cancel     context.CancelFunc
 	refused    refusedFirst // Produce batches rejected on this connection; reader goroutine only
 	clientID   string       // client id of the last request; reader goroutine only
+	privileges privileges   // follow from clientID; reader goroutine only
 	// shownID is the client id to log, and software is the client software's name and version. Each
 	// is nil until it is known.
 	shownID   atomic.Pointer[string]

@@ -122,11 +122,9 @@ func (c *conn) parse(a *api, frame *wire.Frame) (body []byte, decoded int64, r *
 		return nil, 0, nil, err
 	}
 	r = &request{conn: c, api: a, version: h.Version, correlation: h.Correlation, body: a.new(), inline: true}
-	if c.clientID != string(h.ClientID) {
-		c.clientID = string(h.ClientID)
-		c.shownID.Store(shown(c.clientID))
-	}
+	c.identify(h.ClientID)
 	r.clientID = c.clientID
+	r.privileges = c.privileges
 	r.body.SetVersion(h.Version)
 	return body, decoded, r, nil
 }

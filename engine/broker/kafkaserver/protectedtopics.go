@@ -15,12 +15,6 @@ import (
 // Clients cannot change topics that have a catalog.Protection. For example, a transform that loses
 // its state repeats its output. These rules prevent accidents, and apply after the ACLs. As with
 // Kafka's internal topics, the client id __admin_client overrides them.
-//
-// The nodes' own clients are recognized by what they send in every release, because a transform may
-// run on an older node than its topic's leader.
-
-// taskClientPrefix begins the client id of a connector's or a transform's task.
-const taskClientPrefix = "cairn-connect-"
 
 // The following errors are for topics for which request.isProtected is true.
 
@@ -53,17 +47,13 @@ var harmlessSettings = []string{
 
 // isProtected reports whether the topic belongs to a service, and the client may not change it.
 func (r *request) isProtected(topic string) bool {
-	if !catalog.IsProtected(topic) && !r.isRegistryTopic(topic) {
-		return false
-	}
-	fromTask := r.conn.listener == localListener && strings.HasPrefix(r.clientID, taskClientPrefix)
-	return !fromTask && !r.fromBackup() && r.clientID != adminClientID
+	return (catalog.IsProtected(topic) || r.isRegistryTopic(topic)) && !r.privileges.has(changeProtected)
 }
 
 // isReservedName reports whether the client may not create the topic. The HTTP API creates the topic
 // of models, so any client on the local listener may.
 func (r *request) isReservedName(topic string) bool {
-	return catalog.IsPrivate(topic) || catalog.IsProtected(topic) && r.isProtected(topic) && r.conn.listener != localListener
+	return catalog.IsPrivate(topic) || (catalog.IsProtected(topic) && r.isProtected(topic) && r.conn.listener != localListener)
 }
 
 // isPrivate reports whether the operation would write a private log, or reveal its records to a
@@ -77,9 +67,9 @@ func (r *request) isPrivate(o acl.Operation, topic string) bool {
 // transform's topic has the topic's name as its transactional id.
 func (r *request) mayWriteInternal(topic, transactionalID string) bool {
 	if !catalog.IsProtected(topic) {
-		return r.clientID == adminClientID
+		return r.privileges.has(writeInternal)
 	}
-	return !r.isProtected(topic) || r.conn.listener == localListener && transactionalID == topic
+	return !r.isProtected(topic) || (r.conn.listener == localListener && transactionalID == topic)
 }
 
 // isHarmless reports whether a change keeps the settings that a transform depends on. AlterConfigs

@@ -11,10 +11,6 @@ import (
 // Support for the schema registry. Its topic has no row in the table of internal topics, because
 // other registries use the same name: on a node without cairn's registry, it is a user's topic.
 
-// RegistryClientID is the client id of the schema registry. On the local listener, its batches are
-// appended only if the log ends at their base offset. Otherwise they fail with OFFSET_OUT_OF_RANGE.
-const RegistryClientID = "cairn-schemas"
-
 var registryProtection = &catalog.Protection{
 	Owner: "the schema registry",
 	Deletion: "This topic holds the schema registry's schemas, without which records cannot be decoded. " +
@@ -33,15 +29,11 @@ func (s *Server) HighWatermark(t *catalog.Topic) (int64, bool) {
 	return out.Offset, code == codeNone
 }
 
-func (r *request) fromRegistry() bool {
-	return r.conn.listener == localListener && r.clientID == RegistryClientID
-}
-
 // isRegistryTopic reports whether the registry protects the topic from this client. A topic that is
 // unfit for schemas is not protected, so that an operator can correct it.
 func (r *request) isRegistryTopic(name string) bool {
 	s := r.conn.server
-	if orEmpty(s.principals.registryTopic.Load()) != name || r.fromRegistry() {
+	if orEmpty(s.principals.registryTopic.Load()) != name || r.privileges.has(changeRegistryTopic) {
 		return false
 	}
 	t := s.deps.Catalog.Current().Topic(name)

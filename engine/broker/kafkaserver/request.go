@@ -19,6 +19,7 @@ type request struct {
 	conn        *conn
 	api         *api
 	version     int16
+	privileges  privileges // those of the connection when the request arrived
 	correlation int32
 	// clientID is the client id from the request header. It is empty if that was null.
 	clientID string

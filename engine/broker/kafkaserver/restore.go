@@ -18,7 +18,7 @@ const restoringReason = "the cluster serves no Kafka clients until `cairn restor
 
 // refusedByRestore reports whether an unfinished restore keeps the request from being served.
 func (r *request) refusedByRestore() bool {
-	if !r.conn.server.deps.Catalog.Current().Restoring || r.conn.isPeer() || r.fromBackup() {
+	if !r.conn.server.deps.Catalog.Current().Restoring || r.conn.isPeer() || r.privileges.has(runBackups) {
 		return false
 	}
 	switch kmsg.Key(r.api.key) {
