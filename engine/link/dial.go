@@ -85,12 +85,15 @@ var errSlow = errors.New("connected, but the handshake timed out")
 // dial opens a connection and sends this node's hello (the handshake message).
 func (l *Link) dial(ctx context.Context, id laneID, address string, p timeoutStep) (net.Conn, error) {
 	h := hello{protocol: id.protocol, kind: id.kind, from: l.cfg.NodeID, to: id.to, process: l.process, cluster: l.cfg.Cluster, ensemble: l.ensembleNow()}
+	if l.isOlder(id.to) {
+		return nil, ErrOlderRelease
+	}
 	secure := l.onlyKeys()
 	c, err := l.greet(ctx, address, h, secure, p)
 	switch {
-	case errors.Is(err, verdictVersion): // the peer runs a release from before ensembles had ids
-		h.unnamed = true
-		c, err = l.greet(ctx, address, h, secure, p)
+	case errors.Is(err, verdictVersion): // the peer runs release 1
+		l.refuseOlder(id.to)
+		return nil, ErrOlderRelease
 	case secure && (err == nil || errors.Is(err, verdictDouble)):
 		l.mu.Lock()
 		if delete(l.doubledBy, id.to); err != nil {

@@ -26,6 +26,8 @@
 // Connections use plaintext TCP until SetKeys requires keys. From then on they use mutual TLS, and
 // each node authenticates with its own key (secure.go).
 //
+// Nodes of a release that is too old for this one are refused in both directions (floor.go).
+//
 // The package owns these goroutines:
 //
 //   - one per lane that dials and writes;

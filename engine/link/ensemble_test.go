@@ -82,39 +82,6 @@ func TestABoxWithoutAnEnsembleAsksFirst(t *testing.T) {
 	if v := knock(unnamed); v != verdictUnnamed {
 		t.Errorf("without an id, at a node with one: %v", v)
 	}
-	unnamed.unnamed = true
-	if v := knock(unnamed); v != verdictOK {
-		t.Errorf("of a build that knows no ids: %v", v)
-	}
-}
-
-// A build from before ensembles had ids refuses the newer hello, and is greeted with its own.
-func TestAnOlderBuildIsGreeted(t *testing.T) {
-	old, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer old.Close()
-	go func() {
-		for {
-			c, err := old.Accept()
-			if err != nil {
-				return
-			}
-			h, err := readHello(c)
-			if err == nil && h.unnamed {
-				_, _ = c.Write([]byte{byte(verdictOK)})
-				continue // and it goes on
-			}
-			_, _ = c.Write([]byte{byte(verdictVersion)})
-			_ = c.Close()
-		}
-	}()
-	l := begin(t, testConfig(1), &space{})
-	l.peers = Peers{2: {old.Addr().String()}}
-	l.SetEnsemble("one")
-	l.Start()
-	up(t, l, 2)
 }
 
 // Whoever connects and says nothing takes no place from the nodes of the cluster.

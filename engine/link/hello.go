@@ -16,11 +16,11 @@ import (
 //	1      kind
 //	8      id of the sending node
 //	8      id of the receiving node
-//	8      random id of the sending process
+//	8      id of the sending process: "REL", its release number, and 4 random bytes
 //	1 + n  length and name of the cluster
-//	1 + n  length and id of the ensemble (absent in version 3)
+//	1 + n  length and id of the ensemble
 //
-// A node that knows only version 3 rejects version 4, and the sender then retries with version 3.
+// Releases 2 to 6 send a process id of 8 random bytes. Release 1 sends and accepts only version 3.
 //
 // What follows the hello depends on the kind of connection:
 //
@@ -34,7 +34,6 @@ import (
 const (
 	helloMagic      = "CAIRNLNK"
 	helloVersion    = 4
-	helloUnnamed    = 3 // the older version, which has no ensemble id
 	helloBytes      = 8 + 1 + 1 + 1 + 8 + 8 + 8 + 1
 	clusterMax      = 255
 	responseProbe   = 0xA5
@@ -58,25 +57,17 @@ type hello struct {
 	protocol Protocol
 	kind     kind
 	from, to uint64
-	process  uint64 // random id that the sender's process generated at startup
+	process  uint64 // id that the sender's process generated at startup
 	cluster  string
 	ensemble string // id of the sender's ensemble; empty if not known yet
-	unnamed  bool   // the hello uses the older version 3, which has no ensemble id
 }
 
 func (h hello) append(b []byte) []byte {
-	version := byte(helloVersion)
-	if h.unnamed {
-		version = helloUnnamed
-	}
-	b = append(append(b, helloMagic...), version, byte(h.protocol), byte(h.kind))
+	b = append(append(b, helloMagic...), helloVersion, byte(h.protocol), byte(h.kind))
 	b = binary.BigEndian.AppendUint64(b, h.from)
 	b = binary.BigEndian.AppendUint64(b, h.to)
 	b = binary.BigEndian.AppendUint64(b, h.process)
 	b = append(append(b, byte(len(h.cluster))), h.cluster...)
-	if h.unnamed {
-		return b
-	}
 	return append(append(b, byte(len(h.ensemble))), h.ensemble...)
 }
 
@@ -97,7 +88,7 @@ func readHello(r io.Reader) (hello, error) {
 	if _, err := io.ReadFull(r, b[version:version+1]); err != nil {
 		return hello{}, err
 	}
-	if b[version] != helloVersion && b[version] != helloUnnamed { // the layout of the rest is unknown
+	if b[version] != helloVersion { // the layout of the rest is unknown
 		return hello{}, verdictVersion
 	}
 	if _, err := io.ReadFull(r, b[version+1:]); err != nil {
@@ -106,10 +97,10 @@ func readHello(r io.Reader) (hello, error) {
 	if kind(b[10]) >= kinds {
 		return hello{}, errWrongProtocol
 	}
-	h := hello{protocol: Protocol(b[9]), kind: kind(b[10]), unnamed: b[version] == helloUnnamed,
+	h := hello{protocol: Protocol(b[9]), kind: kind(b[10]),
 		from: binary.BigEndian.Uint64(b[11:]), to: binary.BigEndian.Uint64(b[19:]), process: binary.BigEndian.Uint64(b[27:])}
 	var err error
-	if h.cluster, err = readText(r, b[helloBytes-1]); err != nil || h.unnamed {
+	if h.cluster, err = readText(r, b[helloBytes-1]); err != nil {
 		return h, err
 	}
 	if _, err = io.ReadFull(r, b[:1]); err == nil {

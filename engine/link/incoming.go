@@ -87,11 +87,14 @@ func (l *Link) serve(in *incoming) {
 	c := in.talk
 	h, err := readHello(logged)
 	if _, rejected := errors.AsType[verdict](err); err != nil && !rejected && !errors.Is(err, errWrongProtocol) {
-		// Send no verdict: after verdictVersion, the peer would retry with the hello of an older release.
+		// Send no verdict: the peer would take verdictVersion for the response of an older release.
 		l.refuse(in, fmt.Errorf("read the handshake: %w", err))
 		return
 	}
 	v := l.admit(in, h, err)
+	if v == verdictOK && !l.passesFloor(in, h) {
+		return
+	}
 	if _, werr := c.Write([]byte{byte(v)}); err != nil || werr != nil || v != verdictOK {
 		if v != verdictOK && v != verdictUnnamed && l.shouldLog(h.from, v) {
 			l.deps.Observer.Log.Warn("rejected a connection on the inter-node port", "from", c.RemoteAddr(), "box", h.from, "to", h.to, "reason", cmp.Or[error](err, v))
@@ -215,7 +218,7 @@ func (l *Link) checkHello(in *incoming, h hello, err error) verdict {
 		return verdictOK
 	case len(l.peers[h.from]) == 0:
 		return verdictUnknown
-	case h.unnamed || h.ensemble == l.ensemble:
+	case h.ensemble == l.ensemble:
 		return verdictOK
 	case h.ensemble == "" || l.ensemble == "":
 		return verdictUnnamed

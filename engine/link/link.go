@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"math/rand/v2"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -87,6 +86,8 @@ type Deps struct {
 	Listen   func(network, address string) (net.Listener, error)
 	Dial     func(ctx context.Context, network, address string) (net.Conn, error)
 	Observer *observe.Observer
+	// Floor decides which releases may connect. If it is nil, all that send a valid hello may.
+	Floor Floor
 }
 
 // ErrClosed is returned if the link is closed or the node is not a peer.
@@ -103,7 +104,7 @@ type Link struct {
 	joining  Joining // nil if this node handles no join requests
 	began    time.Time
 	machine  *identity.Machine // nil without a key
-	process  uint64            // random; lets peers detect that this node has restarted
+	process  uint64            // lets peers detect that this node has restarted
 	ctx      context.Context
 	cancel   context.CancelFunc
 	running  sync.WaitGroup
@@ -121,13 +122,15 @@ type Link struct {
 	refusals       map[refusal]time.Time // when each rejection was last logged
 	keys           Keys
 	attempts       attempts
-	wrongNode      map[target]time.Time // when a machine with the wrong key last responded at an address
-	revoked        map[uint64]bool      // see noteRevoked
-	rejectedBy     map[uint64]bool      // nodes that have rejected this node's key
-	doubledBy      map[uint64]time.Time // when each node last reported another machine with this node's key
-	ensemble       string               // id of this node's ensemble
-	former         []string             // its ids before each recovery
-	supersededBy   uint64               // a node that has responded with ErrSuperseded, or 0
+	wrongNode      map[target]time.Time     // when a machine with the wrong key last responded at an address
+	revoked        map[uint64]bool          // see noteRevoked
+	rejectedBy     map[uint64]bool          // nodes that have rejected this node's key
+	doubledBy      map[uint64]time.Time     // when each node last reported another machine with this node's key
+	releases       map[uint64]*releaseCheck // of each peer's latest process, if its hello names no release
+	olderAt        map[uint64]time.Time     // when each node was last refused for its release
+	ensemble       string                   // id of this node's ensemble
+	former         []string                 // its ids before each recovery
+	supersededBy   uint64                   // a node that has responded with ErrSuperseded, or 0
 	started        bool
 	closed         bool
 }
@@ -161,7 +164,10 @@ func New(cfg Config, deps Deps) (*Link, error) {
 			return nil, err
 		}
 	}
-	l.process, l.began = rand.Uint64(), time.Now()
+	l.releases = map[uint64]*releaseCheck{}
+	l.olderAt = map[uint64]time.Time{}
+	l.process = newProcessID()
+	l.began = time.Now()
 	l.tunnel = newTunnel(l)
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	l.listener = listen.New(listen.Config{

@@ -19,7 +19,7 @@ import (
 type Keys struct {
 	Of map[uint64]identity.Public `json:"Of"`
 	// Only, if true, requires mutual TLS between nodes, and causes plaintext connections to be
-	// closed. While it is false, nodes without a key and nodes of older releases can still connect.
+	// closed. While it is false, nodes without a key can still connect.
 	Only bool `json:"Only"`
 }
 

@@ -10,6 +10,7 @@ import (
 	"cairn/engine/control/bootstrap"
 	"cairn/engine/control/cluster"
 	"cairn/engine/control/clustertime"
+	"cairn/engine/control/floor"
 	"cairn/engine/control/security"
 	"cairn/engine/control/zkconfig"
 	"cairn/engine/storage/damage"
@@ -108,7 +109,7 @@ func (n *Node) loadMembership() (err error) {
 // machine returns the data directory and dependencies that package cluster needs to join a cluster.
 func (n *Node) machine() *cluster.Machine {
 	return &cluster.Machine{
-		Dir: n.cfg.Data, Files: n.files, EnsembleDir: ensembleDir, DataNames: []string{broker.TopicsDir, spoolDir, datadir.File, clustertime.FileName, clustertime.ProgressName},
+		Dir: n.cfg.Data, Files: n.files, EnsembleDir: ensembleDir, DataNames: []string{broker.TopicsDir, spoolDir, datadir.File, clustertime.FileName, clustertime.ProgressName, floor.FileName},
 		Version: n.cfg.Version, Security: n.securitySettings(), FS: n.deps.FS, Random: n.deps.Random, Dial: n.deps.Dial, Log: n.deps.Observer.Log,
 	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"cairn/engine/control/bind"
 	"cairn/engine/control/claim"
+	"cairn/engine/control/floor"
 	"cairn/engine/control/linkguard"
 	"cairn/engine/control/transport"
 	"cairn/engine/ensemble"
@@ -33,6 +34,19 @@ type Link interface {
 	Request(p link.Protocol, to uint64, request []byte) ([]byte, error)
 	Open(p link.Protocol, to uint64) (net.Conn, error)
 	Close() error
+}
+
+// checkPeers fails if a running node of the cluster is too old for this release. It must run before
+// the first write to the data directory.
+func (n *Node) checkPeers() error {
+	if n.deps.Link != nil || floor.HasJoined(n.deps.FS, n.cfg.Data) {
+		return nil
+	}
+	if n.cfg.Ensemble == nil && n.cfg.zooCfg() != nil {
+		return nil
+	}
+	cfg, keys := n.machine().StoredPeers(n.cfg.Ensemble)
+	return floor.CheckPeers(floor.Check{Link: cfg, Keys: keys, Dial: n.deps.Dial, OnTrial: n.deps.UpdateKept != nil})
 }
 
 // openLink creates the transport between nodes and opens its listener. No messages flow until
@@ -102,7 +116,8 @@ func (n *Node) newLink(cfg link.Config) (Link, error) {
 		}
 		return l, nil
 	}
-	return link.New(cfg, link.Deps{Listen: listen, Dial: n.deps.Dial, Observer: n.deps.Observer})
+	n.floor = floor.NewGuard(n.deps.FS, n.cfg.Data, n.deps.Observer.Log)
+	return link.New(cfg, link.Deps{Listen: listen, Dial: n.deps.Dial, Observer: n.deps.Observer, Floor: n.floor})
 }
 
 // startLink starts exchanging messages with other nodes. It must run after openAccounts, because

@@ -23,6 +23,7 @@ import (
 	"cairn/engine/control/doctor"
 	"cairn/engine/control/endpoints"
 	"cairn/engine/control/features"
+	"cairn/engine/control/floor"
 	"cairn/engine/control/health"
 	"cairn/engine/control/hostmon"
 	"cairn/engine/control/listener"
@@ -63,6 +64,7 @@ type Node struct {
 	zookeeper    *zkservice.Service  // nil if ZooKeeper is disabled
 	link         Link                // nil on a standalone node
 	linkListener *listen.Listener    // nil on a standalone node and in the simulation
+	floor        *floor.Guard        // nil on a standalone node and in the simulation
 	raft         *transport.Raft     // nil on a standalone node
 	pipes        *transport.Pipes    // nil on a standalone node
 	brokers      *peer.Peers         // nil on a standalone node, or if Kafka is disabled
@@ -127,7 +129,8 @@ func (e *ListenError) Unwrap() error { return e.Err }
 // closed. If Open fails, it releases everything that it has opened.
 //
 // It returns vfs.ErrLocked if another process uses the data directory, datadir.ErrNewer if a newer
-// version wrote the data, a *ListenError, or the error of a component.
+// version wrote the data, a *floor.OlderError if another node runs a release that is too old, a
+// *ListenError, or the error of a component.
 func Open(cfg Config, deps Deps) (*Node, error) {
 	deps.Observer = logtap.Observer(deps.Observer)
 	if deps.Dial == nil {
@@ -138,7 +141,7 @@ func Open(cfg Config, deps Deps) (*Node, error) {
 	n.disks, n.deps.FS = diskguard.Open(diskguard.Config{Data: cfg.Data, Kafka: cfg.Kafka, Timeout: cfg.DiskTimeout}, deps.Runtime, deps.FS, deps.Observer.Log)
 	n.onClose("disk guard", n.disks.Close)
 	err := inOrder(
-		n.checkDataDir, n.checkSystem, n.openData, n.checkWitness, n.checkZooCfg, n.openClusterTime, n.openClaims,
+		n.checkDataDir, n.checkSystem, n.checkPeers, n.openData, n.checkWitness, n.checkZooCfg, n.openClusterTime, n.openClaims,
 		n.listenZooKeeper, n.openLink, // before the slow steps, so that a port conflict fails fast
 		n.openSpool, n.openEnsemble, n.openFeatures, n.openAccounts, n.openSecurity, n.startLink, n.compareClocks,
 		n.publishWitness, n.claimLogDirs, n.startZooKeeper, n.openBroker,
@@ -162,7 +165,7 @@ func (n *Node) Failed() error {
 	if n.cluster.RestartNeeded() {
 		return ErrMembershipChanged
 	}
-	return cmp.Or(n.ensemble.Failed(), n.broker.Interrupted())
+	return cmp.Or(n.floor.Failed(), n.ensemble.Failed(), n.broker.Interrupted())
 }
 
 // Stalled returns an error that names a stalled disk, or nil. Close waits for such a disk.
@@ -261,6 +264,7 @@ func (n *Node) markReady() {
 	if n.broker != nil {
 		n.broker.LogIgnoredSettings()
 	}
+	n.floor.MarkJoined()
 	n.started.Store(true)
 	close(n.ready)
 }

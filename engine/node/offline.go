@@ -30,7 +30,7 @@ func Form(ctx context.Context, cfg Config, deps Deps, f BootstrapConfig) error {
 	return offline(cfg, deps, func(n *Node) error {
 		_, err := deps.FS.Stat(path.Join(cfg.Data, ensembleDir))
 		ranBefore := err == nil
-		if err := n.openData(); err != nil || n.cfg.Ensemble != nil {
+		if err := inOrder(n.checkPeers, n.openData); err != nil || n.cfg.Ensemble != nil {
 			return err
 		}
 		if ranBefore {

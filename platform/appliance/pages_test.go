@@ -107,6 +107,20 @@ func TestGoBackWithoutABootPartition(t *testing.T) {
 	}
 }
 
+func TestOnlyAVersionOnTrialIsRejected(t *testing.T) {
+	v := someMachine(t).versions
+	v.owner = update.New(update.Config{Partition: slot.Partition{Root: filepath.Join(t.TempDir(), "none")}})
+	v.reject("a peer is too old")
+	if v.ending.get() == reboot {
+		t.Error("a permanent version rolls back")
+	}
+	v.wait("it has just started")
+	v.reject("a peer is too old")
+	if v.ending.get() != reboot {
+		t.Error("a rejected version stays on trial")
+	}
+}
+
 func TestEnding(t *testing.T) {
 	e := newEnding()
 	e.set(rebootTrial)

@@ -53,8 +53,8 @@ type Program struct {
 	WithAdminHash func(file []byte, hash string) (string, error)
 	// OnTrial, if not nil, is called before Run if the machine may still return to the other A/B
 	// slot, as when the running version is newly installed. The channel is closed once the version is
-	// permanent.
-	OnTrial func(kept <-chan struct{})
+	// permanent. The program calls rollBack if the version can never pass its trial.
+	OnTrial func(kept <-chan struct{}, rollBack func(reason string))
 }
 
 const (
@@ -149,7 +149,7 @@ func Run(program Program) {
 // runNode returns once the node has exited, and m.ending says what follows.
 func (m *machine) runNode() {
 	if m.versions.kept != nil && m.program.OnTrial != nil {
-		m.program.OnTrial(m.versions.kept)
+		m.program.OnTrial(m.versions.kept, m.versions.reject)
 	}
 	code := -1
 	if m.ending.ctx.Err() == nil {

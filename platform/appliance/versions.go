@@ -159,11 +159,22 @@ func (v *versions) goBack(why string) {
 	if v.trial == nil {
 		return
 	}
+	v.trial = nil
+	v.rollBack(why)
+}
+
+// reject is like goBack, but any goroutine may call it.
+func (v *versions) reject(why string) {
+	if v.waits.Load() != nil {
+		v.rollBack(why)
+	}
+}
+
+func (v *versions) rollBack(why string) {
 	plan, err := v.owner.GoBack(why)
 	if err != nil {
 		v.log.Error("cannot roll back to the previous version", "error", err)
 	}
-	v.trial = nil
 	// Reboot even after an error: the boot loader boots a version on trial only a limited number of
 	// times, and then falls back to the previous version.
 	if plan.Restart || err != nil {

@@ -24,11 +24,18 @@ const (
 // A new key is durable before ReadOrMake returns, because the cluster will identify the machine by
 // it.
 func ReadOrMake(fs vfs.FS, dir string, random io.Reader) (Key, error) {
+	k, err := Read(fs, dir)
+	if errors.Is(err, vfs.ErrNotExist) {
+		return makeKey(fs, path.Join(dir, File), random)
+	}
+	return k, err
+}
+
+// Read reads the machine's key from the data directory. If there is none, the error matches
+// vfs.ErrNotExist.
+func Read(fs vfs.FS, dir string) (Key, error) {
 	name := path.Join(dir, File)
 	b, err := vfs.ReadFile(fs, name, fileBytesMax)
-	if errors.Is(err, vfs.ErrNotExist) {
-		return makeKey(fs, name, random)
-	}
 	if err != nil {
 		return Key{}, fmt.Errorf("read the machine's key: %w", err)
 	}

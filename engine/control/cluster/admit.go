@@ -13,6 +13,7 @@ import (
 
 	"cairn/engine/control/bootstrap"
 	"cairn/engine/control/bootstrap/formation"
+	"cairn/engine/control/floor"
 	"cairn/engine/control/metastore"
 	"cairn/engine/ensemble"
 	"cairn/engine/ensemble/jute"
@@ -90,11 +91,15 @@ func (h joinHandler) Join(from net.Addr, request []byte) []byte {
 	return b
 }
 
-// handleJoinRequest admits a new node, unless its security settings would open the cluster.
+// handleJoinRequest admits a new node, unless its release is too old or its security settings would
+// open the cluster.
 func (m *Manager) handleJoinRequest(ctx context.Context, from net.Addr, request []byte) (response joinResponse, err error) {
 	var q joinRequest
 	if err := json.Unmarshal(request, &q); err != nil {
 		return response, fmt.Errorf("invalid join request: %w", err)
+	}
+	if err := floor.CheckBuild(q.Build); err != nil {
+		return response, Refusal(err.Error())
 	}
 	if s, ok := m.storedSecret(); !ok || m.cfg.Secret != nil && m.Bootstrapping() && s != *m.cfg.Secret {
 		return response, errors.New("the cluster is still bootstrapping, or its join secret has changed: try again in a moment")

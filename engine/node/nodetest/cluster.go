@@ -159,6 +159,9 @@ func (c *Cluster) listen(network, address string) (net.Listener, error) {
 }
 
 func (c *Cluster) dial(ctx context.Context, from int, network, address string) (net.Conn, error) {
+	if _, reserved := c.reserved.Load(address); reserved {
+		return nil, errors.New("the node has not started yet") // its listener would never respond
+	}
 	conn, err := new(net.Dialer).DialContext(ctx, network, address)
 	if err != nil {
 		return nil, err

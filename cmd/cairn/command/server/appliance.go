@@ -40,7 +40,10 @@ func RunAsInit(run func(ctx context.Context, args []string, in io.Reader, out, e
 		AfterReset:        configs.AfterReset,
 		HashPassword:      auth.HashPassword,
 		WithAdminHash:     configs.WithAdminHash,
-		OnTrial:           func(kept <-chan struct{}) { machineUpdateKept = kept },
+		OnTrial: func(kept <-chan struct{}, rollBack func(reason string)) {
+			machineUpdateKept = kept
+			machineRollBack = rollBack
+		},
 		Run: func(ctx context.Context, pages []appliance.Page, args []string, out, errs io.Writer) int {
 			for _, p := range pages {
 				s := httpserver.Section{Path: p.Path, Title: p.Title, Handler: p.Handler, StreamBytesMax: p.BytesMax, Here: "only an admin can change the machine: create one with `cairn user create NAME --role admin`"}

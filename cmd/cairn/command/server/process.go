@@ -54,6 +54,9 @@ var machinePeers = func() []string { return nil }
 // machineUpdateKept is node.Deps.UpdateKept on a machine that runs the cairn image.
 var machineUpdateKept <-chan struct{}
 
+// machineRollBack ends the trial of the running version on such a machine, and gives the reason.
+var machineRollBack = func(reason string) {}
+
 // machineImage is node.Deps.Image.
 var machineImage bool
 

@@ -15,6 +15,7 @@ import (
 	"cairn/cmd/cairn/cli/nodeconfig"
 	"cairn/cmd/cairn/command/server/logwriter"
 	"cairn/configs"
+	"cairn/engine/control/floor"
 	"cairn/engine/kafka/settings"
 	"cairn/engine/storage/datadir"
 	"cairn/platform/discovery"
@@ -93,6 +94,9 @@ func StartCommand() *cobra.Command {
 		}
 		logs := logwriter.New(c.ErrOrStderr())
 		err = start(c.Context(), cfg, c.OutOrStdout(), logs)
+		if older, ok := errors.AsType[*floor.OlderError](err); ok {
+			machineRollBack(older.ForImage())
+		}
 		if !logs.Flush() {
 			c.Root().SetErr(logs) // the final error message must not block the exit
 		}
