@@ -35,7 +35,7 @@ old=$cache/image-COMMIT
 func init() {
 	ownPreparations["TestReleaseWithOldLoader"] = releaseImage("1fd5b15", "release.img")
 	ownPreparations["TestReleaseWithEncryption"] = "test/check/need swtpm_setup swtpm-tools\ntest/check/need curl curl" +
-		releaseImage("5dc0186c", "encrypting.img")
+		releaseImage("b0ad1b00", "encrypting.img")
 
 	// The kernel unpacks concatenated archives in turn, so the second /init replaces the first.
 	ownPreparations["TestFirstBootAfterPanic"] = `
@@ -106,7 +106,7 @@ func TestReleaseWithOldLoader(t *testing.T) {
 	})
 }
 
-// An encrypted machine of the release 5dc0186c, with 256 MB, takes this build as an update, rolls
+// An encrypted machine of the release b0ad1b00, with 256 MB, takes this build as an update, rolls
 // back after power cuts, and keeps it at the second attempt. Its TPM unlocks each version.
 func TestReleaseWithEncryption(t *testing.T) {
 	t.Parallel()
@@ -117,7 +117,7 @@ func TestReleaseWithEncryption(t *testing.T) {
 	boot := func() { cutAll(v); power(); v.on(); v.await("Linux version") }
 	boot()
 	a := s.login(v)
-	wantText(t, a.run("machine", "status"), "version 5dc0186c")
+	wantText(t, a.run("machine", "status"), "version b0ad1b00")
 	s.plant(v, a)
 	s.write(v)
 
@@ -133,7 +133,7 @@ func TestReleaseWithEncryption(t *testing.T) {
 	}
 	v.await("unlocked by the TPM")
 	s.verify(v)
-	wantText(t, s.login(v).run("machine", "status"), "version 5dc0186c", "in slot a")
+	wantText(t, s.login(v).run("machine", "status"), "version b0ad1b00", "in slot a")
 	s.write(v)
 
 	a.run("cluster", "update", file)
