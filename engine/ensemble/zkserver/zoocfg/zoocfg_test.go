@@ -76,7 +76,7 @@ func TestScripts(t *testing.T) {
 					t.Fatalf("no field %s", field)
 				}
 				got := fmt.Sprint(v.Interface())
-				if field == "Unkept" {
+				if field == "Ignored" {
 					got = ignoredNames(c.Ignored)
 				}
 				if got != want {
