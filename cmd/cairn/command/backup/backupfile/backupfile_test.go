@@ -69,6 +69,15 @@ func variants(text string) map[string]string {
 	}
 }
 
+// Otherwise a backup would be encrypted with a passphrase that its owner cannot type.
+func TestAPassphraseInUTF16NeedsAByteOrderMark(t *testing.T) {
+	t.Chdir(t.TempDir())
+	must(t, os.WriteFile("passphrase", []byte("p\x00w\x00"), 0o600))
+	if got, err := ReadPassphrase("passphrase"); err == nil {
+		t.Errorf("got %q", got)
+	}
+}
+
 func TestKeyFilesAsEditorsSaveThem(t *testing.T) {
 	t.Chdir(t.TempDir())
 	public, err := GenerateKey("key")

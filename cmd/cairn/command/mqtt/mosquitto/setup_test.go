@@ -137,6 +137,7 @@ func TestEachProblemIsNamedWithItsLine(t *testing.T) {
 		{"acl", "user pump\ntopic deny caf\xe9", "acl:2: the topic is not valid UTF-8", true},
 		{"acl", "user pump\ntopic read a # comment", "acl:2: the topic \"a # comment\" is invalid", true},
 		{"acl", "\ntopic Deny a", "acl:2: the access is \"Deny\"", true},
+		{"acl", "u\x00s\x00e\x00r\x00", "line 1 has a NUL byte", true},
 		{"acl", "User pump", "acl:1: the line begins with \"User\"", true},
 		{"mosquitto.conf", head + "frobnicate 1", "conf:4: \"frobnicate\" is not an option", false},
 		{"mosquitto.conf", head + "remote_password=hunter2", "conf:4: \"remote_password\" is not an option", true},
