@@ -101,7 +101,8 @@ func newConn(s *Server, l *listener, nc net.Conn) *conn {
 		c.readerSize = readerBytesTLS
 	}
 	c.reader = bufio.NewReaderSize(&c.input, c.readerSize)
-	c.producers, c.login.mechanisms = s.deps.trackProducers(), l.config.Login
+	c.producers = s.deps.trackProducers()
+	c.login.mechanisms = l.config.Login
 	c.ctx, c.cancel = context.WithCancel(s.ctx)
 	c.clientAddr = addrOf(nc.RemoteAddr())
 	if local, ok := nc.LocalAddr().(*net.TCPAddr); ok {
@@ -247,7 +248,8 @@ func (c *conn) await() (wire.Header, int, error) {
 		}
 		return wire.Header{}, 0, err
 	}
-	route, longest := wire.ParseRoute(b[4:]), c.server.limits.FrameBytesMax
+	route := wire.ParseRoute(b[4:])
+	longest := c.server.limits.FrameBytesMax
 	if route.Key == wire.KeyProduce {
 		longest = max(longest, longFrameMax)
 	}

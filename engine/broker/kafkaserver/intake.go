@@ -64,7 +64,9 @@ func (c *conn) readRequest(a *api, route wire.Header, length int) (*request, err
 	if r.stateCost > stateMin {
 		s.budget.force(r.stateCost - stateMin)
 	}
-	r.frame, r.cost, r.arrived = frame, cost-stateMin, s.deps.Clock.Now().Mono
+	r.frame = frame
+	r.cost = cost - stateMin
+	r.arrived = s.deps.Clock.Now().Mono
 	r.queueCost = r.cost + r.stateCost
 	r.moments.waited = waited + longer
 	c.mu.Lock()

@@ -71,7 +71,8 @@ func split(text string) (all []statement, _ error) {
 			return append(all, statement{text[start:], line}), nil
 		}
 		first := text[at+token[0]]
-		switch at += token[1]; {
+		at += token[1]
+		switch {
 		case first == '[' || first == '{':
 			depth++
 		case first == ']' || first == '}':
@@ -82,7 +83,9 @@ func split(text string) (all []statement, _ error) {
 			if s := strings.TrimSpace(text[start:at]); s != "" && s[0] != '#' {
 				all = append(all, statement{s, line})
 			}
-			start, line, depth, dots = at, line+strings.Count(text[start:at], "\n"), 0, 0
+			line += strings.Count(text[start:at], "\n")
+			start = at
+			depth, dots = 0, 0
 		}
 		if depth+dots > nestingMax {
 			return nil, fmt.Errorf("line %d: a bracket is not closed, or there are more than %d brackets and dots outside quotes", line, nestingMax)

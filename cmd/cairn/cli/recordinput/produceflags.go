@@ -164,7 +164,8 @@ func (r *RecordFlags) parseTimeOptions(c *cobra.Command) (err error) {
 	case c.Flags().Changed("allow-expired"):
 		return cli.Usage("--allow-expired requires --time-field")
 	}
-	if r.Options.Time = r.times; strings.EqualFold(r.zone, "local") {
+	r.Options.Time = r.times
+	if strings.EqualFold(r.zone, "local") {
 		r.Options.Time.Zone = time.Local
 	} else if c.Flags().Changed("time-zone") {
 		if r.Options.Time.Zone, err = timefield.LoadZone(r.zone); err != nil {

@@ -174,7 +174,8 @@ func (t *jaasText) quoted() string {
 			t.skip(i + 1)
 			return b.String()
 		case '\\':
-			if i++; i == len(t.rest) {
+			i++
+			if i == len(t.rest) {
 				continue
 			}
 		}

@@ -35,7 +35,8 @@ func Load(src Source) (*Config, error) {
 	}
 	l := loader{src: src, c: defaults(), respelled: map[string]string{}}
 	shown := plaintext.Decode(text)
-	l.c.File, l.c.Text = src.File, withoutPasswords(string(shown))
+	l.c.File = src.File
+	l.c.Text = withoutPasswords(string(shown))
 	for _, flags := range src.JVMFlags {
 		l.c.Properties.jvmFlags(flags)
 	}

@@ -83,7 +83,8 @@ func (r *follower) adopt(c *candidate, l *listing, relatives []*file, atEnd bool
 	}
 	skip := err != nil || !atEnd && r.isCopy(c, opened, l, now) || slices.ContainsFunc(relatives, func(known *file) bool { return known.mayContinueIn(opened) })
 	if !skip && unrotated && f.Offset == 0 && !opened.continues(relatives[0].progress) {
-		if skip = true; c.uncommon && c.sighting.changedAt > c.sighting.firstAt {
+		skip = true
+		if c.uncommon && c.sighting.changedAt > c.sighting.firstAt {
 			c.sighting.separate = c.path
 		}
 	}
@@ -106,7 +107,8 @@ func (r *follower) isCopy(c *candidate, opened *content, l *listing, now time.Du
 		return err == nil && c.path != c.origin // a compressor has written only its header
 	}
 	young := now-c.sighting.changedAt < copyWait && now-c.sighting.firstAt < rotatedWait
-	large, suspected := len(head) == markBytes, false
+	large := len(head) == markBytes
+	suspected := false
 	for _, f := range r.files {
 		related := string(f.Origin) == c.origin
 		if f.content == nil || f.Offset == 0 || related && c.path == c.origin {
@@ -116,7 +118,8 @@ func (r *follower) isCopy(c *candidate, opened *content, l *listing, now time.Du
 		if !named && !young || f.HeadBytes <= len(head) && hash(head[:f.HeadBytes]) != f.Head || !c.repeats(opened, f.content) {
 			continue
 		}
-		if suspected = true; named && c.sighting.end.Offset <= f.Offset {
+		suspected = true
+		if named && c.sighting.end.Offset <= f.Offset {
 			r.remember(r.familyOf(c.origin, l), c.fingerprint()+wasCopied, l)
 			break
 		}

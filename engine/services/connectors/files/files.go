@@ -79,7 +79,8 @@ func test(ctx context.Context, env *task.Env) (checks []task.Check) {
 		if opened, err := c.open(); err != nil && c.matched {
 			found.unreadable(c.path, err)
 		} else if err == nil {
-			if opened.close(); c.matched {
+			opened.close()
+			if c.matched {
 				readable++
 			}
 		}
@@ -207,7 +208,8 @@ func (r *follower) report(meters *task.Meters) *task.Report {
 	var d details
 	for _, f := range r.files {
 		if f.content != nil {
-			if d.Files++; !f.content.compressed && !f.drained { // an incomplete entry waits for its writer
+			d.Files++
+			if !f.content.compressed && !f.drained { // an incomplete entry waits for its writer
 				d.BacklogBytes += max(f.info.Size()-f.Offset, 0)
 			}
 		}

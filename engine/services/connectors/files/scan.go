@@ -63,7 +63,8 @@ func (r *follower) scan(now time.Duration) {
 			r.forget(f)
 		}
 	}
-	l, first := r.locate(now), r.nextID == 0
+	l := r.locate(now)
+	first := r.nextID == 0
 	if r.upgraded {
 		r.skipOldZstd(l)
 	}
@@ -123,14 +124,17 @@ func (r *follower) findByInode(f *file, l *listing, now time.Duration) {
 		var err error
 		if f.content, err = openContent(c.path, f.inode); err != nil {
 			r.problems.unreadable(c.path, err)
-			c.taken, f.misses = true, 0 // the position is kept until the file can be read
+			c.taken = true
+			f.misses = 0 // the position is kept until the file can be read
 			return
 		}
 	}
 	if f.content == nil || c != nil && c.taken || f.info == nil && !r.recognize(f, c) || !r.check(f, now) {
-		if f.misses++; f.content != nil && f.content.failure != nil && c != nil {
+		f.misses++
+		if f.content != nil && f.content.failure != nil && c != nil {
 			r.problems.unreadable(c.path, f.content.failure)
-			c.taken, f.misses = true, 0
+			c.taken = true
+			f.misses = 0
 		}
 		f.close()
 		return
@@ -138,7 +142,9 @@ func (r *follower) findByInode(f *file, l *listing, now time.Duration) {
 	if c == nil && !f.unlinked || c != nil && f.Path != path(c.path) {
 		f.changedAt = now // the wait for its writer starts with the rotation
 	}
-	if f.misses, f.unlinked = 0, c == nil; c != nil {
+	f.misses = 0
+	f.unlinked = c == nil
+	if c != nil {
 		r.bind(f, c)
 	}
 }
@@ -176,13 +182,16 @@ func (r *follower) check(f *file, now time.Duration) bool {
 	if changed {
 		f.resize(info.Size())
 		f.Complete = f.Complete && f.info == nil
-		f.info, f.changedAt, f.drained = info, now, f.Complete
+		f.info = info
+		f.changedAt = now
+		f.drained = f.Complete
 	}
 	if !f.content.compressed {
 		if !changed && f.failure == nil && now-f.changedAt > recheckTime && now-f.checkedAt < recheckTime {
 			return true
 		}
-		f.checkedAt, f.drained = now, f.drained && f.failure == nil // an I/O error may pass
+		f.checkedAt = now
+		f.drained = f.drained && f.failure == nil // an I/O error may pass
 		intact := f.content.continues(f.progress)
 		f.drained = f.drained && intact
 		return intact
@@ -197,7 +206,8 @@ func (r *follower) check(f *file, now time.Duration) bool {
 
 // bind records where a file is now.
 func (r *follower) bind(f *file, c *candidate) {
-	c.taken, f.matched = true, c.matched
+	c.taken = true
+	f.matched = c.matched
 	if c.target != "" && f.Target != path(c.target) {
 		f.Target = path(c.target)
 		if log := r.families[c.origin]; log != nil {
@@ -209,8 +219,11 @@ func (r *follower) bind(f *file, c *candidate) {
 	if f.Path == path(c.path) && f.inode == inodeOf(c.info) {
 		return
 	}
-	if f.Path, f.inode = path(c.path), inodeOf(c.info); c.origin != string(f.Origin) { // it was renamed to another selected name
-		f.Origin, f.Name = path(c.origin), f.Path
+	f.Path = path(c.path)
+	f.inode = inodeOf(c.info)
+	if c.origin != string(f.Origin) { // it was renamed to another selected name
+		f.Origin = path(c.origin)
+		f.Name = f.Path
 	}
 	r.set(f.key(), f)
 }
@@ -247,7 +260,9 @@ func (r *follower) findCopy(f *file, l *listing, now time.Duration) {
 			continue
 		}
 		f.close()
-		f.content, f.misses, f.Complete = copied, 0, false
+		f.content = copied
+		f.misses = 0
+		f.Complete = false
 		r.check(f, now)
 		r.bind(f, c)
 		return
