@@ -137,7 +137,7 @@ steps = '[{"type": "window", "size": "1w"}]'
 `
 	want("apply -", file, cli.ExitOK)
 	want("diff -", file, cli.ExitOK)
-	want("export", "", cli.ExitOK, "336h0m0s") // which older nodes can read
+	want("export", "", cli.ExitOK, `stall.timeout.ms = "2w"`)
 }
 
 func TestSiteFileDoesNotBypassACLs(t *testing.T) {

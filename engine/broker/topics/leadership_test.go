@@ -9,7 +9,7 @@ import (
 func TestOnlyTheLeaderOrAnISRMemberWithoutOneMayLead(t *testing.T) {
 	o, p := writtenLeader(t).part()
 	cp, self := p.topic.Partition(0), o.applied.Broker(node)
-	self.Features, cp.Unverified = catalog.Features(), []int32{node}
+	cp.Unverified = []int32{node}
 	for _, c := range []struct {
 		leader      int32
 		brokerEpoch int64

@@ -31,6 +31,7 @@ func TestWhatAStartingReplicaKnowsOfItsPeers(t *testing.T) {
 		if err := g.respond(replica.FetchResponse{}, uncommitted); err != nil {
 			t.Fatal(err)
 		}
+		o.applied.Broker(2).Resumed = true // its process has not restarted
 		c.change(p.topic, p.topic.Partition(0))
 		got, want := peerOffsets{}, peerOffsets{}
 		want.note(2, catalog.UUID{9}, o.now.Mono, &catalog.Partition{Topic: id(1)}, committed, c.end)
