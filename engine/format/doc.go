@@ -10,5 +10,6 @@
 //	sitefile    parses and formats site files, and sends them to a node
 //	stephelp    describes the types of a transform's steps, for help
 //	mqtttopic   MQTT's topic names and filters, and their indexes
+//	charset     the names of character encodings
 //	properties  Java's properties files
 package format

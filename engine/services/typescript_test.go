@@ -122,7 +122,7 @@ func (r typedRoute) typeScript() string {
 
 // The web console is checked against these types, so a route cannot change without it.
 func TestReferenceTypesOfTheConsole(t *testing.T) {
-	const file = "ui/_web/src/api/schema.ts"
+	const file = "console/_web/src/api/schema.ts"
 	var doc struct {
 		Paths      map[string]map[string]typedRoute
 		Components struct{ Schemas map[string]*jsonSchema }

@@ -86,7 +86,10 @@ func (s *state) running(id int32) feature.Node {
 		return m.broker.Support()
 	case build == "":
 		return feature.Node{ID: id}
-	case build == m.record.Build: // a node without Kafka, or a broker that is starting
+	case build == s.build: // a node without Kafka, or a broker that is starting
+		trial := m.record.Features&feature.All() != feature.All()
+		return feature.Node{ID: id, Online: true, Running: feature.All(), Trial: trial}
+	case build == m.record.Build:
 		return feature.Node{ID: id, Online: true, Running: m.record.Features}
 	}
 	// The node has changed its version, and has not written its record yet.

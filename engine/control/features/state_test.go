@@ -46,11 +46,11 @@ func TestWhatAnotherNodeRuns(t *testing.T) {
 	}{
 		"offline":                   {nil, "", feature.Node{}},
 		"without Kafka":             {nil, "later", feature.Node{Online: true, Running: record.Features}},
-		"downgraded, without Kafka": {nil, "new", feature.Node{Online: true, Running: floor}},
+		"downgraded, without Kafka": {nil, "old", feature.Node{Online: true, Running: floor}},
 		"downgraded":                {&catalog.Broker{ID: 2, Features: catalog.Features()}, "", feature.Node{Online: true, Running: feature.All()}},
 		"on trial":                  {&catalog.Broker{ID: 2, Features: onTrial}, "", feature.Node{Online: true, Running: feature.All(), Trial: true}},
 	} {
-		s := state{self: 1, members: map[int32]member{1: {}, 2: {record: record, broker: c.broker}}, builds: map[int32]string{2: c.build}}
+		s := state{self: 1, build: "new", members: map[int32]member{1: {}, 2: {record: record, broker: c.broker}}, builds: map[int32]string{2: c.build}}
 		c.want.ID = 2
 		c.want.Record = record
 		if got := s.nodes().Node(2); got != c.want {

@@ -1,5 +1,5 @@
 // Command aclsteps prints a random sequence of changes of ACLs and of questions about them, each
-// with the answer that cairn's rules give (cairn/engine/access/acl). acls.java puts the same to
+// with the answer that cairn's rules give (cairn/engine/auth/acl). acls.java puts the same to
 // Kafka's StandardAuthorizer and compares.
 //
 //	aclsteps SEED STEPS
