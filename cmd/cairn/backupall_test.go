@@ -74,7 +74,7 @@ func TestFullBackupAndRestore(t *testing.T) {
 
 	interrupt := func() { // the node gets everything but the end of the backup
 		at := cli.LocalSocket(unixsocket.Path(target.data)).Console()
-		if _, err := at.Send(t.Context(), http.MethodPost, "/restore", "application/octet-stream", bytes.NewReader(plain[:len(plain)-1])); err == nil {
+		if _, err := at.Send(t.Context(), http.MethodPost, "/api/v1/restore", "application/octet-stream", bytes.NewReader(plain[:len(plain)-1])); err == nil {
 			t.Fatal("the node restored a truncated backup")
 		}
 		target.onSocket(0, "t", "topic list")

@@ -46,7 +46,7 @@ func TestStatusDuringBootstrap(t *testing.T) {
 	start(members[0])
 	t.Setenv("CAIRN_DATA", members[0].data)
 	expect(t, "", "cluster status", cli.ExitFailed, "belongs to no cluster yet")
-	err := cli.LocalSocket(unixsocket.Paths(members[0].data)[0]).Console().CallWithin(t.Context(), time.Minute, http.MethodPost, "/cluster/drain", struct{}{}, nil)
+	err := cli.LocalSocket(unixsocket.Paths(members[0].data)[0]).Console().CallWithin(t.Context(), time.Minute, http.MethodPost, "/api/v1/cluster/drain", struct{}{}, nil)
 	if refused, ok := errors.AsType[*cli.StatusError](err); !ok || refused.Status != http.StatusServiceUnavailable {
 		t.Errorf("a drain gets %v, which the preStop hook would not retry", err)
 	}

@@ -2,6 +2,7 @@ package main
 
 import (
 	"encoding/json"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"reflect"
@@ -41,7 +42,8 @@ func TestClusterRebalance(t *testing.T) {
 	}
 	var requested []string
 	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		requested = append(requested, r.Method+" "+r.URL.Path)
+		body, _ := io.ReadAll(r.Body)
+		requested = append(requested, r.Method+" "+r.URL.Path+" "+string(body))
 		if r.Method == http.MethodGet {
 			_ = json.NewEncoder(w).Encode(status)
 		}
@@ -70,7 +72,7 @@ func TestClusterRebalance(t *testing.T) {
 	requested = nil
 	run("pause")
 	run("resume", "--json")
-	if want := []string{"POST /rebalance/pause", "POST /rebalance/resume"}; !slices.Equal(requested, want) {
+	if want := []string{`PUT /api/v1/rebalance {"paused":true}`, `PUT /api/v1/rebalance {"paused":false}`}; !slices.Equal(requested, want) {
 		t.Errorf("asked %q", requested)
 	}
 }

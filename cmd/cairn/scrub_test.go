@@ -35,7 +35,6 @@ func TestScrub(t *testing.T) {
 		"skipped":     {nil, started, ended(`"skipped_partitions":2`), cli.ExitFailed, "offline or still corrupt: 2"},
 		"restarted":   {nil, started, `{"nodes":[{"node":1}]}`, cli.ExitFailed, "restarted during the scrub"},
 		"refused":     {nil, `{"nodes":[{"node":1,"error":"busy"}]}`, ended(`"bytes":1`), cli.ExitFailed, "node 1: not verified: busy"},
-		"older":       {nil, "", "", cli.ExitFailed, "older version of cairn"},
 		"no topic":    {[]string{"--accept-loss"}, "", "", cli.ExitUsage, "specify a topic"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -43,9 +42,7 @@ func TestScrub(t *testing.T) {
 			var polls atomic.Int32
 			node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				switch {
-				case c.start == "":
-					http.NotFound(w, r)
-				case r.URL.Path == "/scrub/start" || polls.Add(1) == 1:
+				case r.URL.Path == "/api/v1/scrub" || polls.Add(1) == 1:
 					_, _ = io.WriteString(w, c.start)
 				default:
 					_, _ = io.WriteString(w, c.polls)

@@ -110,9 +110,6 @@ func Open(cfg Config) (*Server, error) {
 			mux.Handle(s.Path, s.Router.Handler(guard.admit))
 			continue
 		}
-		if _, command := s.Handler.(Command); command {
-			s.Here = commandElsewhere
-		}
 		mux.Handle(s.Path, guard.protect(&s, s.bounded()))
 	}
 	if !slices.ContainsFunc(cfg.Sections, func(s Section) bool { return s.Path == "/" && s.Router != nil }) {

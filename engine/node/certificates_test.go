@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"cairn/engine/api"
 	"cairn/engine/auth"
 	"cairn/platform/keystore"
 
@@ -79,18 +80,18 @@ func TestCertificatesOfTheCluster(t *testing.T) {
 		if err == nil && out != nil {
 			err = json.Unmarshal(b, out)
 		}
-		if err != nil || resp.StatusCode != http.StatusOK {
+		if err != nil || resp.StatusCode/100 != 2 {
 			t.Fatalf("%s: %d %s %v", path, resp.StatusCode, b, err)
 		}
 		return b
 	}
-	var anna, others Certificate
-	get("/users/certificate", UserChange{Name: "anna"}, &anna)
+	var anna, others api.UserCertificate
+	get("/api/v1/users/anna/certificates", struct{}{}, &anna)
 	trust := x509.NewCertPool()
-	if authority := get("/ca.pem", nil, nil); !trust.AppendCertsFromPEM(authority) || string(authority) != anna.Authority {
+	if authority := get("/ca.pem", nil, nil); !trust.AppendCertsFromPEM(authority) || string(authority) != anna.CA {
 		t.Fatalf("%s", authority)
 	}
-	pair := func(c Certificate) tls.Certificate {
+	pair := func(c api.UserCertificate) tls.Certificate {
 		out, err := tls.X509KeyPair([]byte(c.Key), []byte(c.Key))
 		if err != nil {
 			t.Fatal(err)
@@ -101,7 +102,7 @@ func TestCertificatesOfTheCluster(t *testing.T) {
 	if err := brokersOver(t, login, &tls.Config{RootCAs: trust}, kgo.SASL(scram.Auth{User: "anna", Pass: "correct horse"}.AsSha256Mechanism())); err != nil {
 		t.Errorf("by a password: %v", err)
 	}
-	with := func(c Certificate) error {
+	with := func(c api.UserCertificate) error {
 		return brokersOver(t, machines, &tls.Config{RootCAs: trust, Certificates: []tls.Certificate{pair(c)}})
 	}
 	if err := with(anna); err != nil {
@@ -116,7 +117,7 @@ func TestCertificatesOfTheCluster(t *testing.T) {
 			t.Errorf("%s a client is served", name)
 		}
 	}
-	get("/users/certificate", UserChange{Name: "anna", Others: true}, &others)
+	get("/api/v1/users/anna/certificates?revoke_others=true", struct{}{}, &others)
 	if with(anna) == nil || with(others) != nil {
 		t.Error("the certificate that was replaced still counts, or the new one does not")
 	}

@@ -24,7 +24,7 @@ func (n *Node) openClusterTime() error {
 		cfg.BootID, cfg.LostTime = host.BootID(), host.LostTime(builddate.Plausible)
 		deps.Booted, deps.Suspended = clock.Booted, clock.Suspended
 	}
-	machine := n.appliance()
+	machine := n.deps.Appliance
 	if machine != nil {
 		deps.SetClock = machine.SetClock
 	}

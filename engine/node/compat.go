@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"cairn/engine/control/accounts"
-	"cairn/engine/control/admin"
 	"cairn/engine/control/cluster"
 	"cairn/engine/control/endpoints"
 	"cairn/engine/control/health"
@@ -22,29 +21,13 @@ type (
 	// Dial opens a network connection, like net.Dialer.DialContext.
 	Dial = cluster.Dial
 
-	// Inviting is the request body of POST /cluster/invite.
-	Inviting = cluster.Inviting
-	// Invitation is the response to POST /cluster/invite and POST /cluster/secret.
-	Invitation = cluster.Invitation
 	// Joining is the request body of POST /cluster/join.
 	Joining = cluster.Joining
-	// Reconfig is the request body of POST /cluster/reconfig.
-	Reconfig = admin.Reconfig
-	// Eviction is the response to POST /cluster/evict.
-	Eviction = admin.Eviction
 	// Condition is one node's status summary in the response to GET /cluster/nodes.
 	Condition = health.Condition
 
 	// UserChange is the request body of the POST routes under /users.
 	UserChange = accounts.UserChange
-	// UserShown is one user in the response to POST /users.
-	UserShown = accounts.UserShown
-	// Certificate is the response to POST /users/certificate.
-	Certificate = accounts.Certificate
-	// RotationRequest is the request body of POST /security/rotate-ca.
-	RotationRequest = accounts.RotationRequest
-	// Rotation is the response to POST /security/rotate-ca.
-	Rotation = accounts.Rotation
 
 	// Listeners is the response to GET /listeners.
 	Listeners = endpoints.Listeners

@@ -12,10 +12,10 @@ import (
 	"cairn/engine/broker"
 	"cairn/engine/control/bootstrap/formation"
 	"cairn/engine/ensemble/zkserver/zoocfg"
-	"cairn/engine/httpserver"
 	"cairn/engine/kafka/settings"
 	"cairn/engine/link"
 	"cairn/engine/servicekit/service"
+	"cairn/platform/appliance/status"
 	"cairn/platform/clock"
 	"cairn/platform/host"
 	"cairn/platform/identity"
@@ -138,9 +138,8 @@ type Deps struct {
 	// Synchronised reports whether the wall clock is synchronised. If it is nil, the node asks the
 	// kernel (clock.Synchronised).
 	Synchronised func() bool
-	// Sections are additional HTTP routes, such as those that manage a machine with the cairn
-	// image.
-	Sections []httpserver.Section
+	// Appliance manages the machine. It is nil unless the node runs the cairn image.
+	Appliance *status.Operations
 	// UpdateKept, if not nil, is closed once the running version can no longer be rolled back
 	// automatically. Until then, the cluster refuses changes that an older release would not support.
 	UpdateKept <-chan struct{}

@@ -126,7 +126,7 @@ func (n *Node) openReports() error {
 
 // guardReset keeps a machine with the image from erasing a node that its cluster needs.
 func (n *Node) guardReset() {
-	machine := n.appliance()
+	machine := n.deps.Appliance
 	if machine == nil || machine.OnReset == nil {
 		return
 	}

@@ -2,13 +2,11 @@ package node
 
 import (
 	"path/filepath"
-	"slices"
 	"time"
 
 	"cairn/engine/auth"
 	"cairn/engine/control/admin"
 	"cairn/engine/control/local"
-	"cairn/engine/control/metastore"
 	"cairn/engine/control/rescue"
 	"cairn/engine/httpserver"
 	"cairn/platform/discovery"
@@ -19,12 +17,10 @@ import (
 func (n *Node) sections() []httpserver.Section {
 	all := []httpserver.Section{n.health.MetricsSection(), n.endpoints.Section()}
 	all = append(all, n.health.Sections()...)
-	all = append(all, admin.Cluster(n.cluster, n.ensemble, n.health.Conditions)...)
-	all = append(all, admin.Rebalance(n.broker)...)
-	all = append(all, admin.Scrub(n.scrub)...)
-	all = slices.Concat(all, n.accounts.Sections(), admin.Security(n.security), n.backups.Sections())
-	all = append(admin.AfterElections(metastore.NewGate(n.ensemble.Status), all), httpserver.Profiles())
-	all = append(all, n.deps.Sections...)
+	all = append(all, admin.Cluster(n.cluster, n.health.Conditions)...)
+	all = append(all, admin.Rebalance(n.broker), admin.Scrub(n.scrub))
+	all = append(all, n.accounts.CASection(), admin.Security(n.security), httpserver.Profiles())
+	all = append(all, admin.PreviousRelease(n.deps.Appliance)...)
 	if n.zookeeper != nil {
 		all = append(all, admin.ZooKeeper(n.zookeeper.Server().Admin(), n.spool.UploadBytesMax())...)
 	}
@@ -118,7 +114,7 @@ func (n *Node) openHTTP(address string, sections []httpserver.Section) (*httpser
 	cfg.Closed, cfg.LoginRequired = n.cfg.HTTPLogin, func() bool { return n.policy.Get().Active() }
 	cfg.Refused = n.deps.Observer.Metrics.Counter("cairn_http_logins_refused_total").Inc
 	cfg.Passwords = auth.NewPasswords(n.accounts.Users, func() time.Duration { return n.deps.Clock.Now().Mono })
-	if n.appliance() != nil && n.cfg.Secret != nil && address == n.cfg.HTTP {
+	if n.deps.Appliance != nil && n.cfg.Secret != nil && address == n.cfg.HTTP {
 		rescue.AcceptSecret(&cfg, n.joinSecret)
 	}
 	return httpserver.Open(cfg)

@@ -41,11 +41,11 @@ func (s *servers) invited() (secret identity.Secret, address string) {
 	s.open(1)
 	s.ready(1)
 	address = s.reserve()
-	if got, err := s.manager(1).Invite(s.t.Context(), Inviting{Address: address, Listen: address}); err != nil || !got.Again {
+	if got, err := s.manager(1).Invite(s.t.Context(), cluster.Inviting{Address: address, Listen: address}); err != nil || !got.Again {
 		s.t.Fatalf("%+v, %v", got, err)
 	}
 	s.again(1)
-	got, err := s.manager(1).Invite(s.t.Context(), Inviting{})
+	got, err := s.manager(1).Invite(s.t.Context(), cluster.Inviting{})
 	if err != nil || got.Address != address {
 		s.t.Fatalf("%+v, %v", got, err)
 	}

@@ -2,6 +2,7 @@ package node
 
 import (
 	"encoding/json"
+	"fmt"
 	"io"
 	"net/http"
 	"strings"
@@ -11,7 +12,6 @@ import (
 
 	"cairn/engine/broker"
 	"cairn/engine/broker/controller"
-	"cairn/engine/kafka/catalog"
 )
 
 // rebalance asks a node's HTTP door how it stands.
@@ -34,12 +34,16 @@ func (s *servers) rebalance(id uint64) (got controller.RebalanceStatus) {
 
 func (s *servers) control(id uint64, what string) {
 	s.t.Helper()
-	resp, err := httpClient().Post("http://"+s.nodes[id].Addresses()["http"].String()+"/rebalance/"+what, "application/json", strings.NewReader("{}"))
+	body := fmt.Sprintf(`{"paused":%t}`, what == "pause")
+	request, _ := http.NewRequest(http.MethodPut, "http://"+s.nodes[id].Addresses()["http"].String()+"/api/v1/rebalance", strings.NewReader(body))
+	request.Header.Set("Content-Type", "application/json")
+	request.Host = "localhost"
+	resp, err := httpClient().Do(request)
 	if err != nil {
 		s.t.Fatal(err)
 	}
 	defer func() { _ = resp.Body.Close() }()
-	if b, _ := io.ReadAll(resp.Body); resp.StatusCode != http.StatusOK {
+	if b, _ := io.ReadAll(resp.Body); resp.StatusCode != http.StatusNoContent {
 		s.t.Fatalf("node %d: %s: %s: %s", id, what, resp.Status, b)
 	}
 }
@@ -107,14 +111,4 @@ func TestTopicsGrowAsBoxesJoin(t *testing.T) {
 	}
 	produce(t, producer, "t", 200, 100)
 	s.whole("t")
-
-	// Others may look and not change.
-	resp, err := httpClient().Get("http://" + s.nodes[1].Addresses()["http"].String() + "/rebalance/pause")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_ = resp.Body.Close()
-	if resp.StatusCode != http.StatusMethodNotAllowed || s.nodes[1].broker.Catalog().Rebalance != (catalog.Rebalance{Exists: true}) {
-		t.Errorf("GET pauses: %s", resp.Status)
-	}
 }

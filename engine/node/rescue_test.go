@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"cairn/engine/auth"
-	"cairn/engine/httpserver"
 	"cairn/platform/appliance/status"
 )
 
@@ -20,7 +19,7 @@ func TestJoinSecretOpensARescueSession(t *testing.T) {
 	s.stop(1)
 	cfg, deps := s.configs[1], testDeps()
 	cfg.HTTP, deps.Listen = "127.0.0.1:0", s.listen
-	deps.Sections = []httpserver.Section{{Path: status.Machine, Handler: status.MachineHandler{Operations: status.Operations{Secure: true}}}}
+	deps.Appliance = &status.Operations{Secure: true}
 	n, err := Open(cfg, deps)
 	if err != nil {
 		t.Fatal(err)

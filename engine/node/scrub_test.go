@@ -3,8 +3,6 @@ package node
 import (
 	"errors"
 	"fmt"
-	"net/http"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"slices"
@@ -255,9 +253,9 @@ func TestScrubRefusesBadRequests(t *testing.T) {
 	t.Parallel()
 	n := open(t, testConfig(t.TempDir()))
 	defer closeNode(t, n)
-	for _, body := range []string{`{"topic":"none"}`, `{"accept_loss":true}`, `{"topics":["t"]}`, `[`} {
-		if _, err := n.scrub.StartCluster(httptest.NewRequest(http.MethodPost, "/scrub/start", strings.NewReader(body))); err == nil {
-			t.Errorf("%s is accepted", body)
+	for _, request := range []scrub.Request{{Topic: "none"}, {AcceptLoss: true}} {
+		if _, err := n.scrub.StartAll(request); err == nil {
+			t.Errorf("%+v is accepted", request)
 		}
 	}
 }

@@ -9,10 +9,6 @@ import (
 type (
 	// SecurityStatus is the response to GET /security.
 	SecurityStatus = security.Status
-	// SecurityEnabling is the request body of POST /security/enable.
-	SecurityEnabling = security.Enabling
-	// SecurityChange is the response to POST /security/enable and POST /security/disable.
-	SecurityChange = security.Change
 )
 
 // Secured reports whether the cluster's security policy requires clients to authenticate.
@@ -29,7 +25,7 @@ func (n *Node) openSecurity() (err error) {
 	n.listeners = n.newListeners()
 	own := n.securitySettings()
 	cfg := security.Config{NodeID: n.id.Number, Settings: security.Describe(own.Settings), ZooCfg: n.cfg.zooCfg() != nil}
-	if machine := n.appliance(); machine != nil {
+	if machine := n.deps.Appliance; machine != nil {
 		cfg.Provisional = machine.Secure
 	}
 	n.security, err = security.Open(cfg, security.Deps{

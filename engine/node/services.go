@@ -8,7 +8,6 @@ import (
 	"cairn/engine/servicekit/offer"
 	"cairn/engine/servicekit/service"
 	"cairn/engine/services"
-	"cairn/platform/appliance/status"
 )
 
 // services returns the services' configuration, without what the data directory adds.
@@ -24,7 +23,7 @@ func (n *Node) openServices() error {
 	cfg := n.cfg.services()
 	cfg.NodeID, cfg.ClusterID, cfg.NewDirectory = n.id.Number, n.id.Cluster, n.id.HTTPData
 	env := service.Env{
-		Clock: n.deps.Clock, FS: n.deps.FS, Observer: n.deps.Observer, Dial: n.deps.Dial, Machine: n.deps.Host, Appliance: n.appliance(), Ready: n.ready,
+		Clock: n.deps.Clock, FS: n.deps.FS, Observer: n.deps.Observer, Dial: n.deps.Dial, Machine: n.deps.Host, Appliance: n.deps.Appliance, Ready: n.ready,
 		Ensemble: n.ensemble, Broker: n.broker, ZooKeeper: n.zookeeper, Pipes: n.pipes,
 		Accounts: n.accounts, Backups: n.backups, Cluster: n.cluster, Endpoints: n.endpoints, Features: n.features,
 		Health: n.health, Monitor: n.host, Scrubber: n.scrub, Security: n.security, Time: n.time, Listeners: n.listeners,
@@ -63,16 +62,6 @@ func (n *Node) newListeners() *listener.Set {
 func (n *Node) serviceRegistrations() []string {
 	if all := n.services.Load(); all != nil {
 		return all.Registrations()
-	}
-	return nil
-}
-
-// appliance returns nil unless Deps.Sections has the routes of the cairn image.
-func (n *Node) appliance() *status.Operations {
-	for _, s := range n.deps.Sections {
-		if h, ok := s.Handler.(status.MachineHandler); ok {
-			return &h.Operations
-		}
 	}
 	return nil
 }

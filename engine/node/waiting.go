@@ -25,7 +25,7 @@ func (n *Node) serveBootstrapStatus(waitingFor func() string, refused func() boo
 	for i := range sections {
 		sections[i].For = httpserver.Everybody
 	}
-	n.serveSocket(append(sections, admin.BootstrapDrain(waitingFor)), local.Deps{
+	n.serveSocket(sections, local.Deps{
 		RequiresLogin: func() bool { return true }, // commands avoid the ports, which are about to reopen
 		Unavailable:   problem,
 	})
@@ -45,7 +45,7 @@ func (n *Node) serveBootstrapStatus(waitingFor func() string, refused func() boo
 
 // addRescue lets an admin manage a waiting machine with the cairn image, which has no shell.
 func (n *Node) addRescue(cfg *httpserver.Config, problem func() error) {
-	machine, log := n.appliance(), n.deps.Observer.Log
+	machine, log := n.deps.Appliance, n.deps.Observer.Log
 	if machine == nil || machine.Admin == nil || n.cfg.Secret == nil {
 		return
 	}
@@ -57,7 +57,7 @@ func (n *Node) addRescue(cfg *httpserver.Config, problem func() error) {
 	cfg.Passwords = auth.NewPasswords(users, func() time.Duration { return n.deps.Clock.Now().Mono })
 	cfg.LoginRequired = func() bool { return true }
 	routes := services.RescueSections(machine, users, n.deps.Clock, log, problem)
-	cfg.Sections = slices.Concat(cfg.Sections, n.deps.Sections, routes)
+	cfg.Sections = slices.Concat(cfg.Sections, routes)
 	rescue.AcceptSecret(cfg, func() (identity.Secret, bool) { return *n.cfg.Secret, true })
 }
 

@@ -10,7 +10,6 @@ import (
 	"strings"
 	"testing"
 
-	"cairn/engine/httpserver"
 	"cairn/platform/appliance/status"
 	"cairn/platform/identity"
 	"cairn/platform/loopback"
@@ -26,14 +25,11 @@ func TestWaitingMachineServesOnlyItsAdmin(t *testing.T) {
 	other, _ := identity.NewSecret(rand.Reader)
 	n := &Node{cfg: testConfig(t.TempDir()), deps: testDeps()}
 	n.cfg.HTTP, n.cfg.Secret = address, &secret
-	n.deps.Sections = []httpserver.Section{{Path: status.Machine, Handler: status.MachineHandler{
-		Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "the status") }),
-		Operations: status.Operations{
-			Log:     func() ([]byte, error) { return []byte("the log"), nil },
-			Admin:   func() (string, string) { return "anna", "her password" },
-			AddPeer: func(address string) error { return fmt.Errorf("got %s", address) },
-		},
-	}}}
+	n.deps.Appliance = &status.Operations{
+		Log:     func() ([]byte, error) { return []byte("the log"), nil },
+		Admin:   func() (string, string) { return "anna", "her password" },
+		AddPeer: func(address string) error { return fmt.Errorf("got %s", address) },
+	}
 	defer closeNode(t, n)
 	n.serveBootstrapStatus(func() string { return "2 more of 3 machines" }, func() bool { return false })
 	browser := &tls.Config{InsecureSkipVerify: true}
@@ -48,17 +44,17 @@ func TestWaitingMachineServesOnlyItsAdmin(t *testing.T) {
 		{browser, "", "/readyz", "", "^503 .*2 more"},
 		{browser, "", "/api/v1/topics", "", "^503 .*2 more"},
 		{browser, "", "/api/v1/session/state", "", `^200 .*"waiting":.*2 more`},
-		{browser, "", "/machine", "", "^401"},
+		{browser, "", "/api/v1/appliance/log", "", "^401"},
 		{browser, "", "/api/v1/appliance/peers", `{"address":"a"}`, "^401"},
 		{browser, "anna:a guess", "/api/v1/appliance/log", "", "^401"},
 		{browser, "anna:her password", "/api/v1/appliance/log", "", "^200 the log"},
 		{browser, "", "/api/v1/session", `{"user":"rescue","password":"` + secret.Text() + `"}`, `^200 .*"role":"admin"`},
-		{right, "", "/machine", "", "^200 the status"},
+		{right, "", "/api/v1/appliance/log", "", "^200 the log"},
 		{right, "", "/api/v1/session", "", "^401"},
 		{right, "", "/api/v1/appliance/peers", `{"address":" ::1 "}`, `got \[::1\]:9601`},
 		{right, "", "/api/v1/appliance/peers", `{"address":"a:0"}`, "^400"},
 		{right, "", "/api/v1/appliance/reach", `{"address":"` + address + `"}`, `"tcp","ok":true`},
-		{wrong, "", "/machine", "", "^no response"},
+		{wrong, "", "/api/v1/appliance/log", "", "^no response"},
 	} {
 		method := map[bool]string{true: http.MethodGet, false: http.MethodPost}[c.body == ""]
 		r, _ := http.NewRequest(method, "https://"+address+c.path, strings.NewReader(c.body))

@@ -163,7 +163,7 @@ func TestUsersGetWhatTheListenersAndThePolicyGive(t *testing.T) {
 	bob.produceTo("t", 0).want(200)
 	c.as("viewer").produceTo("t", 0).wantError(403, "topic_authorization_failed")
 
-	c.owner().released("POST", "/security/enable", node.SecurityEnabling{Force: true}).want(200)
+	c.owner().do("PUT", "/security/policy", fields{"force": true}).want(200)
 	c.allow("alice", "*", "t")
 	eventually(t, "the policy applies", func() bool { return bob.produceTo("t", 0).Status == 403 && alice.produceTo("t", 0).Status == 200 })
 	alice.wantAccess(200, 200)

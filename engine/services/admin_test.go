@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"cairn/engine/api"
 	"cairn/engine/services/httpapi/adminapi"
 	"cairn/engine/services/httpapi/nodeapi"
 )
@@ -29,6 +30,7 @@ var adminRows = []row{
 	{ID: "downloadBackup", Path: "/backup", Want: forAdmins(200)},
 	{ID: "restoreBackup", Path: "/restore", Body: "not a backup", Want: forAdmins(400)},
 	{ID: "restoreTopic", Path: "/restore/topic?topic=a&as=b", Body: "not a backup", Want: forAdmins(400)},
+	{ID: "importKafka", Path: "/restore/import?dry_run=true", Body: "not a backup", Want: forAdmins(400)},
 	{ID: "cancelRestore", Path: "/restore", Want: forAdmins(409)},
 }
 
@@ -41,8 +43,8 @@ func TestSecurityPolicyAndCARotation(t *testing.T) {
 	legacy := must(kgo.NewClient(kgo.SeedBrokers(c.node(1).Addresses()["kafka"].String()), kgo.ClientID("legacy")))(t)
 	defer legacy.Close()
 	must(kadm.NewClient(legacy).ListTopics(t.Context()))(t)
-	change := fetchJSON[adminapi.SecurityChange](h, "PUT", "/security/policy", fields{})
-	if change.Applied || !slices.ContainsFunc(change.Refused, func(r adminapi.RefusedClient) bool { return r.ClientID == "legacy" && r.Node == 1 }) {
+	change := fetchJSON[api.SecurityChange](h, "PUT", "/security/policy", fields{})
+	if change.Applied || !slices.ContainsFunc(change.Refused, func(r api.RefusedClient) bool { return r.ClientID == "legacy" && r.Node == 1 }) {
 		t.Fatalf("%+v", change)
 	}
 	for _, step := range []struct {
@@ -50,7 +52,7 @@ func TestSecurityPolicyAndCARotation(t *testing.T) {
 		body   any
 		want   string
 	}{{"PUT", fields{"transition": true}, "transition"}, {"PUT", fields{"force": true}, "required"}, {"DELETE", nil, "off"}} {
-		change := fetchJSON[adminapi.SecurityChange](h, step.method, "/security/policy", step.body)
+		change := fetchJSON[api.SecurityChange](h, step.method, "/security/policy", step.body)
 		status := fetchJSON[adminapi.SecurityStatus](h, "GET", "/security", nil)
 		if !change.Applied || *status.Policy != change.Policy || string(status.Nodes[0].ACLs) != step.want {
 			t.Fatalf("%v: %+v, %+v", step, change, status)
@@ -58,9 +60,9 @@ func TestSecurityPolicyAndCARotation(t *testing.T) {
 	}
 
 	h.do("POST", "/users/admin/certificates", nil).want(201)
-	begun := fetchJSON[adminapi.CARotation](h, "POST", "/ca/rotation", fields{"step": "begin"})
+	begun := fetchJSON[api.CARotation](h, "POST", "/ca/rotation", fields{"step": "begin"})
 	h.do("POST", "/ca/rotation", fields{"step": "finish"}).wantError(409, "conflict")
-	finished := fetchJSON[adminapi.CARotation](h, "POST", "/ca/rotation", fields{"step": "finish", "force": true})
+	finished := fetchJSON[api.CARotation](h, "POST", "/ca/rotation", fields{"step": "finish", "force": true})
 	if !slices.Equal(begun.Reissue, []string{"admin"}) || finished.Current != begun.Next || finished.Retired != begun.Current ||
 		finished.PEM != fetchJSON[nodeapi.ClusterCA](h, "GET", "/ca", nil).PEM {
 		t.Fatalf("%+v, %+v", begun, finished)
@@ -89,7 +91,7 @@ func TestRestoreAndScrub(t *testing.T) {
 	}
 
 	h.do("POST", "/scrub", nil).want(200)
-	awaitJSON(h, "/scrub", func(s adminapi.ScrubStatus) bool {
+	awaitJSON(h, "/scrub", func(s api.ScrubStatus) bool {
 		n := s.Nodes[0]
 		return n.Passes == 1 && n.Bytes > 0 && n.CompletedMs > 0 && len(n.Damage) == 0
 	})

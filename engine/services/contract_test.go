@@ -172,7 +172,7 @@ func TestServiceListenersObeyTheSecurityPolicy(t *testing.T) {
 	secure.RootCAs.AppendCertsFromPEM([]byte(fetchJSON[nodeapi.ClusterCA](h, "GET", "/ca", nil).PEM))
 	alice := c.greet(secure, "alice:"+password, "alice")
 
-	change := fetchJSON[adminapi.SecurityChange](h, "PUT", "/security/policy", fields{})
+	change := fetchJSON[api.SecurityChange](h, "PUT", "/security/policy", fields{})
 	if change.Applied || len(change.Refused) != 1 || change.Refused[0].Service != "greet" {
 		t.Fatalf("the guest should hold up the change: %+v", change)
 	}
@@ -188,7 +188,7 @@ func TestServiceListenersObeyTheSecurityPolicy(t *testing.T) {
 	c.greet(secure, "", policy.ErrAnonymous.Error())
 	c.greet(secure, "alice:wrong", listener.ErrCredentials.Error())
 
-	var issued nodeapi.UserCertificate
+	var issued api.UserCertificate
 	h.do("POST", "/users/admin/certificates", nil).want(201).into(&issued)
 	certified := secure.Clone()
 	certified.Certificates = []tls.Certificate{must(tls.X509KeyPair([]byte(issued.Key), []byte(issued.Key)))(t)}

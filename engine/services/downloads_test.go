@@ -79,14 +79,3 @@ func TestALinkDownloadsABackup(t *testing.T) {
 		t.Error(r.Header)
 	}
 }
-
-func TestReleasedBackupRoutesAcceptContentTypeParameters(t *testing.T) {
-	skipIfShort(t)
-	t.Parallel()
-	from, to := newCluster(t, clusterOptions{}).owner(), newCluster(t, clusterOptions{}).owner()
-	from.createZnode("/kept", "precious")
-	from.with("Content-Type", "text/plain").released("POST", "/backup", "{}").want(405)
-	backup := from.with("Content-Type", "Application/JSON; charset=utf-8").released("POST", "/backup", "{}").want(200).Body
-	to.with("Content-Type", "application/octet-stream; charset=binary").released("POST", "/restore", backup).want(200)
-	eventually(t, "the znode is restored", func() bool { return bytes.Contains(to.do("GET", "/znodes?path=/kept", nil).Body, []byte("precious")) })
-}

@@ -7,13 +7,12 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"net/http"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
-	"cairn/engine/httpserver"
+	"cairn/engine/api"
 	"cairn/engine/link"
 	"cairn/engine/node"
 	"cairn/engine/services/httpapi/nodeapi"
@@ -115,8 +114,8 @@ func TestTheImagesRoutesReachTheMachine(t *testing.T) {
 			}
 			return errors.New("not an update")
 		},
-		Log:         func() ([]byte, error) { return []byte("content of " + status.Log), nil },
-		Settings:    func() ([]byte, error) { return []byte("\ufeffcontent of " + status.Settings), nil },
+		Log:         func() ([]byte, error) { return []byte("the log"), nil },
+		Settings:    func() ([]byte, error) { return []byte("\ufeffthe settings"), nil },
 		TrySettings: func(file []byte) error { return record("try %s", file) },
 		Network:     func() status.Network { return status.Network{Interfaces: []status.Interface{{Name: "eth0", MAC: "m"}}} },
 		TryNetwork:  func(n status.Network) error { return record("network %v %s", n.TimeServers, n.Interfaces[0].MAC) },
@@ -128,7 +127,7 @@ func TestTheImagesRoutesReachTheMachine(t *testing.T) {
 		Move:        func(q status.MoveRequest) error { return record("move %v", q) },
 	}
 	c := newCluster(t, clusterOptions{Configure: func(_ int, _ *node.Config, deps *node.Deps) {
-		deps.Sections = []httpserver.Section{{Path: status.Machine, Handler: status.MachineHandler{Handler: http.NotFoundHandler(), Operations: machine}}}
+		deps.Appliance = &machine
 	}})
 	h, update := c.anonymous(), make([]byte, 5<<20)
 	for _, x := range []struct {
@@ -155,19 +154,19 @@ func TestTheImagesRoutesReachTheMachine(t *testing.T) {
 		t.Error(p.Message)
 	}
 	h.do("PUT", "/appliance/network", `{"interfaces":[{"name":"eth9","dhcp":true}]}`).want(400)
-	var s nodeapi.ApplianceStatus
+	var s api.ApplianceStatus
 	if h.do("GET", "/appliance", nil).want(200).into(&s); s.Version != "2" || s.Rollback != 60 || s.Time != 1000 || s.Failure.Why != "no quorum" {
 		t.Errorf("%+v", s)
 	}
-	var disks nodeapi.ApplianceDisks
+	var disks api.ApplianceDisks
 	if h.do("GET", "/appliance/disks", nil).want(200).into(&disks); disks.Disks[0].Bytes != 8e12 || disks.Disks[0].EraseCode != "c" || disks.Move.Percent != 7 {
 		t.Errorf("%+v", disks)
 	}
-	var settings nodeapi.ApplianceSettings
-	if h.do("GET", "/appliance/settings", nil).want(200).into(&settings); settings.Text != "content of /machine/settings" {
+	var settings api.ApplianceSettings
+	if h.do("GET", "/appliance/settings", nil).want(200).into(&settings); settings.Text != "the settings" {
 		t.Errorf("%q", settings.Text)
 	}
-	if log := h.do("GET", h.link("GET", "/appliance/log"), nil).want(200).Body; !strings.HasSuffix(string(log), status.Log) {
+	if log := h.do("GET", h.link("GET", "/appliance/log"), nil).want(200).Body; string(log) != "the log" {
 		t.Errorf("%s", log)
 	}
 	if !h.session().Appliance || openCluster(t).anonymous().session().Appliance {

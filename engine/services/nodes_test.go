@@ -35,6 +35,7 @@ var nodeRows = []row{
 	{ID: "getCA", Path: "/ca", Want: statuses{200, 200, 200, 200}},
 	{ID: "getAppliance", Path: "/appliance", Want: statuses{401, 403, 404, 404}},
 	{ID: "getApplianceLog", Path: "/appliance/log", Want: forAdmins(404)},
+	{ID: "getApplianceLicences", Path: "/appliance/licences", Want: statuses{401, 403, 404, 404}},
 	{ID: "updateAppliance", Path: "/appliance/update", Body: "x", Want: forAdmins(404)},
 	{ID: "getApplianceSettings", Path: "/appliance/settings", Want: forAdmins(404)},
 	{ID: "setApplianceSettings", Path: "/appliance/settings", Body: fields{"text": ""}, Want: forAdmins(404)},
@@ -67,6 +68,8 @@ var nodeRows = []row{
 	{ID: "removeNode", Path: "/cluster/nodes/9", Want: forAdmins(404)},
 	{ID: "evictNode", Path: "/cluster/nodes/1/eviction", Want: forAdmins(409)},
 	{ID: "promoteNode", Path: "/cluster/nodes/1/promotion", Want: forAdmins(204)},
+	{ID: "reconfigureCluster", Path: "/cluster/reconfiguration", Body: fields{"leaving": "9"}, Want: forAdmins(409)},
+	{ID: "getJoinSecret", Path: "/cluster/secret", Want: forAdmins(409)},
 	{ID: "rotateJoinSecret", Path: "/cluster/secret/rotation", Want: forAdmins(409)},
 	{ID: "generateRecoveryKey", Path: "/recovery-keys", Want: forAdmins(200)},
 	{ID: "transferLeadership", Path: "/cluster/leader", Body: fields{"node": 1}, Want: forAdmins(204)},
@@ -95,7 +98,7 @@ func TestManagingUsers(t *testing.T) {
 	admin.do("POST", "/users", fields{"name": name, "password": "short"}).wantError(400, "invalid_request")
 	admin.do("POST", "/users", fields{"name": " padded", "password": password}).wantError(400, "invalid_request")
 	admin.do("PATCH", path, fields{"role": "admin"}).wantError(404, "user_not_found")
-	var u nodeapi.User
+	var u v1.User
 	if admin.do("POST", "/users", fields{"name": name, "password": password}).want(201).into(&u); u.Name != name || u.Role != "none" || u.ZooKeeper {
 		t.Errorf("%+v", u)
 	}
@@ -112,7 +115,7 @@ func TestManagingUsers(t *testing.T) {
 	if admin.do("PATCH", path, fields{"zookeeper": false}).want(200).into(&u); u.Role != "viewer" || u.ZooKeeper {
 		t.Errorf("%+v", u)
 	}
-	var page route.Page[nodeapi.User]
+	var page route.Page[v1.User]
 	if admin.do("GET", "/users?limit=2", nil).want(200).into(&page); len(page.Items) != 2 || page.Items[0].Name >= page.Items[1].Name || page.Next == "" {
 		t.Errorf("%+v", page)
 	}
@@ -185,7 +188,7 @@ func TestManagingNodes(t *testing.T) {
 		return s.Paused
 	})
 	eventually(t, "the cluster invites", func() bool {
-		var invitation nodeapi.ClusterInvitation
+		var invitation v1.ClusterInvitation
 		h.do("POST", "/cluster/invitation", nil).into(&invitation)
 		return invitation.Secret != "" && invitation.Address != ""
 	})

@@ -65,7 +65,6 @@ func TestRequestsAsClientsReallySendThem(t *testing.T) {
 		t.Errorf("%s %v", r.Body, r.Header)
 	}
 	h.do("HEAD", "/znodes/watch?path=/", nil).want(200)
-	h.released("POST", "/rebalance/resume", "{}").want(200)
 }
 
 func TestStreamsAreLimitedAndReleased(t *testing.T) {

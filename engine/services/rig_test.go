@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"cairn/engine/api"
 	"cairn/engine/httpserver"
 	"cairn/engine/node"
 	"cairn/engine/node/nodetest"
@@ -119,10 +120,10 @@ func (c *cluster) start(o clusterOptions) {
 // createUser creates a user, and waits until every node knows it.
 func (c *cluster) createUser(name, role string, zookeeper bool) {
 	c.t.Helper()
-	c.owner().released("POST", "/users/create", node.UserChange{Name: name, Password: password, Role: role, ZooKeeper: zookeeper}).want(200)
+	c.owner().do("POST", "/users", api.UserCreation{Name: name, Password: password, Role: role, ZooKeeper: zookeeper}).want(201)
 	for _, id := range c.machines.IDs() {
 		eventually(c.t, "every node knows the user", func() bool {
-			return strings.Contains(string(c.owner().on(id).released("POST", "/users", "{}").Body), strconv.Quote(name))
+			return strings.Contains(string(c.owner().on(id).do("GET", "/users?limit=1000", nil).Body), strconv.Quote(name))
 		})
 	}
 }

@@ -16,8 +16,8 @@ import (
 	"strings"
 	"testing"
 
+	"cairn/engine/api"
 	"cairn/engine/servicekit/route"
-	"cairn/engine/services/httpapi/nodeapi"
 )
 
 // loggedIn returns a client that has the session cookie and secret of a user.
@@ -147,7 +147,7 @@ func TestLoggingInWithACertificate(t *testing.T) {
 	t.Parallel()
 	c := securedCluster(t)
 	user, path := c.newUser(), newZnode()
-	var issued nodeapi.UserCertificate
+	var issued api.UserCertificate
 	c.owner().do("POST", "/users/"+user+"/certificates", nil).want(201).into(&issued)
 	h := c.anonymous().overTLS()
 	h.tls.Certificates = []tls.Certificate{must(tls.X509KeyPair([]byte(issued.Key), []byte(issued.Key)))(t)}

@@ -9,7 +9,6 @@ import (
 
 	v1 "cairn/engine/api"
 	"cairn/engine/base/limits"
-	"cairn/engine/node"
 	"cairn/engine/servicekit/route"
 )
 
@@ -43,7 +42,7 @@ func TestTransformHasItsCreatorsRights(t *testing.T) {
 	alice.do("PATCH", "/connectors/t/config", fields{"unset": []string{"creator.user"}}).want(403)
 
 	// A new password does not stop it, but a Deny ACL does, until that is deleted.
-	c.owner().released("POST", "/users/passwd", node.UserChange{Name: "alice", Password: password}).want(200)
+	c.owner().do("PATCH", "/users/alice", fields{"password": password}).want(200)
 	c.feed("in", `{"n":2}`)
 	admin.awaitTransform("t", drained)
 	deny := kadm.NewACLs().Deny("User:alice").DenyHosts("*").Topics("out").Operations(kadm.OpWrite).ResourcePatternType(kadm.ACLPatternLiteral)
@@ -60,7 +59,7 @@ func TestTransformHasItsCreatorsRights(t *testing.T) {
 	admin.awaitTransform("t", drained) // the marker of the state may follow that of the output
 
 	// A later user of the same name has the ACLs, but not the transform.
-	c.owner().released("POST", "/users/delete", node.UserChange{Name: "alice"}).want(200)
+	c.owner().do("DELETE", "/users/alice", nil).want(204)
 	admin.awaitTransform("t", failedWith("no longer exists"))
 	c.createUser("alice", "", false)
 	alice.do("PATCH", "/transforms/t", fields{"take_over": true}).wantError(404, "transform_not_found")

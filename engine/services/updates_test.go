@@ -7,7 +7,6 @@ import (
 	"io"
 	"math/rand/v2"
 	"net"
-	"net/http"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -21,7 +20,6 @@ import (
 	v1 "cairn/engine/api"
 	"cairn/engine/api/fleet"
 	"cairn/engine/api/fleet/order"
-	"cairn/engine/httpserver"
 	"cairn/engine/kafka/kafkaadmin"
 	"cairn/engine/node"
 	"cairn/platform/appliance/bundle"
@@ -70,7 +68,7 @@ func newFlashedSite(t *testing.T) *flashedSite {
 			s.reboots <- id
 			return nil
 		}}
-		deps.Sections = []httpserver.Section{{Path: status.Machine, Handler: status.MachineHandler{Handler: http.NotFoundHandler(), Operations: do}}}
+		deps.Appliance = &do
 	}})
 	return s
 }

@@ -2,6 +2,7 @@ package appliance
 
 import (
 	"fmt"
+	"net/url"
 	"slices"
 
 	"cairn/platform/appliance/setup"
@@ -18,10 +19,9 @@ func (m *machine) makeAdmin() error {
 		return err
 	}
 	if !found {
-		err := m.node.request("/users/create", map[string]any{
-			"name": admin.Name, "password": admin.Password, "password_hash": admin.PasswordHash, "role": "admin", "zookeeper": true,
-		}, nil)
-		if err != nil {
+		creation := setup.AdminRequest(admin.Password, admin.PasswordHash)
+		creation["name"] = admin.Name
+		if err := m.node.request("/api/v1/users", creation, nil); err != nil {
 			return err // another machine was first, or the name or password is invalid
 		}
 		m.log.Info("created the first admin", "name", admin.Name)
@@ -37,16 +37,25 @@ func (m *machine) makeAdmin() error {
 	return m.settingsStore.forgetAdmin()
 }
 
-// user is an entry in the node's response to /users.
-type user struct {
-	Name string `json:"name"`
-	Role string `json:"role"`
-}
-
 func (l *local) hasAdmin() (bool, error) {
-	var users []user
-	err := l.request("/users", struct{}{}, &users)
-	return slices.ContainsFunc(users, func(u user) bool { return u.Role == "admin" }), err
+	type user struct {
+		Role string `json:"role"`
+	}
+	query := url.Values{"limit": {"1000"}}
+	for {
+		var page struct {
+			Items []user `json:"items"`
+			Next  string `json:"next"`
+		}
+		if err := l.request("/api/v1/users?"+query.Encode(), nil, &page); err != nil {
+			return false, err
+		}
+		found := slices.Contains(page.Items, user{Role: "admin"})
+		if found || page.Next == "" {
+			return found, nil
+		}
+		query.Set("after", page.Next)
+	}
 }
 
 // withoutPassword returns a cairn.toml as the machine stores it. Deleting the password later would

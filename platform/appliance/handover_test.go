@@ -14,6 +14,7 @@ import (
 
 	"cairn/platform/appliance/bundle"
 	"cairn/platform/appliance/slot"
+	"cairn/platform/appliance/status"
 	"cairn/platform/appliance/update"
 )
 
@@ -67,7 +68,7 @@ func TestAnUpdateMustServeUnlessTheJournalWasReplayed(t *testing.T) {
 		Policy: bundle.Policy{Keys: []ed25519.PublicKey{key.Public().(ed25519.PublicKey)}, Board: "amd64", SizeMax: 1 << 20},
 	})
 	code, ran := 0, ""
-	m.program.Run = func(_ context.Context, _ []Page, args []string, _, _ io.Writer) int {
+	m.program.Run = func(_ context.Context, _ *status.Operations, args []string, _, _ io.Writer) int {
 		ran = strings.Join(args, " ")
 		return code
 	}

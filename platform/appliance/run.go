@@ -27,9 +27,9 @@ import (
 
 // Program is the cairn program, as the appliance runs it.
 type Program struct {
-	// Run runs a cairn command line until ctx is done, and returns its exit code. The node adds the
-	// endpoints in the pages argument to its HTTP port.
-	Run func(ctx context.Context, pages []Page, args []string, out, errs io.Writer) int
+	// Run runs a cairn command line until ctx is done, and returns its exit code. The node offers
+	// the machine's operations in its HTTP API. They are nil for other commands.
+	Run func(ctx context.Context, machine *status.Operations, args []string, out, errs io.Writer) int
 	// Settings parses the content of a cairn.toml.
 	Settings func(file []byte) (settings.Settings, error)
 	// SiteFile, if not nil, parses a site file from the boot partition.
@@ -155,7 +155,7 @@ func (m *machine) runNode() {
 	if m.ending.ctx.Err() == nil {
 		go m.serveBrowsers(m.settingsStore.settings)
 		start := m.settingsStore.commandLine(m.log)
-		code = m.program.Run(m.ending.ctx, m.pages(), start, m.screen, m.screen)
+		code = m.program.Run(m.ending.ctx, m.operations(), start, m.screen, m.screen)
 		m.expectProgress(stopMax)
 		m.handOver(start, m.screen)
 	}

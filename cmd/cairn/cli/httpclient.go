@@ -3,6 +3,7 @@ package cli
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"encoding/json"
@@ -16,6 +17,7 @@ import (
 	"strings"
 	"time"
 
+	"cairn/engine/api"
 	"cairn/engine/api/client"
 
 	"github.com/spf13/cobra"
@@ -164,11 +166,16 @@ func HTTPCallWithin(limit time.Duration, c *cobra.Command, method, path string, 
 	return at.CallWithin(c.Context(), limit, method, path, body, into)
 }
 
-// Post returns a command body that posts an empty request to path, and then prints the message
-// done.
-func Post(path, done string) func(*cobra.Command, []string) error {
+// CallAPI is HTTPCall for a path below /api/v1. Unlike with an APIArea, every error that the node
+// reports has the exit code ExitFailed.
+func CallAPI(c *cobra.Command, method, path string, body, into any) error {
+	return HTTPCall(c, method, api.Prefix+path, body, into)
+}
+
+// Change returns a command body that sends a request with CallAPI, and then prints the message done.
+func Change(method, path string, body any, done string) func(*cobra.Command, []string) error {
 	return func(c *cobra.Command, _ []string) error {
-		if err := HTTPCall(c, http.MethodPost, path, struct{}{}, nil); err != nil {
+		if err := CallAPI(c, method, path, body, nil); err != nil {
 			return err
 		}
 		return NewPrinter(c).Result(done, map[string]any{"ok": true})
@@ -222,26 +229,41 @@ func (at *HTTPClient) Send(ctx context.Context, method, path, kind string, body 
 	}
 	defer func() { _ = resp.Body.Close() }() // read-only
 	respBody, err := io.ReadAll(io.LimitReader(resp.Body, ResponseBytesMax))
-	if err != nil || resp.StatusCode == http.StatusOK {
+	if err != nil || resp.StatusCode < http.StatusMultipleChoices {
 		return respBody, err
 	}
-	var failed struct {
-		Error string `json:"error"`
-	}
-	if json.Unmarshal(respBody, &failed) != nil || failed.Error == "" {
-		failed.Error = strings.TrimSpace(string(respBody))
-	}
+	failed := ErrorOf(resp.StatusCode, respBody)
 	// Say which user failed to authenticate, because the command may be about a different user.
 	if resp.StatusCode == http.StatusUnauthorized && at.Login.User != "" {
-		failed.Error = "login as " + at.Login.User + ": " + failed.Error
+		failed.Message = "login as " + at.Login.User + ": " + failed.Message
 	}
-	return nil, &StatusError{resp.StatusCode, failed.Error}
+	return nil, failed
 }
 
 // StatusError is an HTTP error response from a node.
 type StatusError struct {
-	Status  int
+	Status int
+	// Code is that of an api.Problem. It is empty for a route outside /api/v1.
+	Code    string
 	Message string
+}
+
+// ErrorOf returns the error that the body of a failed response describes.
+func ErrorOf(status int, body []byte) *StatusError {
+	var failed struct {
+		Code    string `json:"code"`
+		Message string `json:"message"`
+		Error   string `json:"error"` // from a route outside /api/v1
+	}
+	_ = json.Unmarshal(body, &failed) // some routes respond with text
+	message := cmp.Or(failed.Message, failed.Error, strings.TrimSpace(string(body)))
+	return &StatusError{Status: status, Code: failed.Code, Message: message}
+}
+
+// HasCode reports whether err is a StatusError with that code.
+func HasCode(err error, code string) bool {
+	failed, ok := errors.AsType[*StatusError](err)
+	return ok && failed.Code == code
 }
 
 func (r *StatusError) Error() string { return r.Message }

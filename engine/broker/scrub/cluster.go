@@ -3,8 +3,6 @@ package scrub
 import (
 	"cmp"
 	"encoding/json"
-	"errors"
-	"net/http"
 	"slices"
 	"time"
 
@@ -38,7 +36,7 @@ func (s *Scrubber) serve(q peerRequest) Status {
 	return before
 }
 
-// Cluster is the response to GET /scrub and POST /scrub/start.
+// Cluster is the response to GET /scrub.
 type Cluster struct {
 	Nodes []Status `json:"nodes"` // sorted by node id
 }
@@ -85,18 +83,6 @@ func (s *Scrubber) requestAll(q peerRequest) Cluster {
 	}
 	slices.SortFunc(c.Nodes, func(a, b Status) int { return cmp.Compare(a.Node, b.Node) })
 	return c
-}
-
-// StartCluster reads a Request from the body of an HTTP request, and starts a scrub pass on all
-// nodes. It returns ErrInvalid for a bad request.
-func (s *Scrubber) StartCluster(r *http.Request) (Cluster, error) {
-	var request Request
-	body := json.NewDecoder(r.Body)
-	body.DisallowUnknownFields()
-	if err := body.Decode(&request); err != nil {
-		return Cluster{}, errors.Join(ErrInvalid, err)
-	}
-	return s.StartAll(request)
 }
 
 // StartAll starts a scrub pass on all nodes. It returns ErrInvalid for a bad request.

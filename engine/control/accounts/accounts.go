@@ -94,11 +94,11 @@ func (a *Accounts) Close() error {
 	return nil
 }
 
-// UserChange is the request body of the POST routes under /users.
+// UserChange is a request to create or change a user. A client with the join secret sends it as JSON.
 type UserChange struct {
 	Name     string `json:"name"`
 	Password string `json:"password,omitempty"`
-	Role     string `json:"role,omitempty"`   // the role of a new user, or the role to change to
+	Role     string `json:"role,omitempty"`   // the role of a new user
 	Others   bool   `json:"others,omitempty"` // revoke the user's earlier certificates
 	// ZooKeeper also lets the user log in to ZooKeeper with the password. That requires storing a
 	// value that is equivalent to the password. NoZooKeeper turns this off again. If a password
@@ -141,20 +141,7 @@ func (a *Accounts) SetPassword(ctx context.Context, q UserChange) error {
 	return a.Users.SetPassword(ctx, q.Name, q.Password)
 }
 
-func (a *Accounts) setRole(ctx context.Context, q UserChange) error {
-	role, err := auth.ParseRole(q.Role)
-	if err != nil {
-		return err
-	}
-	return a.Users.Alter(ctx, q.Name, func(current auth.User) (auth.User, error) {
-		if !current.Exists() {
-			return current, auth.ErrUnknown
-		}
-		return current.WithRole(role), nil
-	})
-}
-
-// Certificate is the response to POST /users/certificate. Both fields are in PEM format.
+// Certificate is a new client certificate. Both fields are in PEM format.
 type Certificate struct {
 	// Key is the user's private key and certificate.
 	Key string `json:"key"`

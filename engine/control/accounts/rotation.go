@@ -20,7 +20,7 @@ const (
 	StepCancel  = "cancel"  // end the overlap, and keep the current CA
 )
 
-// RotationRequest is the request body of POST /security/rotate-ca.
+// RotationRequest is a request for one step of a CA rotation.
 type RotationRequest struct {
 	Step string `json:"step"`
 	// Force creates a CA although a node is offline, finishes an overlap although some users have
@@ -28,7 +28,7 @@ type RotationRequest struct {
 	Force bool `json:"force,omitempty"`
 }
 
-// Rotation is the response to POST /security/rotate-ca. It describes the state after the step.
+// Rotation describes the state of the CA after a step.
 type Rotation struct {
 	// Changed is false if the step had already been taken.
 	Changed bool `json:"changed"`

@@ -3,26 +3,19 @@ package backup
 import (
 	"bufio"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"net/http"
+	"io"
 	"path"
 	"slices"
 
-	v1 "cairn/engine/api"
 	"cairn/engine/base/plural"
 	"cairn/engine/control/accounts"
 	"cairn/engine/control/backup/ownstate"
-	"cairn/engine/control/httpjson"
 	"cairn/engine/ensemble/jute"
 	"cairn/engine/ensemble/znode"
 	"cairn/engine/storage/backup/archive"
 )
-
-// ImportRoute restores a backup that package kafkaimport writes. Its query parameter "options" holds
-// ImportOptions as JSON.
-const ImportRoute = "/restore/import"
 
 // ImportOptions are the parameters of an import from Kafka.
 type ImportOptions struct {
@@ -42,24 +35,21 @@ type Protection struct {
 	ACLs   bool `json:"acls"`
 }
 
-func (s *Service) serveImport(w http.ResponseWriter, r *http.Request) error {
-	var o ImportOptions
-	if err := json.Unmarshal([]byte(r.URL.Query().Get("options")), &o); err != nil {
-		return fmt.Errorf("the query parameter options: %w", err)
-	}
+// Import restores a backup that package kafkaimport writes, and returns notes for the admin. The
+// caller must have checked that the client is an admin.
+func (s *Service) Import(ctx context.Context, file io.Reader, o ImportOptions) ([]string, error) {
 	if s.deps.Kafka == nil {
-		return errors.New("this node does not serve Kafka: use a node that does")
+		return nil, errors.New("this node does not serve Kafka: use a node that does")
 	}
 	if err := s.begin(restoreProperty); err != nil {
-		return err
+		return nil, err
 	}
 	defer s.end()
-	notes, err := s.restore(r.Context(), bufio.NewReaderSize(r.Body, 64<<10), restoreOptions{totals: archive.Totals{Bytes: o.Bytes}, imports: &o})
+	notes, err := s.restore(ctx, bufio.NewReaderSize(file, 64<<10), restoreOptions{totals: archive.Totals{Bytes: o.Bytes}, imports: &o})
 	if err != nil {
-		return s.failed(ImportRoute, err)
+		return nil, s.failed("import", err)
 	}
-	httpjson.Write(w, v1.RestoreResult{Notes: notes})
-	return nil
+	return append([]string{}, notes...), nil
 }
 
 // checkProtection refuses an import that would expose the records.

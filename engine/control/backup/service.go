@@ -7,22 +7,15 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"math"
-	"mime"
 	"net"
-	"net/http"
 	"path"
-	"strconv"
 	"time"
 
-	v1 "cairn/engine/api"
 	"cairn/engine/base/limits"
 	"cairn/engine/control/backup/ownstate"
-	"cairn/engine/control/httpjson"
 	"cairn/engine/control/metastore"
 	"cairn/engine/ensemble/spool"
 	"cairn/engine/ensemble/znode"
-	"cairn/engine/httpserver"
 	"cairn/engine/kafka/catalog"
 	"cairn/engine/storage/backup/archive"
 	"cairn/platform/clock"
@@ -88,39 +81,6 @@ func New(cfg Config, deps Deps) *Service {
 // Include adds a service's state to backups and restores. Call it before the first operation.
 func (s *Service) Include(part ownstate.Part) { s.parts = append(s.parts, part) }
 
-// Sections returns the HTTP routes.
-func (s *Service) Sections() []httpserver.Section {
-	return []httpserver.Section{
-		{Path: "/backup", StreamBytesMax: 1 << 10, Handler: guard("application/json", s.serveBackup)},
-		{Path: "/restore", StreamBytesMax: math.MaxInt64, Handler: guard("application/octet-stream", s.serveRestore)},
-		{Path: ImportRoute, StreamBytesMax: math.MaxInt64, Handler: guard("application/octet-stream", s.serveImport)},
-		{Path: "/restore/cancel", StreamBytesMax: 1 << 10, Handler: guard("application/json", s.serveCancel)},
-	}
-}
-
-// guard wraps a route's handler with the checks that all routes share. A backup holds the CA's private
-// key and a restore replaces that key, so the routes need an admin even in a cluster without users.
-func guard(contentType string, serve func(http.ResponseWriter, *http.Request) error) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		mediaType, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type")) // empty after an error
-		switch {
-		case !httpserver.IsAdmin(r):
-			httpjson.WriteStatus(w, errors.New("a full backup or restore requires an admin: run the command on a node's machine as root or as a member "+
-				"of the group cairn, without --http (if the node was started with --data, set CAIRN_DATA to that directory); "+
-				"or create an admin with `cairn user create NAME --role admin` and pass --user"), http.StatusForbidden)
-			return
-		case r.Method != http.MethodPost || r.Header.Get("Origin") != "" || mediaType != contentType:
-			httpjson.WriteStatus(w, fmt.Errorf("expected a POST request with Content-Type %s and no Origin header", contentType), http.StatusMethodNotAllowed)
-			return
-		}
-		if err := serve(w, r); errors.Is(err, ErrDisabled) {
-			httpjson.WriteStatus(w, err, http.StatusForbidden)
-		} else if err != nil {
-			httpjson.WriteStatus(w, err, http.StatusConflict)
-		}
-	})
-}
-
 // begin starts an operation, unless the given system property disables it or another one is running.
 func (s *Service) begin(property string) error {
 	if err := s.checkEnabled(property); err != nil {
@@ -152,7 +112,7 @@ func (s *Service) Write(ctx context.Context, w io.Writer, remote string) error {
 	defer s.end()
 	e, err := s.beginExport(ctx, nil)
 	if err != nil {
-		return err
+		return s.failed("backup", err)
 	}
 	defer e.close()
 	return s.send(ctx, e, w, remote)
@@ -167,7 +127,7 @@ func (s *Service) Restore(ctx context.Context, file io.Reader, totals archive.To
 	defer s.end()
 	notes, err := s.restore(ctx, bufio.NewReaderSize(file, 64<<10), restoreOptions{totals: totals, keepExpired: keepExpired})
 	if err != nil {
-		return nil, s.failed("/restore", err)
+		return nil, s.failed("restore", err)
 	}
 	s.deps.Log.Info("restored a full backup", "remote", remote)
 	return append([]string{}, notes...), nil
@@ -180,15 +140,15 @@ func (s *Service) CancelRestore(ctx context.Context, remote string) error {
 	}
 	defer s.end()
 	if err := s.cancel(ctx); err != nil {
-		return s.failed("/restore/cancel", err)
+		return s.failed("cancel", err)
 	}
 	s.deps.Log.Info("canceled an unfinished restore", "remote", remote)
 	return nil
 }
 
 // failed logs and returns an error, which a client that has disconnected would never see.
-func (s *Service) failed(route string, err error) error {
-	s.deps.Log.Warn("a full backup or restore failed", "route", route, "error", err)
+func (s *Service) failed(operation string, err error) error {
+	s.deps.Log.Warn("a full backup or restore failed", "operation", operation, "error", err)
 	return err
 }
 
@@ -201,55 +161,6 @@ func (s *Service) send(ctx context.Context, e *export, w io.Writer, remote strin
 		return err
 	}
 	s.deps.Log.Info("sent a full backup", "remote", remote, "topics", len(e.manifest.Topics))
-	return nil
-}
-
-// serveBackup streams a backup. Once the stream has begun, an error is reported inside the stream.
-func (s *Service) serveBackup(w http.ResponseWriter, r *http.Request) error {
-	if err := s.begin(backupProperty); err != nil {
-		return err
-	}
-	defer s.end()
-	e, err := s.beginExport(r.Context(), nil)
-	if err != nil {
-		return s.failed(r.URL.Path, err)
-	}
-	defer e.close()
-	w.Header().Set("Content-Type", "application/octet-stream")
-	w.Header().Set("Cache-Control", "no-store")
-	_ = s.send(r.Context(), e, w, r.RemoteAddr) // the stream and the log have the error
-	return nil
-}
-
-// serveRestore restores the backup in the request body. The optional query parameters bytes and
-// batch_bytes_max give the totals of its records, so that a backup that cannot fit is refused early.
-func (s *Service) serveRestore(w http.ResponseWriter, r *http.Request) error {
-	query := r.URL.Query()
-	var totals archive.Totals
-	for name, into := range map[string]*int64{"bytes": &totals.Bytes, "batch_bytes_max": &totals.BatchBytesMax} {
-		if query.Has(name) {
-			var err error
-			if *into, err = strconv.ParseInt(query.Get(name), 10, 64); err != nil {
-				return fmt.Errorf("the query parameter %s must be an integer", name)
-			}
-		}
-	}
-	notes, err := s.Restore(r.Context(), r.Body, totals, query.Get("keep_expired") == "true", r.RemoteAddr)
-	if err != nil {
-		return err
-	}
-	httpjson.Write(w, struct {
-		v1.RestoreResult
-		OK bool `json:"ok"`
-	}{v1.RestoreResult{Notes: notes}, true})
-	return nil
-}
-
-func (s *Service) serveCancel(w http.ResponseWriter, r *http.Request) error {
-	if err := s.CancelRestore(r.Context(), r.RemoteAddr); err != nil {
-		return err
-	}
-	httpjson.WriteStatus(w, nil, 0)
 	return nil
 }
 

@@ -39,7 +39,7 @@ var (
 	errLeft     = errors.New("this node has already left the cluster: restart it to join as a new node")
 )
 
-// DrainStatus is the response to POST /cluster/drain.
+// DrainStatus is the result of one step of a drain.
 type DrainStatus struct {
 	Node int32 `json:"node"`
 	// Left is true once the node is no longer a member. Until then, Waiting describes what the

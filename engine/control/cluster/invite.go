@@ -9,7 +9,7 @@ import (
 	"cairn/engine/control/metastore"
 )
 
-// Inviting is the request body of POST /cluster/invite. Only a standalone node uses its fields.
+// Inviting is a request for an Invitation. Only a standalone node uses its fields.
 type Inviting struct {
 	// Address is where other nodes reach this node.
 	Address string `json:"address,omitempty"`
@@ -18,7 +18,7 @@ type Inviting struct {
 	Listen string `json:"listen,omitempty"`
 }
 
-// Invitation is the response to POST /cluster/invite.
+// Invitation is what a new node needs to join.
 type Invitation struct {
 	// Again means that the node was standalone and is restarting as the first member of a cluster.
 	// The client must repeat the request.

@@ -23,7 +23,7 @@ var (
 	ErrMember = errors.New("this node belongs to a cluster already")
 )
 
-// Joining is the request body of POST /cluster/join.
+// Joining is a request to join a cluster.
 type Joining struct {
 	Address string `json:"address"` // the address of any member of the cluster
 	Port    int    `json:"port"`    // the port on which this node will listen for other nodes

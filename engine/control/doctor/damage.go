@@ -12,7 +12,7 @@ const damagedMax = 10
 
 // corruption adds a finding for each corrupt file that is not repaired, and one finding per node
 // that summarizes the repaired files.
-func (d *diagnosis) corruption(nodes []ScrubStatus) {
+func (d *diagnosis) corruption(nodes []damage.ScrubStatus) {
 	for _, n := range nodes {
 		d.orphans(n)
 		var repaired []string
@@ -71,14 +71,3 @@ func DescribeDamage(r damage.Report) string {
 	}
 	return fmt.Sprintf("corruption in %s: %s", where, r.Detail)
 }
-
-// Aliases for the JSON types of /scrub. The command line needs them because it cannot import the
-// engine's internal packages.
-type (
-	// DamageReport describes one corrupt file.
-	DamageReport = damage.Report
-	// ScrubRequest is the body of POST /scrub/start.
-	ScrubRequest = damage.ScrubRequest
-	// ScrubStatus is the state of one node's scrub, which checks stored data for corruption.
-	ScrubStatus = damage.ScrubStatus
-)

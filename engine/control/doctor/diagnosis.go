@@ -23,6 +23,7 @@ import (
 	"cairn/engine/ensemble/quorum"
 	"cairn/engine/kafka/catalog"
 	"cairn/engine/kafka/settings"
+	"cairn/engine/storage/damage"
 )
 
 // Report is the response to GET /doctor. It lists all findings, the most severe first.
@@ -75,7 +76,7 @@ type Facts struct {
 	Late, Long txn.Some
 	// Scrubs holds the status of each node's scrub (its check of stored data), including the
 	// corruption found.
-	Scrubs    []ScrubStatus
+	Scrubs    []damage.ScrubStatus
 	Listeners map[string]net.Addr
 	Machine   pressure.Machine
 	// Incidents lists the losses of raft entries that no admin has acknowledged.

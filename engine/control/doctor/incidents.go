@@ -5,6 +5,7 @@ import (
 
 	"cairn/engine/base/plural"
 	"cairn/engine/ensemble/quorum"
+	"cairn/engine/storage/damage"
 )
 
 const (
@@ -70,7 +71,7 @@ func keptOn(i quorum.Incident) string {
 }
 
 // orphans adds a finding if a node keeps logs that the cluster metadata does not know.
-func (d *diagnosis) orphans(n ScrubStatus) {
+func (d *diagnosis) orphans(n damage.ScrubStatus) {
 	if n.Orphans == 0 {
 		return
 	}

@@ -6,11 +6,12 @@ import (
 	"testing"
 
 	"cairn/engine/ensemble/quorum"
+	"cairn/engine/storage/damage"
 )
 
 func TestLostRaftEntriesAreReportedOnEveryNode(t *testing.T) {
 	found := Diagnose(&Facts{
-		Node: 3, Scrubs: []ScrubStatus{{Node: 1}, {Node: 2, Orphans: 2, OrphanPath: "/d/t-0.1.orphan-stray"}},
+		Node: 3, Scrubs: []damage.ScrubStatus{{Node: 1}, {Node: 2, Orphans: 2, OrphanPath: "/d/t-0.1.orphan-stray"}},
 		Incidents: quorum.Incidents{
 			{Kind: quorum.IncidentRolledBack, Server: 1, First: 5, Last: 5},
 			{Kind: quorum.IncidentDiverged, Server: 2, First: 5, Last: 64, Others: []uint64{1, 3}, Kept: "/d/quarantine/1"},

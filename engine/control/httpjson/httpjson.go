@@ -1,4 +1,4 @@
-// Package httpjson decodes JSON requests and writes JSON responses for the node's HTTP routes.
+// Package httpjson writes the JSON responses of the node's HTTP routes outside /api/v1.
 //
 // It has no state and starts no goroutine. Authentication and limits belong to package httpserver.
 // Errors from writing a response are ignored, because they only mean that the client has
@@ -7,21 +7,8 @@ package httpjson
 
 import (
 	"encoding/json"
-	"fmt"
 	"net/http"
-
-	"cairn/engine/httpserver"
 )
-
-// Decode reads the JSON body of a request. An unknown field is an error.
-func Decode(r *http.Request, into any) error {
-	d := json.NewDecoder(r.Body)
-	d.DisallowUnknownFields()
-	if err := d.Decode(into); err != nil {
-		return fmt.Errorf("decode the request body: %w", err)
-	}
-	return nil
-}
 
 // Write responds with status 200 and the value as JSON.
 func Write(w http.ResponseWriter, value any) {
@@ -42,24 +29,6 @@ func WriteStatus(w http.ResponseWriter, err error, errorStatus int) {
 		w.WriteHeader(errorStatus)
 	}
 	_ = json.NewEncoder(w).Encode(body)
-}
-
-// Action returns a [httpserver.Command] that responds with {"ok":true}, or with status 409 if f fails.
-func Action(f func(*http.Request) error) httpserver.Command {
-	return func(w http.ResponseWriter, r *http.Request) { WriteStatus(w, f(r), http.StatusConflict) }
-}
-
-// Call returns a [httpserver.Command] that responds with the result of f, or with status 409 if f
-// fails.
-func Call[T any](f func(*http.Request) (T, error)) httpserver.Command {
-	return func(w http.ResponseWriter, r *http.Request) {
-		result, err := f(r)
-		if err != nil {
-			WriteStatus(w, err, http.StatusConflict)
-			return
-		}
-		Write(w, result)
-	}
 }
 
 // Get returns a handler that responds with the result of f.

@@ -94,7 +94,7 @@ func AcceptSecret(cfg *httpserver.Config, secret func() (identity.Secret, bool))
 
 // IsMachineRoute reports whether a path manages one machine, and so works without a quorum.
 func IsMachineRoute(path string) bool {
-	return slices.ContainsFunc([]string{"/machine/", "/api/v1/appliance/", "/api/v1/cluster/recovery/", "/api/v1/cluster/rejoin/"}, func(prefix string) bool {
+	return slices.ContainsFunc([]string{"/api/v1/appliance/", "/api/v1/cluster/recovery/", "/api/v1/cluster/rejoin/"}, func(prefix string) bool {
 		return strings.HasPrefix(path+"/", prefix)
 	})
 }

@@ -17,8 +17,8 @@ import (
 	"cairn/engine/kafka/catalog"
 )
 
-// Enabling is the request body of POST /security/enable. The zero value requires authentication,
-// TLS and ACLs, provided that no known client would be refused.
+// Enabling is a request to set the security policy. The zero value requires authentication, TLS
+// and ACLs, provided that no known client would be refused.
 type Enabling struct {
 	NoAuthentication bool `json:"no_authentication,omitempty"`
 	NoTLS            bool `json:"no_tls,omitempty"`
@@ -32,7 +32,7 @@ type Enabling struct {
 	Force  bool `json:"force,omitempty"`
 }
 
-// Change is the response to POST /security/enable and POST /security/disable.
+// Change is the result of a request to set or disable the security policy.
 type Change struct {
 	// Policy is the requested policy. Applied says whether the cluster has that policy now.
 	Policy  policy.Policy `json:"policy"`

@@ -178,11 +178,11 @@ func (s *site) post(path, contentType string, body []byte) []byte {
 }
 
 func (s *site) backUp() (restore func()) {
-	backup := s.post("/backup", "application/json", []byte("{}"))
+	backup := s.post("/api/v1/backup", "application/json", []byte("{}"))
 	return func() {
 		s.Stop(1)
 		s.startEmpty()
-		s.post("/restore", "application/octet-stream", backup)
+		s.post("/api/v1/restore", "application/octet-stream", backup)
 	}
 }
 

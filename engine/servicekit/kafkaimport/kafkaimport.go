@@ -1,5 +1,5 @@
 // Package kafkaimport reads a running Kafka cluster as a client, and writes it as a full backup for
-// backup.ImportRoute. It runs in the command line's process, and must never change the source.
+// POST /api/v1/restore/import. It runs in the command line's process, and must never change the source.
 //
 //  1. Plan reads the topics (topics.go), the groups' offsets (groups.go), the ACLs and quotas
 //     (rights.go), and from ZooKeeper the passwords and other applications' znodes (zookeeper.go).
@@ -13,19 +13,20 @@ package kafkaimport
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"maps"
 	"net/url"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"cairn/engine/api"
 	"cairn/engine/base/plural"
 	"cairn/engine/control/backup"
 	"cairn/engine/kafka/retry"
@@ -121,14 +122,26 @@ func read(ctx context.Context, cfg Config, client *kgo.Client) (*Import, error) 
 // Close closes the connections to the source.
 func (x *Import) Close() { x.client.Close() }
 
-// Route returns the path and the query of the request that takes the backup.
-func (x *Import) Route(dryRun, allowUnprotected bool) string {
+// Options returns the parameters of the request that takes the backup.
+func (x *Import) Options(dryRun, allowUnprotected bool) backup.ImportOptions {
 	o := backup.ImportOptions{DryRun: dryRun, Bytes: x.Bytes, TreeBytes: x.treeBytes}
 	if !allowUnprotected {
 		o.Needs = x.needs
 	}
-	b, _ := json.Marshal(o) // cannot fail
-	return backup.ImportRoute + "?options=" + url.QueryEscape(string(b))
+	return o
+}
+
+// Path returns the path and the query of that request.
+func (x *Import) Path(dryRun, allowUnprotected bool) string {
+	o := x.Options(dryRun, allowUnprotected)
+	query := url.Values{
+		"dry_run":      {strconv.FormatBool(o.DryRun)},
+		"bytes":        {strconv.FormatInt(o.Bytes, 10)},
+		"tree_bytes":   {strconv.FormatInt(o.TreeBytes, 10)},
+		"needs_logins": {strconv.FormatBool(o.Needs.Logins)},
+		"needs_acls":   {strconv.FormatBool(o.Needs.ACLs)},
+	}
+	return api.Prefix + "/restore/import?" + query.Encode()
 }
 
 // WriteManifest writes the part of the backup that a dry run needs.

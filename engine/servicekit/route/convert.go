@@ -14,8 +14,8 @@ import (
 	"cairn/engine/servicekit/settings"
 )
 
-// ChangeProblem gives a status to the error of a change. As on the unversioned routes, an error that is not
-// known to be temporary means that the cluster's state does not allow the change.
+// ChangeProblem gives a status to the error of a change. An error that is not known to be
+// temporary means that the cluster's state does not allow the change.
 func ChangeProblem(err error) error {
 	if _, ok := errors.AsType[*Problem](err); ok || err == nil {
 		return err

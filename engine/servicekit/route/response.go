@@ -119,6 +119,7 @@ func (r *response) fail(p *Problem) {
 		line, _ := Line(streamError{p})
 		_ = r.write(0, line, false)
 	default:
+		_ = r.write(0, nil, true)   // a file may end with its own report of the error
 		panic(http.ErrAbortHandler) // the client must not take a truncated file for a complete one
 	}
 }

@@ -201,7 +201,7 @@ func (a *API) run(op *operation, c *call) error {
 // manage this machine, and must work without a quorum.
 func (op *operation) needsLeader() bool {
 	local := op.Method == http.MethodGet || rescue.IsMachineRoute(Prefix+op.Path) || op.Path == "/scrub" || strings.HasSuffix(op.Path, "/test")
-	return op.Access == ZooKeeper || (op.Access == Admins && !local)
+	return op.NeedsLeader || op.Access == ZooKeeper || (op.Access == Admins && !local)
 }
 
 // slowBody is a request body that may take until the route's timeout, as long as data keeps arriving.

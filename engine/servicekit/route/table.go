@@ -76,6 +76,8 @@ type Route struct {
 	// Timeout is the deadline of the handler's context. The default is 15 seconds; streams and
 	// downloads have none.
 	Timeout time.Duration
+	// NeedsLeader makes a GET route wait for the end of an election, as a change does.
+	NeedsLeader bool
 	// Consumes lists the media types of a RawBody, for the OpenAPI document.
 	Consumes []string
 	// File, if not empty, is the name under which a browser saves a stream. It allows download tickets,

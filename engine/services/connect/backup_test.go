@@ -83,15 +83,15 @@ func TestARestoredConnectorResumes(t *testing.T) {
 
 	// The connectors never run in the first restored cluster, but its topic grows.
 	between := startRig(t, 1, nil)
-	between.post("/restore", "application/octet-stream", from.post("/backup", "application/json", []byte("{}")))
+	between.post("/api/v1/restore", "application/octet-stream", from.post("/api/v1/backup", "application/json", []byte("{}")))
 	connecttest.Eventually(t, "the state is in place", func() bool { return len(between.znodes(1, stored.Restored)) == 1 })
 	between.ok(between.Kafka(1).ProduceSync(ctx, &kgo.Record{Topic: "held"}).FirstErr())
-	backup := between.post("/backup", "application/json", []byte("{}"))
+	backup := between.post("/api/v1/backup", "application/json", []byte("{}"))
 
 	to := startRig(t, 1, nil)
 	_, err = to.Runtime(1).Create(ctx, "taken", map[string]string{task.TypeSetting: "once"}, connect.Stopped)
 	to.ok(err)
-	to.contains(string(to.post("/restore", "application/octet-stream", backup)), "connector taken was not restored", "resume NAME`: a", "their tables: file")
+	to.contains(string(to.post("/api/v1/restore", "application/octet-stream", backup)), "connector taken was not restored", "resume NAME`: a", "their tables: file")
 	list, err := to.Runtime(1).List(ctx)
 	if err != nil || len(list) != 4 || list[0].Target != connect.Paused || list[3].Type != "once" {
 		t.Fatalf("the restored cluster has %+v (%v)", list, err)
@@ -146,7 +146,7 @@ func TestABackupKeepsTheLossOfAConnectorThatHasNeverRun(t *testing.T) {
 	from.ok(err)
 	for range 2 { // the next backup does not count them again
 		to := startRig(t, 1, nil)
-		to.post("/restore", "application/octet-stream", from.post("/backup", "application/json", []byte("{}")))
+		to.post("/api/v1/restore", "application/octet-stream", from.post("/api/v1/backup", "application/json", []byte("{}")))
 		to.Await(1, "a", func(s connect.Status) bool {
 			return slices.ContainsFunc(s.Findings, func(f task.Finding) bool { return f.Code == "input-deleted-before-backup" && f.Records == 3 })
 		})
@@ -162,14 +162,14 @@ func TestARestoreRewindsTheConnectorsThatTheTargetHas(t *testing.T) {
 	from.Create("a", "once", map[string]string{"password": password})
 	a := from.next()
 	from.ok(a.put("position", "1"))
-	backup := from.post("/backup", "application/json", []byte("{}"))
+	backup := from.post("/api/v1/backup", "application/json", []byte("{}"))
 	from.ok(a.put("position", "2"))
 	from.ok(a.put("later", "2"))
 
 	replacement := startRig(t, 1, files)
 	replacement.ok(replacement.next().put("later", "2"))
 	for to, original := range map[*rig]*run{from: a, replacement: file} {
-		to.contains(string(to.post("/restore", "application/octet-stream", backup)), "resume NAME`: a, file")
+		to.contains(string(to.post("/api/v1/restore", "application/octet-stream", backup)), "resume NAME`: a, file")
 		to.Await(1, original.Name, connecttest.In(connect.Paused))
 		to.ok(to.Runtime(1).SetTarget(ctx, original.Name, connect.Running))
 		run := to.next()
@@ -192,10 +192,10 @@ func TestTheTopicsOfTransformsDoNotPreventARestore(t *testing.T) {
 		r.ok(client.ProduceSync(ctx, &kgo.Record{Topic: topic}).FirstErr())
 	}
 	write(models)
-	backup := r.post("/backup", "application/json", []byte("{}"))
+	backup := r.post("/api/v1/backup", "application/json", []byte("{}"))
 	write(models)
 	write(other)
-	r.contains(string(r.post("/restore", "application/octet-stream", backup)), "topic "+models+": the backup's models")
+	r.contains(string(r.post("/api/v1/restore", "application/octet-stream", backup)), "topic "+models+": the backup's models")
 	ends, err := kadm.NewClient(r.Kafka(1)).ListEndOffsets(ctx, models, other)
 	if err != nil || ends[models][0].Offset != 1 || ends[other][0].Offset != 1 {
 		t.Fatalf("the topics end at %v (%v)", ends, err)

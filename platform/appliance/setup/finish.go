@@ -124,7 +124,9 @@ func (s *Server) attempt(p *plan, overdue bool) error {
 	case stepPassword: // a backup or a site file may have its own password and role for the admin
 		return s.setAdmin(p)
 	case stepAdmin:
-		_ = s.call(http.MethodPost, "/users/create", p.admin(), nil) // an earlier attempt may have succeeded
+		creation := AdminRequest(p.Password, p.PasswordHash)
+		creation["name"] = adminName
+		_ = s.call(http.MethodPost, "/api/v1/users", creation, nil) // an earlier attempt may have succeeded
 		return s.setAdmin(p)
 	case stepName:
 		return s.call(http.MethodPut, "/api/v1/site", map[string]string{"name": p.Site}, nil)
@@ -132,12 +134,17 @@ func (s *Server) attempt(p *plan, overdue bool) error {
 	return fmt.Errorf("this version does not know the step %q", p.Steps[p.Done])
 }
 
-func (p *plan) admin() map[string]any {
-	return map[string]any{"name": adminName, "password": p.Password, "password_hash": p.PasswordHash, "zookeeper": true, "role": "admin"}
+// AdminRequest returns the body of a request that makes a user an admin. The hash takes precedence
+// over the password.
+func AdminRequest(password, hash string) map[string]any {
+	if hash != "" {
+		return map[string]any{"role": "admin", "password_hash": hash}
+	}
+	return map[string]any{"role": "admin", "password": password, "zookeeper": true}
 }
 
 func (s *Server) setAdmin(p *plan) error {
-	return errors.Join(s.call(http.MethodPost, "/users/passwd", p.admin(), nil), s.call(http.MethodPost, "/users/role", p.admin(), nil))
+	return s.call(http.MethodPatch, "/api/v1/users/"+adminName, AdminRequest(p.Password, p.PasswordHash), nil)
 }
 
 func (s *Server) call(method, path string, request, response any) error {

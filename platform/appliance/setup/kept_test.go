@@ -33,7 +33,7 @@ func TestKeptSettingsNeedTheJoinSecretAndTheCode(t *testing.T) {
 	m.boot()
 	anna.await(m, `"ca":"CA"`)
 	bert.want(m, "order", o, 409, "already claimed")
-	if got := l.called("POST /users/create"); !strings.Contains(got, "PASSWORD OF ANNA") || m.settings() != kept {
+	if got := l.called("POST /api/v1/users"); !strings.Contains(got, "PASSWORD OF ANNA") || m.settings() != kept {
 		t.Errorf("created %q, with the settings %q", got, m.settings())
 	}
 }

@@ -47,7 +47,7 @@ func TestThreeMachinesBecomeACluster(t *testing.T) {
 	if l.called("site file") != "hush" || other.blinks.Load() != 1 || m.blinks.Load() != 0 {
 		t.Errorf("site file %q, blinks %d", l.called("site file"), other.blinks.Load())
 	}
-	if got := l.called("POST /users/passwd"); !strings.Contains(got, "password: password_hash:PASSWORD OF ANNA") {
+	if got := l.called("PATCH /api/v1/users/admin"); !strings.Contains(got, "[password_hash:PASSWORD OF ANNA") {
 		t.Errorf("the password after the site file: %q", got)
 	}
 	anna.want(m, "progress", nil, 200, `"recovery":"secret = .*join = .*127.0.0.12:9601`)
@@ -188,7 +188,7 @@ func TestBackupAfterAWrongPassphraseAndAPowerCut(t *testing.T) {
 	anna.want(m, "restore", RestoreOptions{Passphrase: "right"}, 200, "")
 	anna.await(m, "restored 12345.*"+complete)
 	anna.want(m, "backup", 1, 409, "not waiting")
-	if got := l.called("POST /users/passwd"); !strings.Contains(got, "password: password_hash:PASSWORD OF ANNA") {
+	if got := l.called("PATCH /api/v1/users/admin"); !strings.Contains(got, "[password_hash:PASSWORD OF ANNA") {
 		t.Errorf("the password after the restore: %q", got)
 	}
 }
@@ -211,7 +211,7 @@ func TestOwnerDoesNotReturnToARestore(t *testing.T) {
 			l.uptime.Add(int64(Window))
 			return l.called("PUT /api/v1/site") != ""
 		})
-		for _, route := range []string{"DELETE /api/v1/restore", "POST /users/passwd"} {
+		for _, route := range []string{"DELETE /api/v1/restore", "PATCH /api/v1/users/admin"} {
 			if called := l.called(route) != ""; called != begun {
 				t.Errorf("restore begun: %t, but %s called: %t", begun, route, called)
 			}

@@ -2,12 +2,6 @@ package status
 
 import "fmt"
 
-// Paths for the machine's disks. Both are for admins.
-const (
-	Disks = "/machine/disks"      // GET: a DiskList
-	Move  = "/machine/disks/move" // POST: a MoveRequest
-)
-
 // Purposes of a move.
 const (
 	// PurposeInstall moves the system, and the data unless they are on a data disk.

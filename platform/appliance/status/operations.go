@@ -2,7 +2,6 @@ package status
 
 import (
 	"io"
-	"net/http"
 	"time"
 )
 
@@ -11,6 +10,7 @@ import (
 type Operations struct {
 	Status      func() Status
 	Log         func() ([]byte, error)
+	Licences    func(io.Writer) error
 	Update      func(file io.Reader) error
 	Settings    func() ([]byte, error)
 	TrySettings func(file []byte) error
@@ -55,11 +55,4 @@ type Membership struct {
 	Secured bool
 	// Secret is the cluster's current join secret, or "".
 	Secret string
-}
-
-// MachineHandler is the handler of the endpoint Machine. A node that is given this handler offers
-// the operations in its versioned API too.
-type MachineHandler struct {
-	http.Handler
-	Operations Operations
 }

@@ -1,32 +1,11 @@
-// Package status defines the paths and JSON types of the appliance's HTTP API. Client commands on
-// other machines use it too, so it imports no other cairn package.
+// Package status defines what a node can do with a machine that runs the cairn image. Client
+// commands use its types too, so it imports no other cairn package.
 package status
 
 import "time"
 
-// Paths on the node's HTTP port. All except Machine, Log and Licences accept POST.
-const (
-	Machine = "/machine"        // GET: a Status
-	Log     = "/machine/log"    // GET: the log of the kernel and cairn since boot
-	Update  = "/machine/update" // the body is an update file, of type UpdateType
-	// GET returns the cairn.toml. POST installs a new cairn.toml, which is rolled back unless a
-	// POST to Confirm follows.
-	Settings = "/machine/settings"
-	Confirm  = "/machine/settings/confirm"
-	Restart  = "/machine/restart"
-	Off      = "/machine/off"
-	Reset    = "/machine/reset" // factory reset and reboot; the body is an Erasing value
-	Time     = "/machine/time"  // the body is a TimeRequest
-
-	Licences = "/machine/licences" // GET: the licences and source versions of the image's software
-)
-
-// UpdateType and SettingsType are the required content types of the request bodies. A web page
-// cannot send these types across origins, which prevents cross-site request forgery.
-const (
-	UpdateType   = "application/octet-stream"
-	SettingsType = "application/toml"
-)
+// UpdateType is the media type of an update file.
+const UpdateType = "application/octet-stream"
 
 // UpdateBytesMax is the maximum size of an update.
 const UpdateBytesMax = 100 << 20

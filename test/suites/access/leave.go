@@ -36,7 +36,7 @@ type presence struct {
 // those connections is served.
 func (a *accounts) leaves(ctx context.Context) (last time.Duration, err error) {
 	c := a.nodes
-	if err := c[0].request(ctx, "/users/create", map[string]any{"name": leaver, "password": rightPassword, "role": "admin", "zookeeper": true}, nil); err != nil {
+	if err := c[0].request(ctx, "/api/v1/users", map[string]any{"name": leaver, "password": rightPassword, "role": "admin", "zookeeper": true}, nil); err != nil {
 		return 0, err
 	}
 	own, err := c[0].certificate(ctx, leaver)
@@ -83,7 +83,7 @@ func (a *accounts) leaves(ctx context.Context) (last time.Duration, err error) {
 			served[i] = time.Since(began)
 		})
 	}
-	err = c[0].request(ctx, "/users/delete", map[string]string{"name": leaver}, nil)
+	_, err = c[0].call(ctx, http.MethodDelete, "/api/v1/users/"+leaver, nil)
 	requesting.Wait()
 	for i, p := range all {
 		if last = max(last, served[i]); served[i] > budget.Limit(budget.UserDeletion) {

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -12,6 +13,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/url"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -160,17 +162,17 @@ func (n *node) call(ctx context.Context, method, path string, body []byte) ([]by
 
 // user makes a user.
 func (n *node) user(ctx context.Context, name, password, role string) error {
-	return n.request(ctx, "/users/create", map[string]string{"name": name, "password": password, "role": role}, nil)
+	return n.request(ctx, "/api/v1/users", map[string]string{"name": name, "password": password, "role": cmp.Or(role, "none")}, nil)
 }
 
 // certificate gives a user's, and has the node's authority trusted from then on.
 func (n *node) certificate(ctx context.Context, name string) (c tls.Certificate, err error) {
-	var text struct{ Key, Authority string }
-	if err := n.request(ctx, "/users/certificate", map[string]string{"name": name}, &text); err != nil {
+	var text struct{ Key, CA string }
+	if err := n.request(ctx, "/api/v1/users/"+url.PathEscape(name)+"/certificates", struct{}{}, &text); err != nil {
 		return c, err
 	}
 	n.authority = x509.NewCertPool()
-	if !n.authority.AppendCertsFromPEM([]byte(text.Authority)) {
+	if !n.authority.AppendCertsFromPEM([]byte(text.CA)) {
 		return c, errors.New("the node's authority has no certificate")
 	}
 	return pair([]byte(text.Key))

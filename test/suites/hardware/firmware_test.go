@@ -95,13 +95,16 @@ func wantText(t *testing.T, got string, wanted ...string) {
 	}
 }
 
+// updateAccepted is in the result of sendUpdate if the machine installs the update.
+const updateAccepted = "status 204"
+
 // sendUpdate sends an update to a machine whose admin has logged in, and returns the response.
 // Unlike `cairn cluster update`, it also sends the version that the machine already runs.
 func sendUpdate(v *vm, file string) string {
 	password, err := os.ReadFile(filepath.Join(v.dir, "password"))
 	check(v.t, err)
 	return run(v.t, "curl", "-sS", "--noproxy", "*", "--cacert", filepath.Join(v.dir, "ca.pem"), "--user", "admin:"+string(password),
-		"-H", "Content-Type: "+status.UpdateType, "--data-binary", "@"+file, "https://"+v.Address+":9600"+status.Update)
+		"--write-out", "status %{http_code}", "-H", "Content-Type: "+status.UpdateType, "--data-binary", "@"+file, "https://"+v.Address+":9600/api/v1/appliance/update")
 }
 
 // refuses checks that the firmware of a machine that has enrolled a key does not boot an image. It
@@ -164,7 +167,7 @@ func TestFirmwareSecureBoot(t *testing.T) {
 	if boots := v.reported("Linux version"); boots != 1 {
 		t.Errorf("the machine has booted %d times although it refused all updates", boots)
 	}
-	wantText(t, sendUpdate(v, bundled(t, image)), `"ok":true`)
+	wantText(t, sendUpdate(v, bundled(t, image)), updateAccepted)
 	v.await(`msg="this version is on trial"`)
 	v.serves()
 	wantText(t, v.admin(settings).run("machine", "status"), "in slot b", "with Secure Boot")

@@ -121,7 +121,7 @@ func TestReleaseWithEncryption(t *testing.T) {
 	s.plant(v, a)
 	s.write(v)
 
-	wantText(t, sendUpdate(v, file), `"ok":true`)
+	wantText(t, sendUpdate(v, file), updateAccepted)
 	v.await(onTrial)
 	s.verify(v)
 	s.write(v)
@@ -142,7 +142,7 @@ func TestReleaseWithEncryption(t *testing.T) {
 	s.write(v)
 
 	// This build installs updates on an encrypted machine too.
-	wantText(t, sendUpdate(v, file), `"ok":true`)
+	wantText(t, sendUpdate(v, file), updateAccepted)
 	a.awaitOutput("in slot a", "machine", "status")
 	s.verify(v)
 	wantText(t, a.run("user", "list"), s.planted["user"])

@@ -190,7 +190,7 @@ func (a *admin) refusals(ctx context.Context, update, dir string) error {
 		"for another number": {changed(manifest + 1), "does not match"},
 		"that is none":       {[]byte("hello"), "not a valid cairn update file"},
 	} {
-		r, err := http.NewRequestWithContext(ctx, http.MethodPost, "https://"+a.address+status.Update, bytes.NewReader(c.body))
+		r, err := http.NewRequestWithContext(ctx, http.MethodPost, "https://"+a.address+"/api/v1/appliance/update", bytes.NewReader(c.body))
 		if err != nil {
 			return err
 		}

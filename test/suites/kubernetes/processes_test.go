@@ -103,7 +103,7 @@ func TestProcessesGrowWithoutSecurity(t *testing.T) {
 
 	// This is the first request of `cairn cluster drain`, as if the command were interrupted then.
 	eventually(t, "the drain to begin", func() error {
-		out, err := try("", "ip", "netns", "exec", s.links[3], "curl", "--silent", "--json", "{}", "http://127.0.0.1:9600/cluster/drain")
+		out, err := try("", "ip", "netns", "exec", s.links[3], "curl", "--silent", "--json", "{}", "http://127.0.0.1:9600/api/v1/cluster/drain")
 		if err == nil && !strings.Contains(out, "replica") {
 			err = errors.New(out)
 		}

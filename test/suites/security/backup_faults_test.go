@@ -33,7 +33,7 @@ func backupUploadHalf(t *testing.T, c *cluster, backup []byte) (finish func() er
 	body, upload := io.Pipe()
 	result := make(chan error, 1)
 	go func() {
-		resp, err := c.Nodes[0].Request("POST", "/restore", "application/octet-stream", body)
+		resp, err := c.Nodes[0].Request("POST", "/api/v1/restore", "application/octet-stream", body)
 		if err == nil {
 			defer resp.Body.Close()
 			if text, _ := io.ReadAll(resp.Body); resp.StatusCode != http.StatusOK {
@@ -98,7 +98,7 @@ func TestBackupWhileTheClusterChanges(t *testing.T) {
 	backupFill(t, source.Kafka(), "vanishing", 100, 10)
 	want := backupDigest(t, source.Kafka, "bulk")
 
-	resp, err := source.Nodes[0].Request("POST", "/backup", "application/json", nil)
+	resp, err := source.Nodes[0].Request("POST", "/api/v1/backup", "application/json", nil)
 	harness.Must(t, err)
 	defer resp.Body.Close()
 	// The node now waits for this test to read the first partitions.

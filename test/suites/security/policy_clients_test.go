@@ -19,7 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"cairn/engine/node"
+	"cairn/engine/api"
 	"cairn/test/harness"
 )
 
@@ -108,11 +108,11 @@ func policyFails(t *testing.T, text string) func(string, error) {
 
 // policyRefused returns what `cairn security enable --dry-run` lists, one client per line.
 func policyRefused(c *cluster) string {
-	var change node.SecurityChange
+	var change api.SecurityChange
 	harness.Must(c.t, json.Unmarshal([]byte(c.CLI("security", "enable", "--dry-run", "--json")), &change))
 	var lines string
 	for _, r := range change.Refused {
-		lines += fmt.Sprintf("%s %s %s: %s\n", r.Service, r.ID, r.User, r.Reason)
+		lines += fmt.Sprintf("%s %s %s: %s\n", r.Service, r.ClientID, r.User, r.Reason)
 	}
 	return lines
 }

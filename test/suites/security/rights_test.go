@@ -61,12 +61,12 @@ var rightsTable = []struct {
 	{"HTTP: reset those statistics", "---a-", rightsHTTP("GET", "/commands/srst", "")},
 	{"HTTP: profile", "---a-", rightsHTTP("GET", "/debug/pprof/goroutine", "")},
 	{"HTTP: back up the users, with a closed root znode", "---a-", rightsHTTP("GET", "/commands/snapshot?format=cairn-users", "")},
-	{"HTTP: pause rebalancing", "---a-", rightsHTTP("POST", "/rebalance/pause", "{}")},
-	{"HTTP: list users", "---a-", rightsHTTP("POST", "/users", "{}")},
-	{"HTTP: create a user", "---a-", rightsHTTP("POST", "/users/create", `{"name":"by-http","password":"another password"}`)},
-	{"HTTP: change a password", "---a-", rightsHTTP("POST", "/users/passwd", `{"name":"other","password":"`+harness.Password+`"}`)},
-	{"HTTP: change a role", "---a-", rightsHTTP("POST", "/users/role", `{"name":"other"}`)},
-	{"HTTP: issue an admin's certificate", "---a-", rightsHTTP("POST", "/users/certificate", `{"name":"admin"}`)},
+	{"HTTP: pause rebalancing", "---a-", rightsHTTP("PUT", "/api/v1/rebalance", `{"paused":true}`)},
+	{"HTTP: list users", "---a-", rightsHTTP("GET", "/api/v1/users", "")},
+	{"HTTP: create a user", "---a-", rightsHTTP("POST", "/api/v1/users", `{"name":"by-http","password":"another password"}`)},
+	{"HTTP: change a password", "---a-", rightsHTTP("PATCH", "/api/v1/users/other", `{"password":"`+harness.Password+`"}`)},
+	{"HTTP: change a role", "---a-", rightsHTTP("PATCH", "/api/v1/users/other", `{"role":"none"}`)},
+	{"HTTP: issue an admin's certificate", "---a-", rightsHTTP("POST", "/api/v1/users/admin/certificates", "")},
 
 	{"ZooKeeper: read with an ACL for everyone", "apvas", rightsZK("get", "/open")},
 	{"ZooKeeper: write with an ACL for everyone", "apvas", rightsZK("set", "/open", "x")},
@@ -207,7 +207,7 @@ func rightsHTTP(method, path, body string) func(*rightsClient) error {
 		harness.Must(c.t, err)
 		defer response.Body.Close()
 		switch response.StatusCode {
-		case http.StatusOK:
+		case http.StatusOK, http.StatusCreated, http.StatusNoContent:
 			return nil
 		case http.StatusUnauthorized, http.StatusForbidden:
 			return errRightsDenied

@@ -3,7 +3,6 @@ package completion
 import (
 	"context"
 	"maps"
-	"net/http"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -12,7 +11,6 @@ import (
 	"cairn/cmd/cairn/cli"
 	"cairn/cmd/cairn/cli/contexts"
 	"cairn/engine/api/client"
-	"cairn/engine/node"
 )
 
 // Each lister uses the command's own protocol, so that it reaches the same cluster as the command.
@@ -36,19 +34,14 @@ func groups(c *cobra.Command) ([]string, error) {
 	})
 }
 
-func users(c *cobra.Command) (names []string, _ error) {
+func users(c *cobra.Command) ([]string, error) {
 	if cli.OwnAddressFlag(c) == "bootstrap" {
 		return fromKafka(c, func(adm *kadm.Client) ([]string, error) {
 			all, err := adm.DescribeUserSCRAMs(c.Context())
 			return slices.Collect(maps.Keys(all)), err
 		})
 	}
-	var all []node.UserShown
-	err := cli.HTTPCall(c, http.MethodPost, "/users", struct{}{}, &all)
-	for _, u := range all {
-		names = append(names, u.Name)
-	}
-	return names, err
+	return fromAPI(c, "/users")
 }
 
 func connectors(c *cobra.Command) ([]string, error) { return fromAPI(c, "/connectors") }

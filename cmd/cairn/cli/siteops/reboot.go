@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"cairn/cmd/cairn/cli"
-	"cairn/platform/appliance/status"
+	"cairn/engine/api"
 )
 
 var errWouldLock = errors.New("this machine is encrypted, and neither a peer nor a TPM can unlock it, " +
@@ -20,10 +20,10 @@ var errWouldLock = errors.New("this machine is encrypted, and neither a peer nor
 func GuardReboot(c *cobra.Command, run func(*cobra.Command, []string) error) func(*cobra.Command, []string) error {
 	haveKey := c.Flags().Bool("have-recovery-key", false, "proceed even if the machine needs its recovery key at the next boot")
 	return func(c *cobra.Command, args []string) error {
-		var s status.Status
+		var s api.ApplianceStatus
 		if !*haveKey {
 			// A machine that cannot report its status may need the reboot most.
-			_ = cli.HTTPCallWithin(10*time.Second, c, http.MethodGet, status.Machine, nil, &s)
+			_ = cli.HTTPCallWithin(10*time.Second, c, http.MethodGet, api.Prefix+"/appliance", nil, &s)
 		}
 		if s.NeedsRecoveryKey {
 			return errWouldLock

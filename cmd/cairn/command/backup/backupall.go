@@ -2,7 +2,6 @@ package backup
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -17,6 +16,7 @@ import (
 
 	"cairn/cmd/cairn/cli"
 	"cairn/cmd/cairn/command/backup/backupfile"
+	"cairn/engine/api"
 	"cairn/engine/broker"
 	"cairn/platform/terminal"
 )
@@ -112,37 +112,40 @@ func adminHTTPClientOf(c *cobra.Command) (*cli.HTTPClient, error) {
 	return cli.LocalHTTPClientOf(c)
 }
 
-// postStream sends a POST request without a time limit. It returns the body of a successful response,
-// which the caller must close.
-func postStream(ctx context.Context, at *cli.HTTPClient, path, kind string, body io.Reader) (io.ReadCloser, error) {
-	header := http.Header{"Content-Type": {kind}}
+// The node's refusal begins with adminRequired. adminAdvice replaces the rest, which is meant for
+// any HTTP client.
+const (
+	adminRequired = "a full backup or restore requires an admin: "
+	adminAdvice   = "run the command on a node's machine as root or as a member of the group cairn, without --http " +
+		"(if the node was started with --data, set CAIRN_DATA to that directory); " +
+		"or create an admin with `cairn user create NAME --role admin` and pass --user"
+)
+
+// sendStream sends a request without a time limit. The body is nil, or a backup. It returns the body
+// of a successful response, which the caller must close.
+func sendStream(ctx context.Context, at *cli.HTTPClient, method, path string, body io.Reader) (io.ReadCloser, error) {
+	header := http.Header{"Content-Type": {"application/json"}}
 	if body != nil {
+		header.Set("Content-Type", "application/octet-stream")
 		header.Set("Expect", "100-continue") // reject an unauthorized request before the upload
 	}
-	resp, err := at.Do(ctx, http.MethodPost, path, header, body)
+	resp, err := at.Do(ctx, method, path, header, body)
 	if err != nil {
 		return nil, cli.Unreachable("cairn's HTTP API", at.At, "--http", err)
 	}
-	if resp.StatusCode == http.StatusOK {
+	if resp.StatusCode < http.StatusMultipleChoices {
 		return resp.Body, nil
 	}
 	defer resp.Body.Close()                                  //nolint:errcheck // read-only
 	text, _ := io.ReadAll(io.LimitReader(resp.Body, 64<<10)) // a partial reason is still useful
-	var reply struct {
-		Error   string `json:"error"`
-		Message string `json:"message"`
-	}
+	failed := cli.ErrorOf(resp.StatusCode, text)
 	switch {
-	case resp.StatusCode == http.StatusNotFound && strings.HasPrefix(path, "/api/"):
-		return nil, fmt.Errorf("%s does not support restoring a single topic: upgrade that node", at.At)
-	case resp.StatusCode == http.StatusNotFound && strings.HasPrefix(path, "/restore/import"):
-		return nil, fmt.Errorf("%s cannot import from Kafka: upgrade that node, or wait until it has joined its cluster", at.At)
-	case resp.StatusCode == http.StatusNotFound:
-		return nil, fmt.Errorf("%s does not support full backups: upgrade that node, or wait until it has joined its cluster", at.At)
-	case json.Unmarshal(text, &reply) == nil && reply.Error+reply.Message != "":
-		return nil, errors.New(reply.Error + reply.Message)
+	case failed.Status == http.StatusNotFound:
+		failed.Message = at.At + " does not support this kind of backup or restore: upgrade that node"
+	case strings.HasPrefix(failed.Message, adminRequired):
+		failed.Message = adminRequired + adminAdvice
 	}
-	return nil, errors.New(strings.TrimSpace(string(text)))
+	return nil, failed
 }
 
 // backupAll writes a full backup to a file or to standard output.
@@ -178,7 +181,7 @@ type backupOutput interface {
 }
 
 func downloadBackup(ctx context.Context, c *cobra.Command, at *cli.HTTPClient, to string, file backupOutput, encryption backupfile.Encryption) error {
-	body, err := postStream(ctx, at, "/backup", "application/json", nil)
+	body, err := sendStream(ctx, at, http.MethodPost, api.Prefix+"/backup", nil)
 	var summary broker.BackupSummary
 	var size int64
 	if err == nil {

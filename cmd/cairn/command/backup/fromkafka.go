@@ -6,10 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 
 	"github.com/spf13/cobra"
 
 	"cairn/cmd/cairn/cli"
+	"cairn/cmd/cairn/cli/previous"
 	"cairn/engine/api"
 	"cairn/engine/format/properties"
 	"cairn/engine/node"
@@ -71,7 +73,13 @@ func importKafka(c *cobra.Command, args []string) error {
 	defer x.Close()
 	dryRun, _ := c.Flags().GetBool("dry-run")
 	unprotected, _ := c.Flags().GetBool("allow-unprotected")
-	notes, err := postImport(c, to, x.Route(true, unprotected), func(_ context.Context, w io.Writer) error { return x.WriteManifest(w) })
+	writeManifest := func(_ context.Context, w io.Writer) error { return x.WriteManifest(w) }
+	path := func(dryRun bool) string { return x.Path(dryRun, unprotected) }
+	notes, err := postImport(c, to, path(true), writeManifest)
+	if previous.LacksRoute(err) {
+		path = func(dryRun bool) string { return previous.ImportPath(x.Options(dryRun, unprotected)) }
+		notes, err = postImport(c, to, path(true), writeManifest)
+	}
 	if errors.As(err, new(*cli.ExitError)) { // the node is unreachable
 		return err
 	} else if err != nil {
@@ -81,7 +89,7 @@ func importKafka(c *cobra.Command, args []string) error {
 		return printImport(c, x, notes, "Kafka has", "The data fits into this cluster. Nothing was changed.")
 	}
 	meter := cli.NewProgressMeter(c, "Importing")
-	notes, err = postImport(c, to, x.Route(false, unprotected), func(ctx context.Context, w io.Writer) error { return x.Write(ctx, w, meter.Update) })
+	notes, err = postImport(c, to, path(false), func(ctx context.Context, w io.Writer) error { return x.Write(ctx, w, meter.Update) })
 	if meter.Finish(err); err != nil && c.Context().Err() != nil {
 		return errors.New("interrupted; " + importIncomplete)
 	} else if err != nil {
@@ -107,7 +115,7 @@ func postImport(c *cobra.Command, to *cli.HTTPClient, route string, write func(c
 			err = fmt.Errorf("%w; %s", cause, importIncomplete)
 		}
 	}()
-	body, err := postStream(ctx, to, route, "application/octet-stream", r)
+	body, err := sendStream(ctx, to, http.MethodPost, route, r)
 	if err != nil {
 		return nil, err
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"net/url"
 	"slices"
 	"strconv"
@@ -166,7 +167,7 @@ func uploadBackup(c *cobra.Command, at *cli.HTTPClient, content io.Reader, s bro
 	route := "/restore?"
 	var notes []string
 	if topic, as := topicOf(c); topic != "" {
-		route, notes = "/api/v1/restore/topic?", s.Notes
+		route, notes = "/restore/topic?", s.Notes
 		query.Del("keep_expired")
 		query["topic"], query["as"] = []string{topic}, []string{as}
 		if s.Topics > 1 { // the totals include the other topics
@@ -175,7 +176,7 @@ func uploadBackup(c *cobra.Command, at *cli.HTTPClient, content io.Reader, s bro
 		}
 	}
 	var reply api.RestoreResult
-	body, err := postStream(c.Context(), at, route+query.Encode(), "application/octet-stream", content)
+	body, err := sendStream(c.Context(), at, http.MethodPost, api.Prefix+route+query.Encode(), content)
 	if errors.As(err, new(*cli.ExitError)) {
 		return nil, fmt.Errorf("%w; then run the same command again", err)
 	}
@@ -197,7 +198,7 @@ func cancelRestore(c *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	body, err := postStream(c.Context(), at, "/restore/cancel", "application/json", nil)
+	body, err := sendStream(c.Context(), at, http.MethodDelete, api.Prefix+"/restore", nil)
 	if err != nil {
 		return fmt.Errorf("cancel the restore: %w", err)
 	}

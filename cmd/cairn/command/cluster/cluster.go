@@ -15,7 +15,9 @@ import (
 	"cairn/cmd/cairn/cli"
 	"cairn/cmd/cairn/cli/joining"
 	"cairn/cmd/cairn/cli/nodeconfig"
+	"cairn/cmd/cairn/cli/previous"
 	"cairn/configs"
+	"cairn/engine/api"
 	"cairn/engine/ensemble"
 	"cairn/engine/node"
 	"cairn/platform/discovery"
@@ -49,14 +51,13 @@ func clusterGet(c *cobra.Command) (ensemble.Cluster, error) {
 	return got, err
 }
 
-// clusterPost sends a change request to a node. The result may be nil.
-func clusterPost(c *cobra.Command, path string, body, result any) error {
-	return cli.HTTPCall(c, http.MethodPost, "/cluster"+path, body, result)
-}
-
 // reconfigure changes the members of the ensemble. The last argument confirms the change.
-func reconfigure(c *cobra.Command, q node.Reconfig, done string) error {
-	if err := clusterPost(c, "/reconfig", q, nil); err != nil {
+func reconfigure(c *cobra.Command, q api.ClusterReconfiguration, done string) error {
+	err := cli.CallAPI(c, http.MethodPost, "/cluster/reconfiguration", q, nil)
+	if previous.LacksRoute(err) {
+		err = previous.Reconfigure(c, q)
+	}
+	if err != nil {
 		return err
 	}
 	cli.Changed(c, "%s", done)
@@ -120,7 +121,7 @@ func clusterAdd() *cobra.Command {
 		Use: "add SERVER-LINE…", Short: "Add running nodes to the ensemble, given their ZooKeeper-style lines server.N=host:port:port[:role][;client port]", Args: cobra.MinimumNArgs(1),
 		Example: "  cairn cluster add 'server.4=box4:2888:3888:observer;2181'",
 		RunE: func(c *cobra.Command, args []string) error {
-			return reconfigure(c, node.Reconfig{Joining: strings.Join(args, ","), Version: -1}, "Added "+strings.Join(args, ", "))
+			return reconfigure(c, api.ClusterReconfiguration{Joining: strings.Join(args, ",")}, "Added "+strings.Join(args, ", "))
 		},
 	}
 }
@@ -155,7 +156,7 @@ func clusterRole(name, role, short string) *cobra.Command {
 				}
 				lines = append(lines, line)
 			}
-			return reconfigure(c, node.Reconfig{Joining: strings.Join(lines, ","), Version: got.Version}, "Gave "+serverList(args)+" the role "+role)
+			return reconfigure(c, api.ClusterReconfiguration{Joining: strings.Join(lines, ","), Version: new(api.Int64(got.Version))}, "Gave "+serverList(args)+" the role "+role)
 		}),
 	}
 }
@@ -171,7 +172,7 @@ func clusterRemove() *cobra.Command {
 					return err
 				}
 			}
-			return reconfigure(c, node.Reconfig{Leaving: strings.Join(args, ","), Version: got.Version}, "Removed "+serverList(args))
+			return reconfigure(c, api.ClusterReconfiguration{Leaving: strings.Join(args, ","), Version: new(api.Int64(got.Version))}, "Removed "+serverList(args))
 		}),
 	}
 }
@@ -188,7 +189,7 @@ func clusterTransfer() *cobra.Command {
 			for deadline := time.Now().Add(5 * time.Second); ; {
 				got, err := clusterGet(c)
 				if requestedTerm == math.MaxUint64 || (err == nil && got.Term != requestedTerm && got.Leader != 0 && got.Leader != server) {
-					if err := clusterPost(c, "/transfer", map[string]uint64{"server": server}, nil); err != nil {
+					if err := cli.CallAPI(c, http.MethodPut, "/cluster/leader", api.ClusterLeader{Node: int32(server)}, nil); err != nil {
 						return err
 					}
 					requestedTerm = got.Term

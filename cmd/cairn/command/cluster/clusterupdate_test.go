@@ -65,13 +65,13 @@ func (f *flashed) serve(i int, w http.ResponseWriter, r *http.Request) {
 			all = append(all, node.Condition{Server: uint64(n + 1), HTTP: at})
 		}
 		response = all
-	case status.Machine:
+	case "/api/v1/appliance":
 		if f.machines[i].Board == "" {
 			http.NotFound(w, r)
 			return
 		}
 		response = f.machines[i]
-	case status.Update:
+	case "/api/v1/appliance/update":
 		body, _ := io.ReadAll(r.Body)
 		m, err := bundle.Describe(bytes.NewReader(body))
 		if err != nil || m.Board != f.machines[i].Board || r.Header.Get("Content-Type") != status.UpdateType {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"cairn/cmd/cairn/cli"
+	"cairn/engine/api"
 	"cairn/engine/base/backoff"
 	"cairn/engine/control/rollout"
 	"cairn/engine/ensemble"
@@ -95,7 +96,7 @@ func (u *updater) give(ctx context.Context, number int32) error {
 	}
 	defer func() { _ = f.Close() }() // read-only
 	u.given[number] = true
-	_, err = u.consoles[number].Send(ctx, http.MethodPost, status.Update, status.UpdateType, f)
+	_, err = u.consoles[number].Send(ctx, http.MethodPost, api.Prefix+"/appliance/update", status.UpdateType, f)
 	return err
 }
 
@@ -114,8 +115,8 @@ func (u *updater) look(ctx context.Context, got ensemble.Cluster, conditions []n
 		at := u.consoles[n.Number]
 		n.Alive = n.Alive && at != nil
 		if n.Alive {
-			var s status.Status
-			err := at.Show(ctx, status.Machine, &s)
+			var s api.ApplianceStatus
+			err := at.Show(ctx, api.Prefix+"/appliance", &s)
 			if no := (*cli.StatusError)(nil); errors.As(err, &no) {
 				if no.Status == http.StatusNotFound {
 					return nil, rollout.NoImage(n.Number)

@@ -17,6 +17,7 @@ import (
 )
 
 const (
+	drainPath = api.Prefix + "/cluster/drain"
 	// drainPollInterval is the delay between two requests that advance a drain.
 	drainPollInterval = 500 * time.Millisecond
 	// drainRequestTimeout limits one of these requests.
@@ -42,7 +43,7 @@ func clusterDrain() *cobra.Command {
 		if !*cancel {
 			return drain(c, at)
 		}
-		if err := at.CallWithin(c.Context(), drainRequestTimeout, http.MethodPost, "/cluster/drain/cancel", struct{}{}, nil); err != nil {
+		if err := at.CallWithin(c.Context(), drainRequestTimeout, http.MethodDelete, drainPath, nil, nil); err != nil {
 			return err
 		}
 		return cli.NewPrinter(c).Result("The node is not draining.", map[string]any{"ok": true})
@@ -96,7 +97,7 @@ func drain(c *cobra.Command, at *cli.HTTPClient) error {
 	reported := ""
 	for {
 		var status api.NodeDrain
-		if err := at.CallWithin(c.Context(), drainRequestTimeout, http.MethodPost, "/cluster/drain", struct{}{}, &status); err != nil {
+		if err := at.CallWithin(c.Context(), drainRequestTimeout, http.MethodPost, drainPath, nil, &status); err != nil {
 			return err
 		}
 		if status.Left {

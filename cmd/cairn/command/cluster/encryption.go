@@ -124,7 +124,7 @@ func finishEncryption(c *cobra.Command, _ []string) error {
 		if err := rotateAuditKey(c, out); err != nil { // first, because only the join secret's rotation is recorded
 			return err
 		}
-		if err := clusterPost(c, "/secret", map[string]bool{"rotate": true}, nil); err != nil {
+		if err := cli.CallAPI(c, http.MethodPost, "/cluster/secret/rotation", nil, nil); err != nil {
 			return err
 		}
 		out.Line("Replaced the join secret. Save the new one, and put it in each machine's settings: cairn cluster secret")

@@ -3,14 +3,16 @@ package cluster
 import (
 	"errors"
 	"fmt"
+	"math"
+	"net/http"
 	"slices"
 	"strconv"
 
 	"github.com/spf13/cobra"
 
 	"cairn/cmd/cairn/cli"
+	"cairn/engine/api"
 	"cairn/engine/ensemble"
-	"cairn/engine/node"
 )
 
 func clusterEvict() *cobra.Command {
@@ -30,8 +32,8 @@ func clusterEvict() *cobra.Command {
 				return cli.Usage("%q is not a node number", args[0])
 			}
 			before, unknown := fetchEncryption(c)
-			var result node.Eviction
-			if err := clusterPost(c, "/evict", map[string]uint64{"server": server}, &result); err != nil {
+			var result api.NodeEviction
+			if err := cli.CallAPI(c, http.MethodPost, fmt.Sprintf("/cluster/nodes/%d/eviction", server), nil, &result); err != nil {
 				return err
 			}
 			var unrevoked error
@@ -47,26 +49,26 @@ func clusterEvict() *cobra.Command {
 // isUnstarted reports whether a node has joined the cluster but never started. Such a node is not
 // listed as a member.
 func isUnstarted(c *cobra.Command, server uint64) bool {
-	var got secretResponse
-	return clusterPost(c, "/secret", struct{}{}, &got) == nil && slices.Contains(got.Unstarted, server)
+	secret, err := fetchSecret(c)
+	return err == nil && server <= math.MaxInt32 && slices.Contains(secret.Unstarted, int32(server))
 }
 
 // nodeIDs formats a list of node IDs.
-func nodeIDs(nodes []uint64) string {
+func nodeIDs(nodes []int32) string {
 	ids := make([]string, len(nodes))
 	for i, id := range nodes {
-		ids[i] = strconv.FormatUint(id, 10)
+		ids[i] = strconv.Itoa(int(id))
 	}
 	return cli.SomeNames(ids)
 }
 
 // printEviction says what an eviction has changed, what the evicted disk still holds, and what to
 // do next. It does not print the new join secret, because the output may end up in a log.
-func printEviction(out cli.Printer, server uint64, disk string, result node.Eviction) error {
+func printEviction(out cli.Printer, server uint64, disk string, result api.NodeEviction) error {
 	out.Line(fmt.Sprintf("Removed node %d from the cluster, revoked its key, and replaced the join secret.", server))
 	out.Line("Copies of the old join secret, such as secret files and spare disk images, no longer work.")
-	if len(result.Unstarted) > 0 {
-		out.Line("Also revoked the keys of the nodes that had joined but never started, which must join again: " + nodeIDs(result.Unstarted))
+	if len(result.AlsoRevoked) > 0 {
+		out.Line("Also revoked the keys of the nodes that had joined but never started, which must join again: " + nodeIDs(result.AlsoRevoked))
 	}
 	holds, steps := afterEviction(result)
 	out.Line(fmt.Sprintf("\nThe disk of node %d %s:", server, disk))
@@ -79,34 +81,48 @@ func printEviction(out cli.Printer, server uint64, disk string, result node.Evic
 	for i, step := range steps {
 		out.Line(fmt.Sprintf("  %d. %s", i+2, step))
 	}
-	return cli.PrintJSON(out, result)
+	secrets := evictedSecrets{CAs: result.CAs, Users: result.Users, ZooKeeperUsers: result.ZooKeeperUsers, Tokens: result.Tokens}
+	return cli.PrintJSON(out, evictionOutput{OK: true, Secrets: secrets, Unstarted: result.AlsoRevoked})
+}
+
+// evictionOutput is what `cairn cluster evict --json` prints.
+type evictionOutput struct {
+	OK        bool           `json:"ok"`
+	Secrets   evictedSecrets `json:"secrets"`
+	Unstarted []int32        `json:"unstarted,omitempty"`
+}
+
+// evictedSecrets counts the credentials on the evicted node's disk.
+type evictedSecrets struct {
+	CAs            int32    `json:"cas"`
+	Users          int32    `json:"users"`
+	ZooKeeperUsers []string `json:"zookeeper_users,omitempty"`
+	Tokens         int32    `json:"tokens"`
 }
 
 // afterEviction returns what an evicted disk holds, and the steps that make its secrets useless.
-// A node of an earlier release does not report the secrets, so all kinds are then listed.
-func afterEviction(result node.Eviction) (holds, steps []string) {
-	add := func(item string, remedies ...string) { holds, steps = append(holds, item), append(steps, remedies...) }
+func afterEviction(s api.NodeEviction) (holds, steps []string) {
+	add := func(item string, remedies ...string) {
+		holds = append(holds, item)
+		steps = append(steps, remedies...)
+	}
 	add("all znodes, and the records of the node's partitions")
-	s, unknown := result.Secrets, result.Secrets == nil
 	const replaceCA = "Replace the CA, at once or with --overlap: cairn security rotate-ca"
 	switch {
-	case unknown || s.CAs == 1:
+	case s.CAs == 1:
 		add("the CA's private key, with which anyone can impersonate a node, or a user who has a certificate", replaceCA)
 	case s.CAs > 1:
 		add("the private keys of both the old and the new CA, with which anyone can impersonate a node, or a user who has a certificate",
 			"Discard the new CA of the current overlap: cairn security rotate-ca --cancel", replaceCA)
 	}
 	const changePasswords = "Change every user's password, and then restart the nodes one at a time: cairn user passwd NAME"
-	switch {
-	case unknown:
-		add("the users' password hashes, from which weak passwords can be guessed", changePasswords)
-	case s.Users > 0:
-		add("the password hashes of "+cli.Count(s.Users, "user")+", from which weak passwords can be guessed", changePasswords)
+	if s.Users > 0 {
+		add("the password hashes of "+cli.Count(int(s.Users), "user")+", from which weak passwords can be guessed", changePasswords)
 	}
-	if !unknown && len(s.ZooKeeperUsers) > 0 {
+	if len(s.ZooKeeperUsers) > 0 {
 		add("hashes that are enough to log in to ZooKeeper as: " + cli.SomeNames(s.ZooKeeperUsers))
 	}
-	if unknown || s.Tokens > 0 {
+	if s.Tokens > 0 {
 		add("the delegation tokens", "Invalidate the delegation tokens: set a new delegation.token.secret.key on every node, and restart the nodes")
 	}
 	add("the key behind ZooKeeper session passwords, with which anyone can disrupt a session whose ID they know; it cannot be replaced")

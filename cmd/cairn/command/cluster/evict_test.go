@@ -7,7 +7,6 @@ import (
 
 	"cairn/cmd/cairn/cli"
 	"cairn/engine/api"
-	"cairn/engine/node"
 )
 
 func TestEvictNamesWhatTheDiskHolds(t *testing.T) {
@@ -16,20 +15,19 @@ func TestEvictNamesWhatTheDiskHolds(t *testing.T) {
 		reports, omits []string
 	}{
 		{
-			"no credentials", `{"ok":true,"secrets":{}}`,
+			"no credentials", `{}`,
 			[]string{"Removed node 3", "replaced the join secret", "cairn cluster secret", "all znodes", "session passwords"},
 			[]string{"rotate-ca", "passwd", "token", "never started"},
 		},
 		{
-			"all kinds", `{"ok":true,"secrets":{"cas":1,"users":2,"zookeeper_users":["anna"],"tokens":1}}`,
+			"all kinds", `{"ca_keys":1,"password_hashes":2,"zookeeper_users":["anna"],"delegation_tokens":1}`,
 			[]string{"the CA's private key", "cairn security rotate-ca", "2 users", "cairn user passwd", "ZooKeeper as: anna", "delegation.token.secret.key"},
 			[]string{"--cancel"},
 		},
-		{"an overlap", `{"ok":true,"secrets":{"cas":2}}`, []string{"both the old and the new CA", "rotate-ca --cancel"}, nil},
-		{"unstarted nodes", `{"ok":true,"secrets":{},"unstarted":[4,7]}`, []string{"never started, which must join again: 4, 7"}, nil},
-		{"a node of an earlier release", `{"ok":true}`, []string{"cairn security rotate-ca", "cairn user passwd", "delegation tokens"}, nil},
+		{"an overlap", `{"ca_keys":2}`, []string{"both the old and the new CA", "rotate-ca --cancel"}, nil},
+		{"unstarted nodes", `{"also_revoked":[4,7]}`, []string{"never started, which must join again: 4, 7"}, nil},
 	} {
-		var result node.Eviction
+		var result api.NodeEviction
 		var out strings.Builder
 		if err := json.Unmarshal([]byte(test.response), &result); err != nil {
 			t.Fatal(err)
@@ -51,9 +49,9 @@ func TestEvictNamesWhatTheDiskHolds(t *testing.T) {
 }
 
 func TestSecretAsJSONListsUnstartedNodes(t *testing.T) {
-	for want, unstarted := range map[bool][]uint64{true: {4, 7}, false: nil} {
+	for want, unstarted := range map[bool][]int32{true: {4, 7}, false: nil} {
 		var out strings.Builder
-		if err := printSecret(cli.Printer{W: &out, JSON: true}, secretResponse{node.Invitation{Secret: "s"}, unstarted}); err != nil {
+		if err := printSecret(cli.Printer{W: &out, JSON: true}, api.JoinSecret{Secret: "s", Unstarted: unstarted}); err != nil {
 			t.Fatal(err)
 		}
 		if got := strings.Join(strings.Fields(out.String()), ""); strings.Contains(got, `"unstarted":[4,7]`) != want || !strings.Contains(got, `"secret":"s"`) {

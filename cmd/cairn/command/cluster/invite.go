@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"os"
 	"strings"
 	"time"
@@ -16,7 +17,9 @@ import (
 	"cairn/cmd/cairn/cli"
 	"cairn/cmd/cairn/cli/joining"
 	"cairn/cmd/cairn/cli/nodeconfig"
+	"cairn/cmd/cairn/cli/previous"
 	"cairn/configs"
+	"cairn/engine/api"
 	"cairn/engine/base/backoff"
 	"cairn/engine/node"
 	"cairn/platform/discovery"
@@ -62,13 +65,13 @@ func clusterInvite() *cobra.Command {
 // invite asks the node for the join secret and the address that other machines should join. A
 // standalone node must first restart as a cluster member, so the request is retried until the node
 // is back.
-func invite(c *cobra.Command, address string) (node.Invitation, error) {
+func invite(c *cobra.Command, address string) (api.ClusterInvitation, error) {
 	restarting := false
 	for until := time.Now().Add(restartTimeout); ; time.Sleep(100 * time.Millisecond) {
-		var got node.Invitation
-		err := clusterPost(c, "/invite", node.Inviting{Address: address}, &got)
-		restarting = restarting || got.Again
-		if !got.Again && (err == nil || !restarting || time.Now().After(until)) {
+		var got api.ClusterInvitation
+		err := cli.CallAPI(c, http.MethodPost, "/cluster/invitation", api.ClusterInviting{Address: address}, &got)
+		restarting = restarting || got.Restarting
+		if !got.Restarting && (err == nil || !restarting || time.Now().After(until)) {
 			return got, err
 		}
 	}
@@ -78,12 +81,12 @@ func clusterSecret() *cobra.Command {
 	c := &cobra.Command{
 		Use: "secret", Short: "Print the join secret", Args: cobra.NoArgs,
 		Example: "  cairn cluster secret > secret.txt",
-		RunE:    func(c *cobra.Command, _ []string) error { return showSecret(c, false) },
+		RunE:    showSecret,
 	}
 	c.AddCommand(&cobra.Command{
 		Use: "rotate", Short: "Replace the secret that new nodes need to join the cluster; existing nodes are not affected", Args: cobra.NoArgs,
 		Example: "  cairn cluster secret rotate",
-		RunE:    func(c *cobra.Command, _ []string) error { return showSecret(c, true) },
+		RunE:    rotateSecret,
 	}, &cobra.Command{
 		Use: "new", Short: "Generate the secret that nodes need to join a new cluster, without contacting a node", Args: cobra.NoArgs,
 		Long: "Generate a join secret for a new cluster. Save it in a file on each machine, set `secret-file`\n" +
@@ -94,31 +97,47 @@ func clusterSecret() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return printSecret(cli.NewPrinter(c), secretResponse{Invitation: node.Invitation{Secret: s.Text()}})
+			return printSecret(cli.NewPrinter(c), api.JoinSecret{Secret: s.Text()})
 		},
 	})
 	return c
 }
 
-// secretResponse is the response to POST /cluster/secret.
-type secretResponse struct {
-	node.Invitation
-	Unstarted []uint64 `json:"unstarted,omitempty"` // nodes that have joined but never started
+func fetchSecret(c *cobra.Command) (api.JoinSecret, error) {
+	var secret api.JoinSecret
+	err := cli.CallAPI(c, http.MethodGet, "/cluster/secret", nil, &secret)
+	if previous.LacksRoute(err) {
+		return previous.JoinSecret(c)
+	}
+	return secret, err
 }
 
-func showSecret(c *cobra.Command, rotate bool) error {
-	var got secretResponse
-	if err := clusterPost(c, "/secret", map[string]bool{"rotate": rotate}, &got); err != nil {
+func showSecret(c *cobra.Command, _ []string) error {
+	secret, err := fetchSecret(c)
+	if err != nil {
 		return err
 	}
-	if rotate && len(got.Unstarted) > 0 {
-		_, _ = fmt.Fprintf(c.ErrOrStderr(), "These nodes have joined but never started, and can still become members without the new secret: %s.\n"+
-			"If you did not add them, run `cairn cluster evict %d`, which revokes all of them.\n", nodeIDs(got.Unstarted), got.Unstarted[0])
-	}
-	return printSecret(cli.NewPrinter(c), got)
+	return printSecret(cli.NewPrinter(c), secret)
 }
 
-func printSecret(out cli.Printer, got secretResponse) error {
+func rotateSecret(c *cobra.Command, _ []string) error {
+	var secret api.JoinSecret
+	if err := cli.CallAPI(c, http.MethodPost, "/cluster/secret/rotation", nil, &secret); err != nil {
+		return err
+	}
+	current, err := fetchSecret(c) // the response of release 6 omits the unstarted nodes
+	if err != nil {
+		return fmt.Errorf("the join secret was replaced, but the nodes that have never started are unknown: %w", err)
+	}
+	secret.Unstarted = current.Unstarted
+	if len(secret.Unstarted) > 0 {
+		_, _ = fmt.Fprintf(c.ErrOrStderr(), "These nodes have joined but never started, and can still become members without the new secret: %s.\n"+
+			"If you did not add them, run `cairn cluster evict %d`, which revokes all of them.\n", nodeIDs(secret.Unstarted), secret.Unstarted[0])
+	}
+	return printSecret(cli.NewPrinter(c), secret)
+}
+
+func printSecret(out cli.Printer, got api.JoinSecret) error {
 	out.Line(got.Secret)
 	return cli.PrintJSON(out, got)
 }
@@ -161,8 +180,8 @@ func JoinCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		q := node.Joining{Address: address, Port: *port, Secret: text}
 		if *data != "" {
+			q := node.Joining{Address: address, Port: *port, Secret: text}
 			cfg, deps := nodeconfig.StoppedNode(*data)
 			deps.Dial = new(discovery.Network).DialContext
 			if err := nodeconfig.AsNodeUser(*data, func() error { return node.Enter(c.Context(), cfg, deps, q) }); err != nil {
@@ -171,7 +190,8 @@ func JoinCommand() *cobra.Command {
 			return cli.NewPrinter(c).Result("This machine has joined the cluster. Start the node with the data directory "+*data+".",
 				map[string]any{"joined": true, "data": *data})
 		}
-		if err := clusterPost(c, "/join", q, nil); err != nil {
+		q := api.ClusterJoining{Address: address, Port: int32(*port), Secret: text}
+		if err := cli.CallAPI(c, http.MethodPost, "/cluster/join", q, nil); err != nil {
 			return err
 		}
 		return awaitMembership(c)

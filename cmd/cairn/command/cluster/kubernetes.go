@@ -16,6 +16,7 @@ import (
 	"cairn/cmd/cairn/cli"
 	"cairn/cmd/cairn/cli/joining"
 	"cairn/cmd/cairn/cli/pod"
+	"cairn/engine/api"
 	"cairn/engine/auth"
 	"cairn/engine/base/backoff"
 	"cairn/engine/node"
@@ -94,7 +95,7 @@ func kubernetesSetup() *cobra.Command {
 		if err := auth.CheckName(args[0]); err != nil {
 			return cli.Usage("%w", err)
 		}
-		s := clusterSetup{admin: cli.Login{User: args[0]}, policy: node.SecurityEnabling{Force: true, NoACLs: *noACLs}}
+		s := clusterSetup{admin: cli.Login{User: args[0]}, policy: api.SecurityEnabling{Force: true, NoACLs: *noACLs}}
 		var err error
 		if s.admin.Password, err = cli.PromptPassword(c, *passwordFile); err != nil {
 			return err
@@ -114,7 +115,7 @@ type clusterSetup struct {
 	secret     identity.Secret
 	node, http string
 	admin      cli.Login
-	policy     node.SecurityEnabling
+	policy     api.SecurityEnabling
 	created    bool // this process has created the admin
 }
 
@@ -162,6 +163,6 @@ func (s *clusterSetup) attempt(ctx context.Context) error {
 	roots.AppendCertsFromPEM([]byte(authority)) // without a certificate, the handshake fails
 	transport := &http.Transport{DialContext: cli.Site.DialContext, DisableKeepAlives: true, TLSClientConfig: &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}}
 	node := cli.HTTPClient{Client: &http.Client{Transport: transport}, Base: "https://" + s.http, At: s.http, Login: s.admin}
-	_, err = node.Call(ctx, http.MethodPost, "/security/enable", s.policy)
+	_, err = node.Call(ctx, http.MethodPut, api.Prefix+"/security/policy", s.policy)
 	return err
 }

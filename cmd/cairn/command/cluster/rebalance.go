@@ -2,12 +2,14 @@ package cluster
 
 import (
 	"fmt"
+	"net/http"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"cairn/cmd/cairn/cli"
+	"cairn/engine/api"
 	"cairn/engine/broker/controller"
 )
 
@@ -23,7 +25,7 @@ func clusterRebalance() *cobra.Command {
 func rebalanceControl(name, short, done string) *cobra.Command {
 	return &cobra.Command{
 		Use: name, Short: short, Args: cobra.NoArgs, Example: "  cairn cluster rebalance " + name,
-		RunE: cli.Post("/rebalance/"+name, done),
+		RunE: cli.Change(http.MethodPut, "/rebalance", api.RebalanceControl{Paused: name == "pause"}, done),
 	}
 }
 

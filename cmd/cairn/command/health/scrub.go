@@ -11,8 +11,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"cairn/cmd/cairn/cli"
+	"cairn/engine/api"
 	"cairn/engine/base/backoff"
 	"cairn/engine/control/doctor"
+	"cairn/engine/storage/damage"
 )
 
 // ScrubCommand returns `cairn scrub`.
@@ -30,7 +32,7 @@ func ScrubCommand() *cobra.Command {
 	accept := c.Flags().Bool("accept-loss", false, "discard the corrupt records of TOPIC for which no reachable replica has an intact copy, and clear the reports of records that the topic has lost")
 	znodes := c.Flags().Bool("znodes", false, "with --accept-loss and without TOPIC, clear the reports of lost znode writes and rolled-back raft logs")
 	c.RunE = func(c *cobra.Command, args []string) error {
-		request := doctor.ScrubRequest{AcceptLoss: *accept, Znodes: *znodes}
+		request := api.ScrubRequest{AcceptLoss: *accept, Znodes: *znodes}
 		if len(args) > 0 {
 			request.Topic = args[0]
 		}
@@ -51,19 +53,56 @@ func ScrubCommand() *cobra.Command {
 	return c
 }
 
-func scrubCall(c *cobra.Command, method, path string, body any) (nodes []doctor.ScrubStatus, err error) {
+func fetchScrub(c *cobra.Command) ([]damage.ScrubStatus, error) {
 	var got struct {
-		Nodes []doctor.ScrubStatus `json:"nodes"`
+		Nodes []damage.ScrubStatus `json:"nodes"`
 	}
-	err = cli.HTTPCall(c, method, path, body, &got)
-	if no := (*cli.StatusError)(nil); errors.As(err, &no) && no.Status == http.StatusNotFound {
-		err = errors.New("the node runs an older version of cairn that does not support scrubbing: upgrade it")
-	}
+	err := cli.HTTPCall(c, http.MethodGet, "/scrub", nil, &got)
 	return got.Nodes, err
 }
 
+// startScrub returns the state of the nodes before the scrub, in the form of fetchScrub.
+func startScrub(c *cobra.Command, request api.ScrubRequest) ([]damage.ScrubStatus, error) {
+	var started api.ScrubStatus
+	if err := cli.CallAPI(c, http.MethodPost, "/scrub", request, &started); err != nil {
+		return nil, err
+	}
+	var nodes []damage.ScrubStatus
+	for _, n := range started.Nodes {
+		s := damage.ScrubStatus{
+			Node: n.Node, Error: n.Error, Running: n.Running, Requested: n.Requested, Passes: int(n.Passes),
+			Bytes: int64(n.Bytes), BytesTotal: int64(n.BytesTotal), Skipped: int(n.Skipped),
+			Damage: reportsOf(n.Damage), Omitted: int(n.Omitted), Accepted: reportsOf(n.Accepted),
+			Orphans: int(n.Orphans), OrphanPath: n.OrphanPath,
+		}
+		if n.CompletedMs != 0 {
+			s.Completed = time.UnixMilli(int64(n.CompletedMs))
+		}
+		nodes = append(nodes, s)
+	}
+	return nodes, nil
+}
+
+func reportsOf(files []api.DamagedFile) (reports []damage.Report) {
+	for _, f := range files {
+		reports = append(reports, damage.Report{
+			Kind: damage.Kind(f.Kind), Partition: f.Partition, Path: f.Path, Position: int64(f.Position),
+			Cause: f.Cause, State: damage.State(f.State), Detail: f.Detail,
+		})
+	}
+	return reports
+}
+
+// indexOfReport ignores the kind, which release 6 omits when it starts a scrub.
+func indexOfReport(reports []damage.Report, wanted damage.Report) int {
+	return slices.IndexFunc(reports, func(r damage.Report) bool {
+		wanted.Kind = r.Kind
+		return r == wanted
+	})
+}
+
 func scrubStatus(c *cobra.Command) error {
-	nodes, err := scrubCall(c, http.MethodGet, "/scrub", nil)
+	nodes, err := fetchScrub(c)
 	if err != nil {
 		return err
 	}
@@ -71,8 +110,8 @@ func scrubStatus(c *cobra.Command) error {
 }
 
 // acceptZnodeLoss clears the reports of lost raft entries. The response is final.
-func acceptZnodeLoss(c *cobra.Command, request doctor.ScrubRequest) error {
-	nodes, err := scrubCall(c, http.MethodPost, "/scrub/start", request)
+func acceptZnodeLoss(c *cobra.Command, request api.ScrubRequest) error {
+	nodes, err := startScrub(c, request)
 	if err != nil {
 		return err
 	}
@@ -102,8 +141,8 @@ const (
 
 // scrubNow starts a scrub (a check of stored data for corruption) and reports its progress until it
 // ends.
-func scrubNow(c *cobra.Command, request doctor.ScrubRequest) error {
-	started, err := scrubCall(c, http.MethodPost, "/scrub/start", request)
+func scrubNow(c *cobra.Command, request api.ScrubRequest) error {
+	started, err := startScrub(c, request)
 	if err != nil {
 		return err
 	}
@@ -112,7 +151,7 @@ func scrubNow(c *cobra.Command, request doctor.ScrubRequest) error {
 		if !backoff.Sleep(c.Context(), scrubPollInterval) {
 			return c.Context().Err()
 		}
-		now, err := scrubCall(c, http.MethodGet, "/scrub", nil)
+		now, err := fetchScrub(c)
 		if err != nil && time.Since(active) > scrubGracePeriod {
 			return err
 		}
@@ -133,9 +172,9 @@ func scrubNow(c *cobra.Command, request doctor.ScrubRequest) error {
 // followScrub copies the latest polled statuses into nodes, omitting repairs that were made before
 // the scrub started. The running result is true if some node is still scrubbing for this request.
 // The unsettled result is true if some node did not respond or is still repairing.
-func followScrub(started, polled, nodes []doctor.ScrubStatus) (running, unsettled bool) {
+func followScrub(started, polled, nodes []damage.ScrubStatus) (running, unsettled bool) {
 	for i, before := range started {
-		j := slices.IndexFunc(polled, func(s doctor.ScrubStatus) bool { return s.Node == before.Node })
+		j := slices.IndexFunc(polled, func(s damage.ScrubStatus) bool { return s.Node == before.Node })
 		switch {
 		case before.Error != "":
 			continue
@@ -145,12 +184,12 @@ func followScrub(started, polled, nodes []doctor.ScrubStatus) (running, unsettle
 		}
 		s := polled[j]
 		for _, old := range before.Damage {
-			if k := slices.Index(s.Damage, old); k >= 0 && old.Repaired() {
+			if k := indexOfReport(s.Damage, old); k >= 0 && old.Repaired() {
 				s.Damage = slices.Delete(s.Damage, k, k+1)
 			}
 		}
 		running = running || s.Running && s.Requested
-		unsettled = unsettled || s.Error != "" || slices.ContainsFunc(s.Damage, doctor.DamageReport.Repairing)
+		unsettled = unsettled || s.Error != "" || slices.ContainsFunc(s.Damage, damage.Report.Repairing)
 		if s.Error == "" && !s.Requested && s.Passes <= before.Passes {
 			s.Error = "the node was restarted during the scrub"
 		}
@@ -160,14 +199,14 @@ func followScrub(started, polled, nodes []doctor.ScrubStatus) (running, unsettle
 }
 
 // ofTopic removes all damage reports except those about topic. An empty topic keeps all reports.
-func ofTopic(nodes []doctor.ScrubStatus, topic string) []doctor.ScrubStatus {
+func ofTopic(nodes []damage.ScrubStatus, topic string) []damage.ScrubStatus {
 	for i := range nodes {
-		nodes[i].Damage = slices.DeleteFunc(nodes[i].Damage, func(r doctor.DamageReport) bool { return topic != "" && r.Topic() != topic })
+		nodes[i].Damage = slices.DeleteFunc(nodes[i].Damage, func(r damage.Report) bool { return topic != "" && r.Topic() != topic })
 	}
 	return nodes
 }
 
-func scrubProgress(nodes []doctor.ScrubStatus) string {
+func scrubProgress(nodes []damage.ScrubStatus) string {
 	var parts []string
 	for _, s := range nodes {
 		if s.Error == "" {
@@ -177,7 +216,7 @@ func scrubProgress(nodes []doctor.ScrubStatus) string {
 	return strings.Join(parts, "; ")
 }
 
-func verifiedOf(s doctor.ScrubStatus) string {
+func verifiedOf(s damage.ScrubStatus) string {
 	if !s.Running {
 		return cli.Mebibytes(s.Bytes)
 	}
@@ -186,7 +225,7 @@ func verifiedOf(s doctor.ScrubStatus) string {
 
 // printScrub prints a table row for each node and a line for each finding. The ended argument is
 // true if the scrub that the user requested has finished.
-func printScrub(out cli.Printer, nodes []doctor.ScrubStatus, ended bool) error {
+func printScrub(out cli.Printer, nodes []damage.ScrubStatus, ended bool) error {
 	var rows [][]any
 	var lines []string
 	problems := 0
@@ -232,7 +271,7 @@ func printScrub(out cli.Printer, nodes []doctor.ScrubStatus, ended bool) error {
 	return fmt.Errorf("%d problems remain", problems)
 }
 
-func scrubFindings(s doctor.ScrubStatus, ended bool) (lines []string, problems int) {
+func scrubFindings(s damage.ScrubStatus, ended bool) (lines []string, problems int) {
 	add := func(problem bool, format string, args ...any) {
 		lines = append(lines, fmt.Sprintf("node %d: ", s.Node)+fmt.Sprintf(format, args...))
 		if problem {

@@ -1,10 +1,10 @@
 package machine
 
 import (
-	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"strings"
 	"time"
@@ -12,7 +12,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"cairn/cmd/cairn/cli"
+	"cairn/cmd/cairn/cli/previous"
 	"cairn/cmd/cairn/cli/siteops"
+	"cairn/engine/api"
 	"cairn/platform/appliance/status"
 	"cairn/platform/plaintext"
 )
@@ -28,9 +30,9 @@ func Command() *cobra.Command {
 		"authenticate with the join secret in this file, instead of --user and --ca; works without a cluster")
 	cli.Group(c)
 	c.AddCommand(machineStatus(), machineLog(), machineLicences(), machineSettings(), machineSetTime(), machineDisks(), rebooting(machineInstall()), machineDataDisk(),
-		machineAction("confirm", "Confirm the settings applied with `cairn machine settings`, so that they are not rolled back", status.Confirm, "the settings are confirmed"),
-		rebooting(machineAction("restart", "Restart the machine as soon as the cluster can keep working without this machine", status.Restart, "the machine will restart as soon as the cluster can tolerate it")),
-		rebooting(machineAction("off", "Power off the machine as soon as the cluster can keep working without this machine", status.Off, "the machine will power off as soon as the cluster can tolerate it")),
+		machineAction("confirm", "Confirm the settings applied with `cairn machine settings`, so that they are not rolled back", "/appliance/settings/confirmation", "the settings are confirmed"),
+		rebooting(machineAction("restart", "Restart the machine as soon as the cluster can keep working without this machine", "/appliance/reboot", "the machine will restart as soon as the cluster can tolerate it")),
+		rebooting(machineAction("off", "Power off the machine as soon as the cluster can keep working without this machine", "/appliance/power-off", "the machine will power off as soon as the cluster can tolerate it")),
 		machineReset(), machineRecover(), machineRejoin(), machineReach(), machineAddPeer(), machineEncrypt(), machineUnlock())
 	for _, sub := range c.Commands() {
 		run := sub.RunE
@@ -58,38 +60,56 @@ func machineStatus() *cobra.Command {
 	return &cobra.Command{
 		Use: "status", Short: "Show the machine's version, clock, network and last update", Args: cobra.NoArgs,
 		Example: "  cairn machine status --address press-3.lan --user anna --ca ca.pem",
-		RunE: cli.Print(status.Machine, func(out cli.Printer, got status.Status) error {
-			line := fmt.Sprintf("version %s for %s, in slot %s, up for %v", got.Version, got.Board, got.Slot, time.Duration(got.Up)*time.Second)
-			if got.SecureBoot {
-				line += ", with Secure Boot"
+		RunE: func(c *cobra.Command, _ []string) error {
+			var response api.ApplianceStatus
+			if err := cli.CallAPI(c, http.MethodGet, "/appliance", nil, &response); err != nil {
+				return err
 			}
-			if !got.Kept {
-				line += "; on trial: " + got.Trial
-			}
-			out.Line(line)
-			if f := got.Failure; f != nil {
-				out.Line(fmt.Sprintf("the update to %s was rolled back: %s", f.Version, f.Why))
-			}
-			if got.Undone > 0 {
-				out.Line(fmt.Sprintf("the settings will be rolled back in %v unless you run `cairn machine confirm`", time.Duration(got.Undone)*time.Second))
-			}
-			if got.NeedsRecoveryKey {
-				out.Line("the machine needs its recovery key at the next boot")
-			}
-			if !got.Time.IsZero() {
-				out.Line(describeMachineClock(got))
-			}
-			out.Line(strings.TrimSpace(got.Network))
-			return nil
-		}),
+			return printStatus(cli.NewPrinter(c), statusOf(response))
+		},
 	}
+}
+
+// statusOf converts a response to the form that --json prints.
+func statusOf(s api.ApplianceStatus) status.Status {
+	return status.Status{
+		Version: s.Version, Board: s.Board, Slot: s.Slot, Kept: s.Kept, Trial: s.Trial, Failure: (*status.Failure)(s.Failure),
+		SecureBoot: s.SecureBoot, NeedsRecoveryKey: s.NeedsRecoveryKey, Network: s.Network, Undone: int(s.Rollback),
+		Up: int(s.Up), Time: time.UnixMilli(int64(s.Time)).UTC(), TimeSource: s.TimeSource,
+	}
+}
+
+func printStatus(out cli.Printer, got status.Status) error {
+	if out.JSON {
+		return out.Object(got)
+	}
+	line := fmt.Sprintf("version %s for %s, in slot %s, up for %v", got.Version, got.Board, got.Slot, time.Duration(got.Up)*time.Second)
+	if got.SecureBoot {
+		line += ", with Secure Boot"
+	}
+	if !got.Kept {
+		line += "; on trial: " + got.Trial
+	}
+	out.Line(line)
+	if f := got.Failure; f != nil {
+		out.Line(fmt.Sprintf("the update to %s was rolled back: %s", f.Version, f.Why))
+	}
+	if got.Undone > 0 {
+		out.Line(fmt.Sprintf("the settings will be rolled back in %v unless you run `cairn machine confirm`", time.Duration(got.Undone)*time.Second))
+	}
+	if got.NeedsRecoveryKey {
+		out.Line("the machine needs its recovery key at the next boot")
+	}
+	out.Line(describeMachineClock(got))
+	out.Line(strings.TrimSpace(got.Network))
+	return nil
 }
 
 func machineLog() *cobra.Command {
 	return &cobra.Command{
 		Use: "log", Short: "Print the machine's kernel log and cairn log since boot", Args: cobra.NoArgs,
 		Example: "  cairn machine log > machine.log",
-		RunE:    func(c *cobra.Command, _ []string) error { return printPage(c, status.Log) },
+		RunE:    func(c *cobra.Command, _ []string) error { return printPage(c, api.Prefix+"/appliance/log") },
 	}
 }
 
@@ -97,7 +117,13 @@ func machineLicences() *cobra.Command {
 	return &cobra.Command{
 		Use: "licences", Aliases: []string{"licenses"}, Short: "Print the licences and source versions of the software in the machine's image", Args: cobra.NoArgs,
 		Example: "  cairn machine licences",
-		RunE:    func(c *cobra.Command, _ []string) error { return printPage(c, status.Licences) },
+		RunE: func(c *cobra.Command, _ []string) error {
+			err := printPage(c, api.Prefix+"/appliance/licences")
+			if previous.LacksRoute(err) {
+				return printPage(c, previous.LicencesPath)
+			}
+			return err
+		},
 	}
 }
 
@@ -123,22 +149,35 @@ func machineSettings() *cobra.Command {
 		Example: "  cairn machine settings > cairn.toml\n  cairn machine settings cairn.toml\n  cairn machine confirm",
 		RunE: func(c *cobra.Command, args []string) error {
 			if len(args) == 0 {
-				return printPage(c, status.Settings)
+				return printSettings(c)
 			}
-			file, err := plaintext.ReadFile(args[0])
-			if err != nil {
-				return err
-			}
-			at, err := cli.HTTPClientOf(c)
-			if err != nil {
-				return err
-			}
-			if _, err := at.Send(c.Context(), http.MethodPost, status.Settings, status.SettingsType, bytes.NewReader(file)); err != nil {
-				return err
-			}
-			return cli.NewPrinter(c).Result("the node is restarting. Confirm the settings within five minutes: cairn machine confirm", map[string]any{"ok": true})
+			return trySettings(c, args[0])
 		},
 	}
+}
+
+func printSettings(c *cobra.Command) error {
+	var settings api.ApplianceSettings
+	if err := cli.CallAPI(c, http.MethodGet, "/appliance/settings", nil, &settings); err != nil {
+		return err
+	}
+	_, err := io.WriteString(c.OutOrStdout(), settings.Text)
+	return err
+}
+
+func trySettings(c *cobra.Command, name string) error {
+	file, err := plaintext.ReadFile(name)
+	if err != nil {
+		return err
+	}
+	text, err := plaintext.Text(file) // JSON would replace invalid bytes
+	if err != nil {
+		return fmt.Errorf("%s: %w", name, err)
+	}
+	if err := cli.CallAPI(c, http.MethodPut, "/appliance/settings", api.ApplianceSettings{Text: string(text)}, nil); err != nil {
+		return err
+	}
+	return cli.NewPrinter(c).Result("the node is restarting. Confirm the settings within five minutes: cairn machine confirm", map[string]any{"ok": true})
 }
 
 // describeMachineClock describes a machine's time and its time source.
@@ -157,16 +196,16 @@ func machineSetTime() *cobra.Command {
 			"If its node is running, this also does what `cairn cluster set-time` does.",
 		Example: "  cairn machine set-time\n  cairn machine set-time 2027-03-01T14:30:00+01:00",
 		RunE: func(c *cobra.Command, args []string) error {
-			request := status.TimeRequest{Time: time.Now()}
+			at := time.Now()
 			if len(args) > 0 {
 				var err error
-				if request.Time, err = time.Parse(time.RFC3339, args[0]); err != nil {
+				if at, err = time.Parse(time.RFC3339, args[0]); err != nil {
 					return cli.Usage("invalid time %q: want a date, a time and a zone, such as 2027-03-01T14:30:00Z", args[0])
 				}
 			}
-			err := cli.HTTPCall(c, http.MethodPost, status.Time, request, nil)
+			err := cli.CallAPI(c, http.MethodPut, "/appliance/time", api.ApplianceTime{Time: api.Int64(at.UnixMilli())}, nil)
 			if err == nil {
-				cli.NewPrinter(c).Line("the machine's clock is set to " + request.Time.UTC().Format(time.RFC3339))
+				cli.NewPrinter(c).Line("the machine's clock is set to " + at.UTC().Format(time.RFC3339))
 			}
 			return err
 		},
@@ -178,7 +217,7 @@ func machineSetTime() *cobra.Command {
 func machineAction(name, short, path, done string) *cobra.Command {
 	return &cobra.Command{
 		Use: name, Short: short, Args: cobra.NoArgs, Example: "  cairn machine " + name + " --address press-3.lan --user anna --ca ca.pem",
-		RunE: cli.Post(path, done),
+		RunE: cli.Change(http.MethodPost, path, nil, done),
 	}
 }
 
@@ -202,7 +241,7 @@ func machineReset() *cobra.Command {
 		if !*sure {
 			return cli.Usage("this command erases all of the machine's data and settings. To proceed, add --i-know-that-data-are-lost")
 		}
-		err := cli.HTTPCall(c, http.MethodPost, status.Reset, status.Erasing{KeepSettings: *keep, Force: *force}, nil)
+		err := cli.CallAPI(c, http.MethodPost, "/appliance/reset", api.ApplianceReset{KeepSettings: *keep, Force: *force}, nil)
 		if err == nil {
 			cli.NewPrinter(c).Line("the machine is restarting and will erase its data")
 		}

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"cairn/cmd/cairn/cli"
+	"cairn/engine/api"
 	"cairn/platform/appliance/status"
 	"cairn/platform/plaintext"
 )
@@ -16,20 +17,43 @@ func machineDisks() *cobra.Command {
 	return &cobra.Command{
 		Use: "disks", Short: "List the machine's disks, and show the progress of a move to another disk", Args: cobra.NoArgs,
 		Example: "  cairn machine disks",
-		RunE: cli.Print(status.Disks, func(out cli.Printer, got status.DiskList) error {
-			var rows [][]any
-			for _, d := range got.Disks {
-				rows = append(rows, []any{d.Name, d.Bus, cmp.Or(d.Model, "-"), cmp.Or(d.Serial, "-"), status.FormatBytes(d.Bytes), diskUse(d), cmp.Or(d.EraseCode, "-"), d.Holds})
-			}
-			if err := out.Table([]string{"DEVICE", "BUS", "MODEL", "SERIAL", "SIZE", "IN USE", "ERASE CODE", "HOLDS"}, rows); err != nil {
+		RunE: func(c *cobra.Command, _ []string) error {
+			var response api.ApplianceDisks
+			if err := cli.CallAPI(c, http.MethodGet, "/appliance/disks", nil, &response); err != nil {
 				return err
 			}
-			if got.Move != nil {
-				out.Line(plaintext.EscapeName(describeDiskMove(*got.Move)))
-			}
-			return nil
-		}),
+			return printDisks(cli.NewPrinter(c), disksOf(response))
+		},
 	}
+}
+
+// disksOf converts a response to the form that --json prints.
+func disksOf(response api.ApplianceDisks) status.DiskList {
+	list := status.DiskList{Disks: []status.Disk{}, Move: (*status.MoveStatus)(response.Move)}
+	for _, d := range response.Disks {
+		list.Disks = append(list.Disks, status.Disk{
+			Name: d.Name, Model: d.Model, Serial: d.Serial, Bus: d.Bus, Bytes: int64(d.Bytes),
+			Holds: d.Holds, System: d.System, Data: d.Data, EraseCode: d.EraseCode,
+		})
+	}
+	return list
+}
+
+func printDisks(out cli.Printer, got status.DiskList) error {
+	if out.JSON {
+		return out.Object(got)
+	}
+	var rows [][]any
+	for _, d := range got.Disks {
+		rows = append(rows, []any{d.Name, d.Bus, cmp.Or(d.Model, "-"), cmp.Or(d.Serial, "-"), status.FormatBytes(d.Bytes), diskUse(d), cmp.Or(d.EraseCode, "-"), d.Holds})
+	}
+	if err := out.Table([]string{"DEVICE", "BUS", "MODEL", "SERIAL", "SIZE", "IN USE", "ERASE CODE", "HOLDS"}, rows); err != nil {
+		return err
+	}
+	if got.Move != nil {
+		out.Line(plaintext.EscapeName(describeDiskMove(*got.Move)))
+	}
+	return nil
 }
 
 func diskUse(d status.Disk) string {
@@ -84,7 +108,7 @@ func machineMove(purpose string, c *cobra.Command) *cobra.Command {
 		"the copy, and stops for the last changes as soon as the cluster can keep working without it."
 	erase := c.Flags().String("erase", "", "confirm that DISK may be erased, with its erase code from cairn machine disks; required unless DISK is blank")
 	c.RunE = func(c *cobra.Command, args []string) error {
-		err := cli.HTTPCall(c, http.MethodPost, status.Move, status.MoveRequest{Purpose: purpose, Disk: args[0], Erase: *erase}, nil)
+		err := cli.CallAPI(c, http.MethodPost, "/appliance/disks/move", api.ApplianceMoveRequest{Purpose: purpose, Disk: args[0], Erase: *erase}, nil)
 		if err != nil {
 			return err
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"cairn/cmd/cairn/cli"
+	"cairn/engine/api"
 	"cairn/engine/node"
 )
 
@@ -78,13 +79,12 @@ func clientUserNote(ctx context.Context, at *cli.HTTPClient, user string, note f
 	if note(false, nil) == "" {
 		return "" // the settings need no user
 	}
-	var users []node.UserShown
-	body, err := at.Call(ctx, http.MethodPost, "/users", struct{}{})
-	if err != nil || json.Unmarshal(body, &users) != nil {
-		return ""
+	var found api.User
+	switch err := at.Show(ctx, api.Prefix+userPath(user), &found); {
+	case err == nil:
+		return note(true, mechanismsOf(found))
+	case cli.HasCode(err, "user_not_found"), cli.HasCode(err, "invalid_request"):
+		return note(false, nil)
 	}
-	if i := slices.IndexFunc(users, func(u node.UserShown) bool { return u.Name == user }); i >= 0 {
-		return note(true, users[i].Mechanisms)
-	}
-	return note(false, nil)
+	return ""
 }

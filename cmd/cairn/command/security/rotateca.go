@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"cairn/cmd/cairn/cli"
-	"cairn/engine/node"
+	"cairn/engine/api"
 	"cairn/platform/terminal"
 )
 
@@ -59,7 +59,7 @@ func securityRotateCA() *cobra.Command {
 		if step == "replace" && !*yes && terminal.Is(c.InOrStdin()) && !cli.Confirm(c, replacePrompt) {
 			return errors.New("the CA was not replaced")
 		}
-		return rotateCA(c, node.RotationRequest{Step: step, Force: *force}, *saveTo)
+		return rotateCA(c, api.CARotationRequest{Step: step, Force: *force}, *saveTo)
 	}
 	return c
 }
@@ -92,34 +92,46 @@ func checkCAFile(name string) error {
 	return nil
 }
 
-func rotateCA(c *cobra.Command, q node.RotationRequest, saveTo string) error {
-	var result node.Rotation
-	if err := securityCall(c, http.MethodPost, "/rotate-ca", q, &result); err != nil {
+func rotateCA(c *cobra.Command, q api.CARotationRequest, saveTo string) error {
+	var result api.CARotation
+	if err := cli.CallAPI(c, http.MethodPost, "/ca/rotation", q, &result); err != nil {
 		return err
 	}
 	var saveErr error
 	if saveTo != "" {
-		if err := os.WriteFile(saveTo, []byte(result.Authority), 0o644); err != nil {
+		if err := os.WriteFile(saveTo, []byte(result.PEM), 0o644); err != nil {
 			saveTo, saveErr = "", fmt.Errorf("--save-ca: %w", err)
 		}
 	}
 	out := cli.NewPrinter(c)
 	if out.JSON {
-		return errors.Join(out.Object(result), saveErr)
+		return errors.Join(out.Object(rotationOutput(result)), saveErr)
 	}
 	for _, line := range describeRotation(q.Step, result, saveTo) {
 		out.Line(line)
 	}
 	// A remote operator who trusts only the old CA could not fetch the new certificate afterwards.
 	if saveTo == "" && result.Retired != "" && q.Step == "replace" {
-		out.Line("\nThe new CA certificate:\n" + strings.TrimSpace(result.Authority))
+		out.Line("\nThe new CA certificate:\n" + strings.TrimSpace(result.PEM))
 	}
 	return saveErr
 }
 
+// rotationOutput is an api.CARotation in the form that --json prints.
+type rotationOutput struct {
+	Changed bool     `json:"changed"`
+	Current string   `json:"current"`
+	Next    string   `json:"next,omitempty"`
+	Retired string   `json:"retired,omitempty"`
+	PEM     string   `json:"authority"`
+	Reissue []string `json:"reissue,omitempty"`
+	Offline []int32  `json:"offline,omitempty"`
+	Sites   []string `json:"sites,omitempty"`
+}
+
 // describeRotation returns the lines that tell the operator what a step has done and what to do
 // next. savedTo is the file that holds the CA certificates, or empty.
-func describeRotation(step string, r node.Rotation, savedTo string) []string {
+func describeRotation(step string, r api.CARotation, savedTo string) []string {
 	trust := "the output of `cairn cluster ca`"
 	if savedTo != "" {
 		trust = savedTo

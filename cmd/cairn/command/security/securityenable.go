@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"cairn/cmd/cairn/cli"
-	"cairn/engine/node"
+	"cairn/engine/api"
 )
 
 func securityEnable() *cobra.Command {
@@ -25,7 +25,7 @@ func securityEnable() *cobra.Command {
 			"both old and reconfigured clients, until you run the command again without --transition.",
 		Example: "  cairn security enable --transition\n  cairn security enable --dry-run\n  cairn security enable",
 	}
-	var q node.SecurityEnabling
+	var q api.SecurityEnabling
 	f := c.Flags()
 	f.BoolVar(&q.Transition, "transition", false, "start a transition period: accept TLS, logins and ACL changes, but do not refuse any client yet")
 	f.BoolVar(&q.DryRun, "dry-run", false, "only list the clients that the policy would refuse")
@@ -38,10 +38,10 @@ func securityEnable() *cobra.Command {
 	return c
 }
 
-func enableSecurity(c *cobra.Command, q node.SecurityEnabling) error {
+func enableSecurity(c *cobra.Command, q api.SecurityEnabling) error {
 	out := cli.NewPrinter(c)
-	var got node.SecurityChange
-	if err := securityCall(c, http.MethodPost, "/enable", q, &got); err != nil {
+	got, err := changePolicy(c, http.MethodPut, q)
+	if err != nil {
 		return err
 	}
 	if err := printRefused(out, got, q); err != nil {
@@ -52,8 +52,8 @@ func enableSecurity(c *cobra.Command, q node.SecurityEnabling) error {
 			return errors.Join(cli.PrintJSON(out, got), errors.New("nothing was changed, because the policy would refuse clients: "+
 				"use --transition to reconfigure them without downtime, or --yes to refuse them"))
 		}
-		q.Force, got = true, node.SecurityChange{}
-		if err := securityCall(c, http.MethodPost, "/enable", q, &got); err != nil {
+		q.Force = true
+		if got, err = changePolicy(c, http.MethodPut, q); err != nil {
 			return err
 		}
 	}
@@ -72,8 +72,8 @@ func securityDisable() *cobra.Command {
 			"requires a login for as long as the cluster has users.",
 		Example: "  cairn security disable",
 		RunE: func(c *cobra.Command, _ []string) error {
-			var got node.SecurityChange
-			if err := securityCall(c, http.MethodPost, "/disable", struct{}{}, &got); err != nil {
+			got, err := changePolicy(c, http.MethodDelete, nil)
+			if err != nil {
 				return err
 			}
 			return printChange(cli.NewPrinter(c), got)
@@ -81,17 +81,8 @@ func securityDisable() *cobra.Command {
 	}
 }
 
-// securityCall sends a request to a route under /security. A nil body sends no body.
-func securityCall(c *cobra.Command, method, path string, body, into any) error {
-	err := cli.HTTPCall(c, method, "/security"+path, body, into)
-	if failed := (*cli.StatusError)(nil); errors.As(err, &failed) && failed.Status == http.StatusNotFound {
-		return errors.New("the node runs an older release, which has no `cairn security` commands: upgrade all nodes first")
-	}
-	return err
-}
-
 // printRefused lists the clients that a policy refuses or would refuse.
-func printRefused(out cli.Printer, got node.SecurityChange, q node.SecurityEnabling) error {
+func printRefused(out cli.Printer, got policyChange, q api.SecurityEnabling) error {
 	switch {
 	case out.JSON:
 		return nil
@@ -110,7 +101,7 @@ func printRefused(out cli.Printer, got node.SecurityChange, q node.SecurityEnabl
 		if r.Connections == 0 {
 			seen = (time.Duration(r.IdleSeconds) * time.Second).String() + " ago"
 		}
-		rows = append(rows, []any{r.Node, r.Service, r.Address, cmp.Or(r.Client.ID, "-"), cmp.Or(r.User, "-"), seen, r.Reason})
+		rows = append(rows, []any{r.Node, r.Service, r.Address, cmp.Or(r.ClientID, "-"), cmp.Or(r.User, "-"), seen, r.Reason})
 	}
 	if len(rows) > 0 {
 		if err := out.Table([]string{"NODE", "SERVICE", "ADDRESS", "CLIENT ID", "USER", "CONNECTED", "REASON"}, rows); err != nil {
@@ -118,7 +109,7 @@ func printRefused(out cli.Printer, got node.SecurityChange, q node.SecurityEnabl
 		}
 	}
 	if got.Omitted > 0 {
-		out.Line("Not shown: " + cli.Count(got.Omitted, "more client") + ".")
+		out.Line("Not shown: " + cli.Count(int(got.Omitted), "more client") + ".")
 	}
 	for _, id := range got.Offline {
 		out.Line(fmt.Sprintf("Node %d is offline, so its clients are unknown.", id))
@@ -128,7 +119,7 @@ func printRefused(out cli.Printer, got node.SecurityChange, q node.SecurityEnabl
 
 // printChange reports a policy that has been set. It returns an error if an online node has not
 // confirmed an active policy.
-func printChange(out cli.Printer, got node.SecurityChange) error {
+func printChange(out cli.Printer, got policyChange) error {
 	p := got.Policy
 	out.Line(fmt.Sprintf("The security policy is now: authentication %s, TLS %s, ACLs %s.", p.Authentication, p.TLS, p.ACLs))
 	for _, id := range got.Offline {

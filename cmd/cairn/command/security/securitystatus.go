@@ -23,7 +23,7 @@ func securityStatus() *cobra.Command {
 		Example: "  cairn security status",
 		RunE: func(c *cobra.Command, _ []string) error {
 			var got node.SecurityStatus
-			if err := securityCall(c, http.MethodGet, "", nil, &got); err != nil {
+			if err := cli.HTTPCall(c, http.MethodGet, "/security", nil, &got); err != nil {
 				return err
 			}
 			if err := printSecurity(cli.NewPrinter(c), got); err != nil {

@@ -6,14 +6,18 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/url"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"cairn/cmd/cairn/cli"
 	"cairn/cmd/cairn/cli/joining"
+	"cairn/engine/api"
 	"cairn/engine/auth"
 	"cairn/engine/node"
 	"cairn/platform/discovery"
@@ -81,10 +85,10 @@ func userWithPassword(verb, short string) *cobra.Command {
 		q.NoZooKeeper = verb == "passwd" && c.Flags().Changed("zookeeper") && !*zookeeper
 		if *secret != "" {
 			err = userBySecret(c, verb, *secret, *at, *saved, q)
-		} else if err = userCall(c, verb, q); err == nil && verb == "passwd" && q.ZooKeeper {
-			err = confirmZooKeeper(c, q.Name)
+		} else if err = userByLogin(c, verb, q); err != nil {
+			err = fmt.Errorf("user %s: %w", q.Name, err)
 		}
-		if *ifNotExists && err != nil && strings.HasSuffix(err.Error(), auth.ErrExists.Error()) { // these routes have no error codes
+		if *ifNotExists && err != nil && strings.HasSuffix(err.Error(), auth.ErrExists.Error()) { // a request with the join secret gets no error code
 			return cli.AlreadyExists(c, "user", "user", q.Name)
 		}
 		if err != nil {
@@ -96,23 +100,6 @@ func userWithPassword(verb, short string) *cobra.Command {
 		return cli.NewPrinter(c).Result("User "+q.Name+" has a new password.", map[string]any{"user": q.Name, "password_changed": true})
 	}
 	return c
-}
-
-// confirmZooKeeper returns an error unless the user can log in to ZooKeeper. An older node ignores
-// --zookeeper in a password change.
-func confirmZooKeeper(c *cobra.Command, name string) error {
-	var list []node.UserShown
-	if err := cli.HTTPCall(c, http.MethodPost, "/users", struct{}{}, &list); err != nil {
-		// An admin who has changed their own password can no longer log in with the old one.
-		if refused := (*cli.StatusError)(nil); errors.As(err, &refused) && refused.Status == http.StatusUnauthorized {
-			return nil
-		}
-		return fmt.Errorf("user %s has the new password, but the result of --zookeeper could not be checked: %w", name, err)
-	}
-	if !slices.ContainsFunc(list, func(u node.UserShown) bool { return u.Name == name && slices.Contains(u.Mechanisms, auth.DigestMD5) }) {
-		return fmt.Errorf("user %s has the new password, but the node runs a version that ignores --zookeeper here: upgrade the node and repeat the command", name)
-	}
-	return nil
 }
 
 // userBySecret creates a user or changes a password, with a request that is authenticated by the
@@ -138,10 +125,28 @@ func userBySecret(c *cobra.Command, verb, file, at, saved string, q node.UserCha
 	return nil
 }
 
-func userCall(c *cobra.Command, verb string, q node.UserChange) error {
-	err := cli.HTTPCall(c, http.MethodPost, "/users/"+verb, q, nil)
-	if err != nil {
-		return fmt.Errorf("user %s: %w", q.Name, err)
+// userByLogin creates a user or changes a password through the HTTP API.
+func userByLogin(c *cobra.Command, verb string, q node.UserChange) error {
+	if err := auth.CheckPassword(q.Password); err != nil { // JSON would replace invalid bytes
+		return err
+	}
+	if verb == "create" {
+		creation := api.UserCreation{Name: q.Name, Password: q.Password, Role: q.Role, ZooKeeper: q.ZooKeeper}
+		return cli.CallAPI(c, http.MethodPost, "/users", creation, nil)
+	}
+	update := api.UserUpdate{Password: q.Password}
+	if q.ZooKeeper || q.NoZooKeeper {
+		update.ZooKeeper = &q.ZooKeeper
+	}
+	return cli.CallAPI(c, http.MethodPatch, userPath(q.Name), update, nil)
+}
+
+func userPath(name string) string { return "/users/" + cli.PathSegment(name) }
+
+// userCall changes or deletes a user. The body may be nil.
+func userCall(c *cobra.Command, method, name string, body any) error {
+	if err := cli.CallAPI(c, method, userPath(name), body, nil); err != nil {
+		return fmt.Errorf("user %s: %w", name, err)
 	}
 	return nil
 }
@@ -157,7 +162,7 @@ func userRole() *cobra.Command {
 			if err != nil {
 				return cli.Usage("%w", err)
 			}
-			if err := userCall(c, "role", node.UserChange{Name: args[0], Role: string(role)}); err != nil {
+			if err := userCall(c, http.MethodPatch, args[0], api.UserUpdate{Role: cmp.Or(string(role), api.NoRole)}); err != nil {
 				return err
 			}
 			return cli.NewPrinter(c).Result("User "+args[0]+" has the role "+cmp.Or(string(role), "none")+".", map[string]any{"user": args[0], "role": string(role)})
@@ -169,9 +174,10 @@ func userRole() *cobra.Command {
 func keyFile(user string) string { return strings.ReplaceAll(user, "/", "_") + ".pem" }
 
 // issueCertificate writes a user's new key and certificate in PEM format.
-func issueCertificate(c *cobra.Command, q node.UserChange, to io.Writer) error {
-	var got node.Certificate
-	err := cli.HTTPCall(c, http.MethodPost, "/users/certificate", q, &got)
+func issueCertificate(c *cobra.Command, name string, revokeOthers bool, to io.Writer) error {
+	var got api.UserCertificate
+	path := userPath(name) + "/certificates?revoke_others=" + strconv.FormatBool(revokeOthers)
+	err := cli.CallAPI(c, http.MethodPost, path, nil, &got)
 	if err == nil {
 		_, err = io.WriteString(to, got.Key)
 	}
@@ -188,9 +194,8 @@ func userCertificate() *cobra.Command {
 	to := c.Flags().String("to", "", "new file to write the key and certificate to, or - for standard output; the file must not exist yet (default: NAME.pem)")
 	renew := c.Flags().Bool("renew", false, "revoke the user's earlier certificates; only MQTT connections are closed")
 	c.RunE = func(c *cobra.Command, args []string) error {
-		q := node.UserChange{Name: args[0], Others: *renew}
 		if cli.IsStdout(*to) {
-			return issueCertificate(c, q, c.OutOrStdout())
+			return issueCertificate(c, args[0], *renew, c.OutOrStdout())
 		}
 		file, err := os.OpenFile(cmp.Or(*to, keyFile(args[0])), os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 		if errors.Is(err, os.ErrExist) {
@@ -199,7 +204,7 @@ func userCertificate() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		err = issueCertificate(c, q, file)
+		err = issueCertificate(c, args[0], *renew, file)
 		if err = errors.Join(err, file.Close()); err != nil {
 			return errors.Join(fmt.Errorf("user %s: %w", args[0], err), os.Remove(file.Name()))
 		}
@@ -213,21 +218,51 @@ func userList() *cobra.Command {
 		Use: "list", Short: "List the users with their roles and SASL mechanisms", Args: cobra.NoArgs,
 		Example: "  cairn user list",
 		RunE: func(c *cobra.Command, _ []string) error {
-			var list []node.UserShown
-			if err := cli.HTTPCall(c, http.MethodPost, "/users", struct{}{}, &list); err != nil {
+			list, err := listUsers(c)
+			if err != nil {
 				return err
 			}
 			var rows [][]any
 			for _, u := range list {
-				mechanisms := strings.Join(append(u.Mechanisms, auth.Plain), ",")
+				mechanisms := strings.Join(append(mechanismsOf(u), auth.Plain), ",")
 				if u.MQTTOnly {
 					mechanisms = "MQTT-ONLY"
 				}
-				rows = append(rows, []any{u.Name, cmp.Or(u.Role, "-"), mechanisms})
+				if u.Role == api.NoRole {
+					u.Role = "-"
+				}
+				rows = append(rows, []any{u.Name, u.Role, mechanisms})
 			}
 			return cli.NewPrinter(c).Table([]string{"USER", "ROLE", "MECHANISMS"}, rows)
 		},
 	}
+}
+
+func listUsers(c *cobra.Command) (users []api.User, _ error) {
+	at, err := cli.HTTPClientOf(c)
+	if err != nil {
+		return nil, err
+	}
+	query := url.Values{"limit": {"1000"}}
+	for {
+		var page api.Page[api.User]
+		if err := at.CallWithin(c.Context(), 30*time.Second, http.MethodGet, api.Prefix+"/users?"+query.Encode(), nil, &page); err != nil {
+			return nil, err
+		}
+		users = append(users, page.Items...)
+		if page.Next == "" {
+			return users, nil
+		}
+		query.Set("after", page.Next)
+	}
+}
+
+// mechanismsOf returns the SASL mechanisms for which a user has a credential.
+func mechanismsOf(u api.User) []string {
+	if u.ZooKeeper {
+		return append(slices.Clip(u.Mechanisms), auth.DigestMD5)
+	}
+	return u.Mechanisms
 }
 
 func userDelete() *cobra.Command {
@@ -235,7 +270,7 @@ func userDelete() *cobra.Command {
 		Use: "delete NAME", Short: "Delete a user and close the user's connections", Args: cobra.ExactArgs(1),
 		Example: "  cairn user delete sensor-7",
 		RunE: func(c *cobra.Command, args []string) error {
-			if err := userCall(c, "delete", node.UserChange{Name: args[0]}); err != nil {
+			if err := userCall(c, http.MethodDelete, args[0], nil); err != nil {
 				return err
 			}
 			return cli.NewPrinter(c).Result("Deleted user "+args[0]+".", map[string]any{"user": args[0], "deleted": true})

@@ -15,7 +15,6 @@ import (
 	"cairn/cmd/cairn/cli/joining"
 	"cairn/configs"
 	"cairn/engine/auth"
-	"cairn/engine/httpserver"
 	"cairn/engine/node"
 	"cairn/platform/appliance"
 	"cairn/platform/appliance/status"
@@ -44,16 +43,10 @@ func RunAsInit(run func(ctx context.Context, args []string, in io.Reader, out, e
 			machineUpdateKept = kept
 			machineRollBack = rollBack
 		},
-		Run: func(ctx context.Context, pages []appliance.Page, args []string, out, errs io.Writer) int {
-			for _, p := range pages {
-				s := httpserver.Section{Path: p.Path, Title: p.Title, Handler: p.Handler, StreamBytesMax: p.BytesMax, Here: "only an admin can change the machine: create one with `cairn user create NAME --role admin`"}
-				if p.Viewers {
-					s.For, s.Here = httpserver.Viewers, ""
-				}
-				if h, ok := p.Handler.(status.MachineHandler); ok {
-					machinePeers = h.Operations.Peers
-				}
-				machineSections = append(machineSections, s)
+		Run: func(ctx context.Context, operations *status.Operations, args []string, out, errs io.Writer) int {
+			if operations != nil {
+				machine = operations
+				machinePeers = operations.Peers
 			}
 			return run(ctx, args, strings.NewReader(""), out, errs)
 		},

@@ -36,7 +36,7 @@ func printBanner(out io.Writer, cfg *configs.Config, n *node.Node) {
 			}
 		}
 	}
-	onImage := len(machineSections) > 0 // such a machine has no shell and no browser
+	onImage := machine != nil // such a machine has no shell and no browser
 	if a := at["http"]; a != nil && onImage {
 		b.WriteString(remoteHTTPClient(a, own))
 	} else if a != nil {
@@ -65,7 +65,7 @@ func printBanner(out io.Writer, cfg *configs.Config, n *node.Node) {
 
 // printExposure says which clients can connect.
 func printExposure(b *strings.Builder, cfg *configs.Config, n *node.Node) {
-	at, onImage, exposed := n.Addresses(), len(machineSections) > 0, false
+	at, onImage, exposed := n.Addresses(), machine != nil, false
 	for _, key := range slices.Sorted(maps.Keys(at)) {
 		t, ok := at[key].(*net.TCPAddr)
 		exposed = exposed || (ok && !t.IP.IsLoopback())

@@ -39,7 +39,7 @@ func (l *process) bootstrap(ctx context.Context, nodeConfig node.Config) error {
 	return node.Form(ctx, nodeConfig, node.Deps{
 		Runtime: mailbox.NewThreads(wall), Clock: wall, FS: l.files, Observer: observe.New(l.log), Random: rand.Reader,
 		Listen: func(network, address string) (net.Listener, error) { return l.site.Listen(ctx, network, address) },
-		Dial:   l.site.DialContext, Socket: l.socket.share, Sections: machineSections, UpdateKept: machineUpdateKept,
+		Dial:   l.site.DialContext, Socket: l.socket.share, Appliance: machine, UpdateKept: machineUpdateKept,
 	}, node.BootstrapConfig{
 		Secret: *nodeConfig.Secret, Expect: expected(l.cfg), Own: l.ownAddress, Listen: l.cfg.LinkListen, Advertise: l.cfg.LinkAdvertise,
 		Waits: func(name string, waits func() string) {

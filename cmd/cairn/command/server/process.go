@@ -17,9 +17,9 @@ import (
 
 	"cairn/cmd/cairn/cli/joining"
 	"cairn/configs"
-	"cairn/engine/httpserver"
 	"cairn/engine/kafka/settings"
 	"cairn/engine/node"
+	"cairn/platform/appliance/status"
 	"cairn/platform/clock"
 	"cairn/platform/discovery"
 	"cairn/platform/heap"
@@ -44,9 +44,8 @@ type process struct {
 	exiting      bool   // the service manager has been told that the process exits
 }
 
-// machineSections are the additional HTTP endpoints of a machine that runs the cairn image; see
-// appliance.go.
-var machineSections []httpserver.Section
+// machine is node.Deps.Appliance on a machine that runs the cairn image; see appliance.go.
+var machine *status.Operations
 
 // machinePeers returns the addresses of other nodes that an admin has given to such a machine.
 var machinePeers = func() []string { return nil }
@@ -94,7 +93,7 @@ func (l *process) runNode(ctx context.Context, nodeConfig node.Config) error {
 		},
 		Socket:    l.socket.take,
 		ListenNow: func(network, address string) (net.Listener, error) { return l.site.ListenNow(ctx, network, address) },
-		Dial:      l.site.DialContext, Host: host.This, Tight: l.keeper.Tight, Networks: l.site.FixedNetworks, Sections: machineSections, UpdateKept: machineUpdateKept,
+		Dial:      l.site.DialContext, Host: host.This, Tight: l.keeper.Tight, Networks: l.site.FixedNetworks, Appliance: machine, UpdateKept: machineUpdateKept,
 		Image: machineImage, FindClaim: findClaim,
 		Find: func(found func(cluster string, node uint64, address string)) {
 			go joining.FindNodes(ctx, l.site, found)

@@ -133,7 +133,7 @@ func start(ctx context.Context, cfg *configs.Config, out, logs io.Writer) error 
 		nodeConfig.Ignored = append(nodeConfig.Ignored, settings.IgnoredSetting{Name: u.Name, Why: u.Why})
 	}
 	ctx = service.StopContext(ctx)
-	site := &discovery.Network{Floating: nodeConfig.FloatingIP, OwnsHostName: len(machineSections) > 0, Waiting: func(what string) { logWaiting(log, what) }}
+	site := &discovery.Network{Floating: nodeConfig.FloatingIP, OwnsHostName: machine != nil, Waiting: func(what string) { logWaiting(log, what) }}
 	if cfg.SecretFile != "" {
 		if nodeConfig.Secret, err = joining.SecretIn(cfg.SecretFile); err != nil {
 			return err

@@ -1,5 +1,5 @@
 // Package adminapi has the routes of the HTTP API for the security policy, the CA, the scrub, and
-// full backups. They call the same methods as the unversioned routes, and are authorized by role.
+// full backups. They are authorized by role.
 //
 // The package has no state and starts no goroutine.
 package adminapi

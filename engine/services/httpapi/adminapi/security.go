@@ -27,20 +27,12 @@ func (n routes) addSecurityRoutes(t *route.Table) {
 		"Repeating a step other than replace changes nothing."), n.rotateCA)
 }
 
-// SecurityPolicy is what every node requires of clients.
-type SecurityPolicy struct {
-	Authentication policy.Mode `json:"authentication" enum:"off,transition,required"`
-	TLS            policy.Mode `json:"tls" enum:"off,transition,required"`
-	ACLs           policy.Mode `json:"acls" enum:"off,transition,required"`
-	OpenNodePort   bool        `json:"open_node_port,omitempty"`
-}
-
 // SecurityStatus describes the policy and the listeners of all nodes.
 type SecurityStatus struct {
-	Policy   *SecurityPolicy `json:"policy,omitempty" doc:"Absent if the cluster has never had a policy."`
-	NodePort policy.Mode     `json:"node_port_authentication,omitempty" doc:"off or required. Absent on a standalone node, and without a quorum."`
-	Nodes    []NodeSecurity  `json:"nodes"`
-	Findings []v1.Finding    `json:"findings"`
+	Policy   *v1.SecurityPolicy `json:"policy,omitempty" doc:"Absent if the cluster has never had a policy."`
+	NodePort policy.Mode        `json:"node_port_authentication,omitempty" doc:"off or required. Absent on a standalone node, and without a quorum."`
+	Nodes    []NodeSecurity     `json:"nodes"`
+	Findings []v1.Finding       `json:"findings"`
 }
 
 // NodeSecurity is what one node requires of clients, by its own settings and the policy together.
@@ -68,79 +60,44 @@ func (n routes) describeSecurity(ctx context.Context, _ *struct{}) (SecurityStat
 		listeners := route.Convert(n.Listeners, func(l policy.Listener) ListenerSecurity { return ListenerSecurity(l) })
 		return NodeSecurity{int32(n.ID), string(n.State), listeners, n.ACLs, n.AllowEveryone, n.SkipsZnodeACLs}
 	})
-	return SecurityStatus{(*SecurityPolicy)(s.Policy), s.NodePort, nodes, route.Convert(s.Findings, route.FindingOf)}, nil
+	status := SecurityStatus{NodePort: s.NodePort, Nodes: nodes, Findings: route.Convert(s.Findings, route.FindingOf)}
+	if s.Policy != nil {
+		status.Policy = new(policyOf(*s.Policy))
+	}
+	return status, nil
 }
 
-// SecurityEnabling is the body of a request to set the policy.
-type SecurityEnabling struct {
-	NoAuthentication bool `json:"no_authentication,omitempty"`
-	NoTLS            bool `json:"no_tls,omitempty"`
-	NoACLs           bool `json:"no_acls,omitempty"`
-	Transition       bool `json:"transition,omitempty" doc:"Start a transition period, in which the new requirements refuse no client."`
-	OpenNodePort     bool `json:"open_node_port,omitempty" doc:"Leave the port between nodes unauthenticated, to add a server to an ensemble that zoo.cfg defines."`
-	DryRun           bool `json:"dry_run,omitempty" doc:"Only list the clients that the policy would refuse."`
-	Force            bool `json:"force,omitempty" doc:"Apply the policy even if it refuses clients."`
+func policyOf(p policy.Policy) v1.SecurityPolicy {
+	return v1.SecurityPolicy{Authentication: string(p.Authentication), TLS: string(p.TLS), ACLs: string(p.ACLs), OpenNodePort: p.OpenNodePort}
 }
 
-// SecurityChange is the result of a request to change the policy.
-type SecurityChange struct {
-	Policy          SecurityPolicy  `json:"policy" doc:"The requested policy."`
-	Applied         bool            `json:"applied" doc:"Whether the cluster has that policy now."`
-	Refused         []RefusedClient `json:"refused" doc:"The clients that the policy refuses, or will refuse after the transition period."`
-	Omitted         int32           `json:"omitted,omitempty" doc:"The number of further such clients."`
-	Offline         []int32         `json:"offline" doc:"The nodes that adopt the policy when they return. Their clients are unknown."`
-	Unconfirmed     []int32         `json:"unconfirmed" doc:"The online nodes that have not confirmed the change in time."`
-	SecuredNodePort bool            `json:"secured_node_port,omitempty" doc:"The change makes the nodes authenticate each other."`
-}
-
-// RefusedClient is a client that a policy refuses.
-type RefusedClient struct {
-	Node        int32  `json:"node"`
-	Service     string `json:"service"`
-	Address     string `json:"address"`
-	ClientID    string `json:"client_id,omitempty"`
-	User        string `json:"user,omitempty"`
-	Connections int32  `json:"connections"`
-	IdleSeconds int32  `json:"idle_seconds,omitempty" doc:"The time since the last connection was closed."`
-	Reason      string `json:"reason"`
-}
-
-func (n routes) enable(ctx context.Context, in *struct{ Body SecurityEnabling }) (SecurityChange, error) {
+func (n routes) enable(ctx context.Context, in *struct{ Body v1.SecurityEnabling }) (v1.SecurityChange, error) {
 	return changeOf(n.Security.Enable(ctx, security.Enabling(in.Body)))
 }
 
-func (n routes) disable(ctx context.Context, _ *struct{}) (SecurityChange, error) {
+func (n routes) disable(ctx context.Context, _ *struct{}) (v1.SecurityChange, error) {
 	return changeOf(n.Security.Disable(ctx))
 }
 
-func changeOf(c security.Change, err error) (SecurityChange, error) {
-	refused := route.Convert(c.Refused, func(r security.Refused) RefusedClient {
-		return RefusedClient{int32(r.Node), r.Service, r.Address, r.ID, r.User, int32(r.Connections), int32(r.IdleSeconds), r.Reason}
+func changeOf(c security.Change, err error) (v1.SecurityChange, error) {
+	refused := route.Convert(c.Refused, func(r security.Refused) v1.RefusedClient {
+		return v1.RefusedClient{
+			Node: int32(r.Node), Service: r.Service, Address: r.Address, ClientID: r.ID, User: r.User, TLS: r.TLS,
+			Connections: int32(r.Connections), IdleSeconds: int32(r.IdleSeconds), MissingACL: r.MissingACL, Reason: r.Reason,
+		}
 	})
-	return SecurityChange{SecurityPolicy(c.Policy), c.Applied, refused, int32(c.Omitted), nodeIDs(c.Offline), nodeIDs(c.Unconfirmed), c.SecuredNodePort}, problemOf(err)
+	return v1.SecurityChange{
+		Policy: policyOf(c.Policy), Applied: c.Applied, Refused: refused, Omitted: int32(c.Omitted),
+		Offline: nodeIDs(c.Offline), Unconfirmed: nodeIDs(c.Unconfirmed), SecuredNodePort: c.SecuredNodePort, ZooCfg: c.ZooCfg,
+	}, problemOf(err)
 }
 
-// CARotationRequest is the body of a request for one step of a CA rotation.
-type CARotationRequest struct {
-	Step  string `json:"step" enum:"replace,begin,finish,cancel" doc:"replace acts at once. begin starts an overlap of two CAs, and finish or cancel ends it."`
-	Force bool   `json:"force,omitempty" doc:"Proceed although a node is offline, users have no certificate from the next CA, or sites of the fleet may be cut off."`
-}
-
-// CARotation is the state of the CA after a step.
-type CARotation struct {
-	Changed bool     `json:"changed" doc:"False if the step had already been taken."`
-	Current string   `json:"current" doc:"The SHA-256 fingerprint of the CA that signs the nodes' certificates."`
-	Next    string   `json:"next,omitempty" doc:"The fingerprint of the next CA, during an overlap."`
-	Retired string   `json:"retired,omitempty" doc:"The fingerprint of the CA that the step has made invalid."`
-	PEM     string   `json:"pem" doc:"The CA certificates that clients must trust."`
-	Reissue []string `json:"reissue" doc:"The users who need a new client certificate."`
-	Offline []int32  `json:"offline" doc:"The nodes that apply the step when they return."`
-	Sites   []string `json:"sites,omitempty" doc:"The sites of the fleet that are not known to work with the CA that remains."`
-}
-
-func (n routes) rotateCA(ctx context.Context, in *struct{ Body CARotationRequest }) (CARotation, error) {
+func (n routes) rotateCA(ctx context.Context, in *struct{ Body v1.CARotationRequest }) (v1.CARotation, error) {
 	r, err := n.Security.RotateCA(ctx, accounts.RotationRequest(in.Body))
-	return CARotation{r.Changed, r.Current, r.Next, r.Retired, r.Authority, append([]string{}, r.Reissue...), nodeIDs(r.Offline), r.Sites}, problemOf(err)
+	return v1.CARotation{
+		Changed: r.Changed, Current: r.Current, Next: r.Next, Retired: r.Retired, PEM: r.Authority,
+		Reissue: append([]string{}, r.Reissue...), Offline: nodeIDs(r.Offline), Sites: r.Sites,
+	}, problemOf(err)
 }
 
 func nodeIDs(ids []uint64) []int32 {

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"time"
 
+	v1 "cairn/engine/api"
 	"cairn/engine/servicekit/route"
 	"cairn/platform/appliance/status"
 	"cairn/platform/clock"
@@ -42,6 +43,9 @@ func AddApplianceRoutes(t *route.Table, machine *status.Operations, wall clock.C
 	r.Access = route.Viewers
 	route.Handle(t, r, a.describe)
 	route.HandleDownload(t, newRoute("getApplianceLog", http.MethodGet, "/log", "Get the log of the kernel and cairn since boot", ""), []string{"text/plain"}, a.log)
+	r = newRoute("getApplianceLicences", http.MethodGet, "/licences", "Get the licences and source versions of the image's software", "")
+	r.Access = route.Viewers
+	route.HandleDownload(t, r, []string{"text/plain"}, a.licences)
 
 	r = newRoute("updateAppliance", http.MethodPost, "/update", "Install an update file", "The machine boots the new version, and rolls back unless it works.")
 	r.BodyBytesMax, r.Timeout, r.Consumes = status.UpdateFileBytesMax, updateTimeout, []string{status.UpdateType}
@@ -65,42 +69,18 @@ func AddApplianceRoutes(t *route.Table, machine *status.Operations, wall clock.C
 	a.addNetworkRoutes(t, wall)
 }
 
-// ApplianceStatus is the state of a machine that runs the cairn image.
-type ApplianceStatus struct {
-	Version        string            `json:"version"`
-	Board          string            `json:"board" doc:"The board type that an update must match."`
-	Slot           string            `json:"slot" doc:"The slot of the running version: a, b or none."`
-	Kept           bool              `json:"kept" doc:"False while a new version is on trial."`
-	Trial          string            `json:"trial,omitempty" doc:"What the version on trial is waiting for."`
-	Failure        *ApplianceFailure `json:"failure,omitempty"`
-	Network        string            `json:"network" doc:"One line for each network interface."`
-	Rollback       int32             `json:"settings_rollback_seconds,omitempty" doc:"The time until unconfirmed settings are rolled back."`
-	Up             int32             `json:"up_seconds"`
-	Time           route.Int64       `json:"time_ms"`
-	TimeSource     string            `json:"time_source,omitempty" doc:"What last set the clock: ntp, cluster or admin."`
-	UpdateBytesMax route.Int64       `json:"update_bytes_max"`
-
-	NeedsRecoveryKey bool `json:"needs_recovery_key,omitempty" doc:"Whether only the recovery key would unlock the machine after a reboot."`
-}
-
-// ApplianceFailure describes the last update, if it was rolled back.
-type ApplianceFailure struct {
-	Version string `json:"version"`
-	Why     string `json:"why"`
-}
-
-func (a *Appliance) describe(_ context.Context, _ *struct{}) (ApplianceStatus, error) {
+func (a *Appliance) describe(_ context.Context, _ *struct{}) (v1.ApplianceStatus, error) {
 	if a == nil {
-		return ApplianceStatus{}, errNotAppliance
+		return v1.ApplianceStatus{}, errNotAppliance
 	}
 	s := a.Status()
-	out := ApplianceStatus{
+	out := v1.ApplianceStatus{
 		Version: s.Version, Board: s.Board, Slot: s.Slot, Kept: s.Kept, Trial: s.Trial, Network: s.Network, Rollback: int32(s.Undone), Up: int32(s.Up),
 		Time: route.Int64(s.Time.UnixMilli()), TimeSource: s.TimeSource, UpdateBytesMax: status.UpdateBytesMax,
-		NeedsRecoveryKey: s.NeedsRecoveryKey,
+		SecureBoot: s.SecureBoot, NeedsRecoveryKey: s.NeedsRecoveryKey,
 	}
 	if f := s.Failure; f != nil {
-		out.Failure = &ApplianceFailure{f.Version, f.Why}
+		out.Failure = &v1.ApplianceFailure{Version: f.Version, Why: f.Why}
 	}
 	return out, nil
 }
@@ -117,6 +97,14 @@ func (a *Appliance) log(_ context.Context, _ *struct{}, out *route.Download) err
 	return err
 }
 
+func (a *Appliance) licences(_ context.Context, _ *struct{}, out *route.Download) error {
+	if a == nil {
+		return errNotAppliance
+	}
+	out.Start("text/plain; charset=utf-8", "licences.txt")
+	return a.Licences(out)
+}
+
 func (a *Appliance) update(_ context.Context, in *struct{ RawBody io.Reader }) (route.None, error) {
 	_, err := a.change(func() error { return a.Update(in.RawBody) })
 	if err != nil && a != nil {
@@ -125,42 +113,26 @@ func (a *Appliance) update(_ context.Context, in *struct{ RawBody io.Reader }) (
 	return route.None{}, err
 }
 
-// ApplianceSettings is a machine's cairn.toml.
-type ApplianceSettings struct {
-	Text string `json:"text"`
-}
-
-func (a *Appliance) settings(_ context.Context, _ *struct{}) (ApplianceSettings, error) {
+func (a *Appliance) settings(_ context.Context, _ *struct{}) (v1.ApplianceSettings, error) {
 	if a == nil {
-		return ApplianceSettings{}, errNotAppliance
+		return v1.ApplianceSettings{}, errNotAppliance
 	}
 	file, err := a.Settings()
 	if err == nil {
 		file, err = route.Text(file) // an editor may have saved it as UTF-16
 	}
-	return ApplianceSettings{string(file)}, err
+	return v1.ApplianceSettings{Text: string(file)}, err
 }
 
-func (a *Appliance) trySettings(_ context.Context, in *struct{ Body ApplianceSettings }) (route.None, error) {
+func (a *Appliance) trySettings(_ context.Context, in *struct{ Body v1.ApplianceSettings }) (route.None, error) {
 	return a.change(func() error { return a.TrySettings([]byte(in.Body.Text)) })
 }
 
-// ApplianceReset is the body of a request for a factory reset.
-type ApplianceReset struct {
-	KeepSettings bool `json:"keep_settings" doc:"Whether cairn.toml survives the reset."`
-	Force        bool `json:"force,omitempty" doc:"Erase the machine even if other nodes need its vote or its data."`
-}
-
-func (a *Appliance) reset(_ context.Context, in *struct{ Body ApplianceReset }) (route.None, error) {
+func (a *Appliance) reset(_ context.Context, in *struct{ Body v1.ApplianceReset }) (route.None, error) {
 	return a.change(func() error { return a.Reset(status.Erasing(in.Body)) })
 }
 
-// ApplianceTime is the body of a request to set the clock.
-type ApplianceTime struct {
-	Time route.Int64 `json:"time_ms"`
-}
-
-func (a *Appliance) setTime(_ context.Context, in *struct{ Body ApplianceTime }) (route.None, error) {
+func (a *Appliance) setTime(_ context.Context, in *struct{ Body v1.ApplianceTime }) (route.None, error) {
 	const yearTenThousand = 253402300800000 // JSON cannot hold later times
 	if in.Body.Time < 0 || in.Body.Time >= yearTenThousand {
 		return route.None{}, route.Invalid("time_ms is %d, want the milliseconds since 1970", in.Body.Time)

@@ -24,6 +24,13 @@ func (n *routes) addMemberRoutes(t *route.Table) {
 	route.Handle(t, newRoute("removeNode", http.MethodDelete, "/cluster/nodes/{id}", "Remove a stopped node for good, and revoke its key", ""), n.remove)
 	route.Handle(t, newRoute("evictNode", http.MethodPost, "/cluster/nodes/{id}/eviction", "Remove a stolen node, and replace the join secret", ""), n.evict)
 	route.Handle(t, newRoute("promoteNode", http.MethodPost, "/cluster/nodes/{id}/promotion", "Make an observer a voter", ""), n.promote)
+	r := newRoute("reconfigureCluster", http.MethodPost, "/cluster/reconfiguration", "Add, change and remove members in one step",
+		"The keys of the removed nodes are revoked.")
+	r.Timeout = 2 * metastore.RequestTimeout // the revocation is a second write
+	route.Handle(t, r, n.reconfigure)
+	r = newRoute("getJoinSecret", http.MethodGet, "/cluster/secret", "Get the join secret", "")
+	r.NeedsLeader = true
+	route.Handle(t, r, n.joinSecret)
 	route.Handle(t, newRoute("rotateJoinSecret", http.MethodPost, "/cluster/secret/rotation", "Replace the join secret", "Members are not affected."), n.rotateSecret)
 	route.Handle(t, newRoute("transferLeadership", http.MethodPut, "/cluster/leader", "Ask a voter to become the raft leader", ""), n.transfer)
 
@@ -32,37 +39,16 @@ func (n *routes) addMemberRoutes(t *route.Table) {
 	route.Handle(t, newRoute("cancelDrain", http.MethodDelete, "/cluster/drain", "Cancel the drain of this node", ""), n.cancelDrain)
 }
 
-// ClusterInviting is the body of a request for an invitation.
-type ClusterInviting struct {
-	Address string `json:"address,omitempty" doc:"host:port at which other nodes will reach this one. Only a standalone node needs it."`
-	Listen  string `json:"listen,omitempty" doc:"Where this node will listen for them. The default is that port on all interfaces."`
-}
-
-// ClusterInvitation is what a new node needs to join.
-type ClusterInvitation struct {
-	Restarting bool   `json:"restarting,omitempty"`
-	Secret     string `json:"secret,omitempty"`
-	Address    string `json:"address,omitempty"`
-}
-
-func (n *routes) invite(ctx context.Context, in *struct{ Body *ClusterInviting }) (ClusterInvitation, error) {
+func (n *routes) invite(ctx context.Context, in *struct{ Body *v1.ClusterInviting }) (v1.ClusterInvitation, error) {
 	var q cluster.Inviting
 	if in.Body != nil {
 		q = cluster.Inviting{Address: in.Body.Address, Listen: in.Body.Listen}
 	}
 	invitation, err := n.Cluster.Invite(ctx, q)
-	return ClusterInvitation{invitation.Again, invitation.Secret, invitation.Address}, route.ChangeProblem(err)
+	return v1.ClusterInvitation{Restarting: invitation.Again, Secret: invitation.Secret, Address: invitation.Address}, route.ChangeProblem(err)
 }
 
-// ClusterJoining is the body of a request to join a cluster.
-type ClusterJoining struct {
-	Address string `json:"address" minLength:"1" doc:"The address from the invitation."`
-	Secret  string `json:"secret"`
-	Port    int32  `json:"port,omitempty" default:"9601" minimum:"1" maximum:"65535" doc:"The port on which this node will listen for other nodes."`
-	Listen  string `json:"listen,omitempty" doc:"Where it will listen. The default is that port on all interfaces."`
-}
-
-func (n *routes) join(ctx context.Context, in *struct{ Body ClusterJoining }) (route.None, error) {
+func (n *routes) join(ctx context.Context, in *struct{ Body v1.ClusterJoining }) (route.None, error) {
 	q := in.Body
 	secret, err := identity.ParseSecret(q.Secret)
 	if err != nil {
@@ -107,47 +93,54 @@ func (n *routes) promote(ctx context.Context, in *nodeInput) (route.None, error)
 	return route.None{}, route.ChangeProblem(err)
 }
 
-// JoinSecret is the secret with which new nodes join.
-type JoinSecret struct {
-	Secret string `json:"secret"`
-}
-
-func (n *routes) rotateSecret(ctx context.Context, _ *struct{}) (JoinSecret, error) {
-	secret, err := n.Cluster.Secret() // fails if the cluster has none to replace
-	if err == nil {
-		secret, err = n.Cluster.RotateSecret(ctx)
+func (n *routes) reconfigure(ctx context.Context, in *struct{ Body v1.ClusterReconfiguration }) (route.None, error) {
+	const anyVersion = -1
+	q := jute.ReconfigRequest{Joining: in.Body.Joining, Leaving: in.Body.Leaving, CurConfigID: anyVersion}
+	if in.Body.Version != nil {
+		q.CurConfigID = int64(*in.Body.Version)
 	}
-	return JoinSecret{secret.Text()}, route.ChangeProblem(err)
+	return route.None{}, route.ChangeProblem(n.Cluster.Reconfigure(ctx, q))
 }
 
-// NodeEviction tells what the disk of an evicted node still holds, and so must be replaced.
-type NodeEviction struct {
-	AlsoRevoked    []int32  `json:"also_revoked" doc:"Nodes that had joined but never started. A thief could have added them."`
-	CAs            int32    `json:"ca_keys"`
-	Users          int32    `json:"password_hashes"`
-	ZooKeeperUsers []string `json:"zookeeper_users" doc:"The users whose stored hash is equivalent to the password."`
-	Tokens         int32    `json:"delegation_tokens"`
+func (n *routes) joinSecret(context.Context, *struct{}) (v1.JoinSecret, error) {
+	secret, err := n.Cluster.Secret()
+	if err != nil {
+		return v1.JoinSecret{}, route.ChangeProblem(err)
+	}
+	return n.describeSecret(secret)
+}
+
+func (n *routes) rotateSecret(ctx context.Context, _ *struct{}) (v1.JoinSecret, error) {
+	secret, err := n.Cluster.RotateSecret(ctx)
+	if err != nil {
+		return v1.JoinSecret{}, route.ChangeProblem(err)
+	}
+	return n.describeSecret(secret)
+}
+
+func (n *routes) describeSecret(secret identity.Secret) (v1.JoinSecret, error) {
+	unstarted, err := n.Cluster.Unstarted()
+	return v1.JoinSecret{Secret: secret.Text(), Unstarted: nodeIDs(unstarted)}, route.ChangeProblem(err)
+}
+
+func nodeIDs(ids []uint64) []int32 {
+	return route.Convert(ids, func(id uint64) int32 { return int32(id) })
 }
 
 // evict does not require the node to be a member, because a removed node's disk may be stolen too.
-func (n *routes) evict(ctx context.Context, in *nodeInput) (NodeEviction, error) {
+func (n *routes) evict(ctx context.Context, in *nodeInput) (v1.NodeEviction, error) {
 	unstarted, err := n.Cluster.Evict(ctx, uint64(in.ID))
 	if err != nil {
-		return NodeEviction{}, route.ChangeProblem(err)
+		return v1.NodeEviction{}, route.ChangeProblem(err)
 	}
 	s := n.Cluster.Secrets()
-	return NodeEviction{
-		AlsoRevoked: route.Convert(unstarted, func(id uint64) int32 { return int32(id) }),
+	return v1.NodeEviction{
+		AlsoRevoked: nodeIDs(unstarted),
 		CAs:         int32(s.CAs), Users: int32(s.Users), ZooKeeperUsers: append([]string{}, s.ZooKeeperUsers...), Tokens: int32(s.Tokens),
 	}, nil
 }
 
-// ClusterLeader names the node that should lead.
-type ClusterLeader struct {
-	Node int32 `json:"node" minimum:"1"`
-}
-
-func (n *routes) transfer(ctx context.Context, in *struct{ Body ClusterLeader }) (route.None, error) {
+func (n *routes) transfer(ctx context.Context, in *struct{ Body v1.ClusterLeader }) (route.None, error) {
 	c, err := n.findMember(ctx, in.Body.Node)
 	if err == nil && c.Leader != uint64(in.Body.Node) {
 		err = metastore.Await(func(done func(error)) { n.Ensemble.Transfer(uint64(in.Body.Node), done) })

@@ -8,7 +8,6 @@ import (
 
 	v1 "cairn/engine/api"
 	"cairn/engine/broker/controller"
-	"cairn/engine/control/admin"
 	"cairn/engine/control/metastore"
 	"cairn/engine/servicekit/route"
 )
@@ -64,7 +63,7 @@ type RebalanceAbsence struct {
 	LeftSeconds float64 `json:"left_seconds" doc:"The time until its replicas are replaced."`
 }
 
-var errNoKafka = errors.New("this node does not serve Kafka")
+var errNoKafka = errors.New("this node does not serve Kafka: run the command against a node that does")
 
 func (n *routes) describeRebalance(ctx context.Context, _ *struct{}) (RebalanceStatus, error) {
 	if n.Broker == nil {
@@ -96,16 +95,14 @@ func rebalanceStatusOf(s *controller.RebalanceStatus) RebalanceStatus {
 	}
 }
 
-// RebalanceControl is the body of a request to pause or resume.
-type RebalanceControl struct {
-	Paused bool `json:"paused"`
-}
-
-func (n *routes) controlRebalance(ctx context.Context, in *struct{ Body RebalanceControl }) (route.None, error) {
+func (n *routes) controlRebalance(ctx context.Context, in *struct{ Body v1.RebalanceControl }) (route.None, error) {
 	if n.Broker == nil {
 		return route.None{}, route.WithStatus(http.StatusNotImplemented, errNoKafka)
 	}
-	if err := admin.PauseRebalancing(ctx, n.Broker, in.Body.Paused); err != nil {
+	_, err := metastore.AwaitController(ctx, func(done func(struct{}, error)) {
+		n.Broker.ControlRebalance(controller.RebalanceControl{Pause: in.Body.Paused}, func(err error) { done(struct{}{}, err) })
+	})
+	if err != nil {
 		return route.None{}, route.WithStatus(http.StatusServiceUnavailable, err)
 	}
 	return route.None{}, nil

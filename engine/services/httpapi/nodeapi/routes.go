@@ -1,6 +1,5 @@
-// Package nodeapi has the routes of the HTTP API for the cluster, its nodes and its users. They call
-// the same methods as the unversioned routes, and are authorized by role. The wire types are their
-// own, so that the engine's types may change.
+// Package nodeapi has the routes of the HTTP API for the cluster, its nodes and its users. They
+// are authorized by role. The wire types are their own, so that the engine's types may change.
 //
 // Its only state is the history of metrics and of problems. It starts goroutines only to serve a
 // request.

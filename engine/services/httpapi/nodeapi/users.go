@@ -3,6 +3,7 @@ package nodeapi
 import (
 	"cmp"
 	"context"
+	"errors"
 	"net/http"
 
 	v1 "cairn/engine/api"
@@ -29,33 +30,22 @@ func (n *routes) addUserRoutes(t *route.Table) {
 	route.Handle(t, r, n.issueCertificate)
 }
 
-// noRole is the API's name for auth.NoRole.
-const noRole = "none"
-
-// User is an account.
-type User struct {
-	Name              string                `json:"name"`
-	Role              string                `json:"role" enum:"none,viewer,admin"`
-	Mechanisms        []string              `json:"mechanisms" doc:"The SCRAM mechanisms for which the user has a credential."`
-	ZooKeeper         bool                  `json:"zookeeper" doc:"Whether the password also works on ZooKeeper's port."`
-	Certificate       bool                  `json:"certificate" doc:"Whether a client certificate has been issued."`
-	MQTTOnly          bool                  `json:"mqtt_only,omitempty" doc:"The user was imported from Mosquitto, and can use only MQTT until it gets a new password."`
-	IgnoredMQTTLogins *v1.MQTTIgnoredLogins `json:"ignored_mqtt_logins,omitempty" doc:"In the response that creates the first user, the MQTT clients that now need a valid login."`
-}
-
-func userOf(u auth.User) User {
-	return User{u.Name, cmp.Or(string(u.Role()), noRole), append([]string{}, u.Mechanisms()...), u.ZooKeeper(), u.Certificate() != "", u.MQTTOnly(), nil}
+func userOf(u auth.User) v1.User {
+	return v1.User{
+		Name: u.Name, Role: cmp.Or(string(u.Role()), v1.NoRole), Mechanisms: append([]string{}, u.Mechanisms()...),
+		ZooKeeper: u.ZooKeeper(), Certificate: u.Certificate() != "", MQTTOnly: u.MQTTOnly(),
+	}
 }
 
 func roleOf(name string) auth.Role {
-	if name == noRole {
+	if name == v1.NoRole {
 		return auth.NoRole
 	}
 	return auth.Role(name)
 }
 
-func (n *routes) listUsers(_ context.Context, in *route.PageRequest) (route.Page[User], error) {
-	return route.Paginate(*in, route.Convert(n.Accounts.Users.All(), userOf), func(u User) string { return u.Name })
+func (n *routes) listUsers(_ context.Context, in *route.PageRequest) (route.Page[v1.User], error) {
+	return route.Paginate(*in, route.Convert(n.Accounts.Users.All(), userOf), func(u v1.User) string { return u.Name })
 }
 
 // UserName is the input of a route for one user.
@@ -71,30 +61,25 @@ func (u *UserName) check() error {
 	return nil
 }
 
-func (n *routes) getUser(_ context.Context, in *UserName) (User, error) {
+func (n *routes) getUser(_ context.Context, in *UserName) (v1.User, error) {
 	u, ok := n.Accounts.Users.Find(in.Name)
 	if !ok {
-		return User{}, cmp.Or(in.check(), route.ChangeProblem(auth.ErrUnknown))
+		return v1.User{}, cmp.Or(in.check(), route.ChangeProblem(auth.ErrUnknown))
 	}
 	return userOf(u), nil
 }
 
-// UserCreation is the body of a request to create a user.
-type UserCreation struct {
-	Name      string `json:"name" minLength:"1"`
-	Password  string `json:"password" minLength:"8" maxLength:"256"`
-	Role      string `json:"role,omitempty" enum:"none,viewer,admin" default:"none"`
-	ZooKeeper bool   `json:"zookeeper,omitempty" doc:"Also allow logins to ZooKeeper. That stores a value which is equivalent to the password."`
-}
-
-func (n *routes) createUser(ctx context.Context, in *struct{ Body UserCreation }) (User, error) {
+func (n *routes) createUser(ctx context.Context, in *struct{ Body v1.UserCreation }) (v1.User, error) {
 	q := in.Body
-	if err := cmp.Or(auth.CheckName(q.Name), auth.CheckPassword(q.Password)); err != nil {
-		return User{}, route.Invalid("%v", err)
+	if err := cmp.Or(auth.CheckName(q.Name), checkCredentials(q.Name, q.Password, q.PasswordHash)); err != nil {
+		return v1.User{}, route.Invalid("%v", err)
 	}
 	first := !n.Accounts.Users.Any()
-	if err := n.Accounts.Users.Create(ctx, q.Name, q.Password, roleOf(q.Role), q.ZooKeeper); err != nil {
-		return User{}, route.ChangeProblem(err)
+	change := accounts.UserChange{
+		Name: q.Name, Password: q.Password, PasswordHash: q.PasswordHash, Role: string(roleOf(q.Role)), ZooKeeper: q.ZooKeeper,
+	}
+	if err := n.Accounts.CreateUser(ctx, change); err != nil {
+		return v1.User{}, route.ChangeProblem(err)
 	}
 	user, err := n.getUser(ctx, &UserName{q.Name})
 	if list := offer.Find[service.IgnoredMQTTLogins](n.Offers); first && list != nil {
@@ -105,19 +90,30 @@ func (n *routes) createUser(ctx context.Context, in *struct{ Body UserCreation }
 	return user, err
 }
 
-// UserUpdate is the body of a request to change a user. Missing fields stay as they are.
-type UserUpdate struct {
-	Role      string `json:"role,omitempty" enum:"none,viewer,admin"`
-	Password  string `json:"password,omitempty" minLength:"8" maxLength:"256" doc:"A new password ends the user's sessions and streams."`
-	ZooKeeper *bool  `json:"zookeeper,omitempty" doc:"Allow or forbid logins to ZooKeeper. Allowing them needs the password in the same request."`
+// checkCredentials validates a new password, or the hash that stands for it.
+func checkCredentials(name, password, hash string) error {
+	switch {
+	case hash == "":
+		return auth.CheckPassword(password)
+	case password != "":
+		return errors.New("set either password or password_hash")
+	}
+	_, err := auth.User{Name: name}.WithHash(hash)
+	return err
 }
 
-func (q *UserUpdate) apply(u auth.User) (auth.User, error) {
+func applyUpdate(q *v1.UserUpdate, u auth.User) (auth.User, error) {
 	if !u.Exists() {
 		return u, auth.ErrUnknown
 	}
 	if q.Role != "" {
 		u = u.WithRole(roleOf(q.Role))
+	}
+	if q.PasswordHash != "" {
+		if err := checkCredentials(u.Name, q.Password, q.PasswordHash); err != nil {
+			return u, route.Invalid("%v", err)
+		}
+		return u.WithHash(q.PasswordHash)
 	}
 	switch {
 	case q.ZooKeeper == nil:
@@ -140,14 +136,15 @@ func (q *UserUpdate) apply(u auth.User) (auth.User, error) {
 
 func (n *routes) updateUser(ctx context.Context, in *struct {
 	UserName
-	Body UserUpdate
+	Body v1.UserUpdate
 },
-) (User, error) {
+) (v1.User, error) {
 	if err := in.check(); err != nil {
-		return User{}, err
+		return v1.User{}, err
 	}
-	if err := n.Accounts.Users.Alter(ctx, in.Name, in.Body.apply); err != nil {
-		return User{}, route.ChangeProblem(err)
+	update := func(u auth.User) (auth.User, error) { return applyUpdate(&in.Body, u) }
+	if err := n.Accounts.Users.Alter(ctx, in.Name, update); err != nil {
+		return v1.User{}, route.ChangeProblem(err)
 	}
 	return n.getUser(ctx, &in.UserName)
 }
@@ -159,20 +156,14 @@ func (n *routes) deleteUser(ctx context.Context, in *UserName) (route.None, erro
 	return route.None{}, route.ChangeProblem(n.Accounts.Users.Delete(ctx, in.Name))
 }
 
-// UserCertificate is a new client certificate.
-type UserCertificate struct {
-	Key string `json:"key" doc:"The private key and the certificate, in PEM format. The cluster keeps no copy."`
-	CA  string `json:"ca" doc:"The CA certificate with which clients verify the nodes, in PEM format."`
-}
-
 func (n *routes) issueCertificate(ctx context.Context, in *struct {
 	UserName
 	RevokeOthers bool `query:"revoke_others" doc:"Revoke the user's earlier certificates."`
 },
-) (UserCertificate, error) {
+) (v1.UserCertificate, error) {
 	if err := in.check(); err != nil {
-		return UserCertificate{}, err
+		return v1.UserCertificate{}, err
 	}
 	c, err := n.Accounts.IssueCertificate(ctx, accounts.UserChange{Name: in.Name, Others: in.RevokeOthers})
-	return UserCertificate{c.Key, c.Authority}, route.ChangeProblem(err)
+	return v1.UserCertificate{Key: c.Key, CA: c.Authority}, route.ChangeProblem(err)
 }

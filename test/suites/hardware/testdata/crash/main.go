@@ -9,12 +9,13 @@ import (
 
 	"cairn/platform/appliance"
 	"cairn/platform/appliance/settings"
+	"cairn/platform/appliance/status"
 )
 
 func main() {
 	appliance.Run(appliance.Program{
 		Settings: func([]byte) (settings.Settings, error) { return settings.Settings{}, nil },
-		Run: func(ctx context.Context, _ []appliance.Page, _ []string, _, _ io.Writer) int {
+		Run: func(ctx context.Context, _ *status.Operations, _ []string, _, _ io.Writer) int {
 			if os.Mkdir("/data/has-crashed", 0o700) == nil {
 				syscall.Sync()
 				go faultyComponent()

@@ -12,7 +12,7 @@ export type ApplianceNetwork = { interfaces?: Array<ApplianceInterface>; time_se
 export type AppliancePeer = { address: string }
 export type ApplianceReset = { force?: boolean; keep_settings: boolean }
 export type ApplianceSettings = { text: string }
-export type ApplianceStatus = { board: string; failure?: ApplianceFailure; kept: boolean; needs_recovery_key?: boolean; network: string; settings_rollback_seconds?: number; slot: string; time_ms: string; time_source?: string; trial?: string; up_seconds: number; update_bytes_max: string; version: string }
+export type ApplianceStatus = { board: string; failure?: ApplianceFailure; kept: boolean; needs_recovery_key?: boolean; network: string; secure_boot?: boolean; settings_rollback_seconds?: number; slot: string; time_ms: string; time_source?: string; trial?: string; up_seconds: number; update_bytes_max: string; version: string }
 export type ApplianceTime = { time_ms: string | number }
 export type Audit = { enabled: boolean; key?: string; partitions: Array<AuditPartition> }
 export type AuditKey = { key: string }
@@ -38,6 +38,7 @@ export type ClusterInviting = { address?: string; listen?: string }
 export type ClusterJoining = { address: string; listen?: string; port?: number; secret: string }
 export type ClusterLeader = { node: number }
 export type ClusterNode = { address?: string; alive: boolean; behind?: string; id: number; role: string; state: string; summary?: NodeSummary; version?: string; witness?: boolean }
+export type ClusterReconfiguration = { joining?: string; leaving?: string; version?: string | number }
 export type ClusterStatus = { events: Array<ClusterEvent>; id: string; kafka: boolean; leader?: number; node: number; nodes: Array<ClusterNode>; quorum: boolean; ready: boolean; trouble?: string; version: string; zookeeper: boolean }
 export type ClusterTime = { clocks: Array<NodeClock>; guessed: boolean; guessed_periods: Array<GuessedPeriod>; source: "majority" | "ntp" | "admin" | "running-time" | "unknown"; time_ms: string; unconfirmed_ms: string }
 export type ClusterUpdate = { state: "none" | "running" | "done" | "failed" | "rolled-back" | "cancelled"; text?: string; unavailable?: string; version?: string }
@@ -56,7 +57,7 @@ export type ConnectorTest = { checks: Array<ConnectorCheck>; ok: boolean }
 export type ConnectorType = { direction: "source" | "sink"; doc: string; name: string; placement: "once" | "every-node" | "machine"; settings: Array<ConnectorSetting> }
 export type ConnectorTypes = { items: Array<ConnectorType> }
 export type ConnectorUpdate = { set?: { [key: string]: string }; unset?: Array<string> }
-export type DamagedFile = { cause: string; detail?: string; partition?: string; path: string; position: string; state: "repairing" | "waiting" | "repaired" | "lost" | "unrepairable" }
+export type DamagedFile = { cause: string; detail?: string; kind?: string; partition?: string; path: string; position: string; state: "repairing" | "waiting" | "repaired" | "lost" | "unrepairable" }
 export type DeletedSchemas = { versions: Array<number> }
 export type DoctorReport = { findings: Array<Finding>; healthy: boolean }
 export type DownloadRequest = { method?: "GET" | "POST"; path: string }
@@ -81,7 +82,7 @@ export type GroupMember = { assignment: Array<TopicPartitions>; client_id: strin
 export type GroupPartition = { committed_offset?: string; deleted_unread?: string; end_offset?: string; lag?: string; member?: string; members?: Array<string>; partition: number; start_offset?: string; topic: string }
 export type GuessedPeriod = { correction_ms: string; from_ms: string; until_ms: string }
 export type HangingTransaction = { partition: number; start_offset: string | number }
-export type JoinSecret = { secret: string }
+export type JoinSecret = { secret: string; unstarted?: Array<number> }
 export type KafkaACL = { host?: string; operation: "all" | "read" | "write" | "create" | "delete" | "alter" | "describe" | "cluster_action" | "describe_configs" | "alter_configs" | "idempotent_write" | "create_tokens" | "describe_tokens" | "two_phase_commit"; pattern?: "literal" | "prefixed"; permission?: "allow" | "deny"; principal: string; resource_name?: string; resource_type: "topic" | "group" | "cluster" | "transactional_id" | "delegation_token" | "user" }
 export type KafkaACLs = { acls: Array<KafkaACL> }
 export type KeyHistory = { items: Array<Record>; next?: string }
@@ -107,7 +108,7 @@ export type MQTTIgnoredLogin = { address: string; client_id: string; connected: 
 export type MQTTIgnoredLogins = { clients: Array<MQTTIgnoredLogin>; omitted?: number; silent?: Array<number> }
 export type MQTTImportMessage = { content_type?: string; correlation_data?: Bytes; expiry_seconds?: string | number; imported?: boolean; payload: Bytes; qos: number; response_topic?: string; topic: string; user_properties?: Array<MQTTUserProperty>; utf8?: boolean }
 export type MQTTImportMessages = { messages: Array<MQTTImportMessage> }
-export type MQTTImportTarget = { acls_max: number; allows_anonymous: boolean; enforces_acls: boolean; listening: boolean; locks_caller_out: boolean; message_bytes_max: number; open_without_acls: boolean; own_certificate: boolean; requires_tls: boolean; unsupported?: string; users: Array<MQTTTargetUser>; users_max: number }
+export type MQTTImportTarget = { acls_max: number; allows_anonymous: boolean; enforces_acls: boolean; listening: boolean; locks_caller_out: boolean; message_bytes_max: number; open_without_acls: boolean; own_certificate: boolean; requires_tls: boolean; users: Array<MQTTTargetUser>; users_max: number }
 export type MQTTImportUser = { hash: string; name: string }
 export type MQTTImportUsers = { users: Array<MQTTImportUser> }
 export type MQTTLoss = { messages: string; name: string; reason: string }
@@ -133,7 +134,7 @@ export type NodeFlash = { kind: string; life_left_seconds?: number; life_used_pe
 export type NodeMachine = { appliance?: boolean; disks: Array<NodeDisk>; flash: Array<NodeFlash>; memory_available_bytes?: string; memory_limit_bytes?: string; memory_own_bytes?: string; memory_total_bytes?: string; node: number; sensors: Array<NodeSensor>; under_voltage: boolean }
 export type NodeMachineResult = { error?: Problem; machine?: NodeMachine; node: number }
 export type NodeMachines = { nodes: Array<NodeMachineResult> }
-export type NodeScrub = { accepted: Array<DamagedFile>; bytes: string; bytes_total: string; completed_ms?: string; damage: Array<DamagedFile>; error?: string; node: number; omitted?: number; passes: number; requested: boolean; running: boolean; skipped_partitions: number }
+export type NodeScrub = { accepted: Array<DamagedFile>; bytes: string; bytes_total: string; completed_ms?: string; damage: Array<DamagedFile>; error?: string; node: number; omitted?: number; orphan_path?: string; orphans?: number; passes: number; requested: boolean; running: boolean; skipped_partitions: number }
 export type NodeSecurity = { acls?: string; allow_everyone?: boolean; id: number; listeners: Array<ListenerSecurity>; skips_znode_acls?: boolean; state: "online" | "offline" | "silent" }
 export type NodeSensor = { celsius: number; name: string; throttles_at_celsius?: number }
 export type NodeSummary = { clock_ahead_ms: string; clock_synchronised: boolean; disk_used_percent: number; http?: string; kafka?: string; leaders: number; log_dir_failed: boolean; needed_by?: string; replicas: number; zookeeper?: string }
@@ -184,7 +185,7 @@ export type RecordSchema = { error?: string; guid?: string; id?: number; type?: 
 export type RecoveryNode = { host: string; node: number }
 export type RecoveryPlan = { absent: Array<RecoveryNode>; ensemble: string; fence?: string; losses: Array<string>; newest?: RecoveryNode; node: number; quorum: boolean; recovery_refusal?: string; rejoin_refusal?: string; rivals: Array<RecoveryNode> }
 export type RecoveryRequest = { off: Array<number> }
-export type RefusedClient = { address: string; client_id?: string; connections: number; idle_seconds?: number; node: number; reason: string; service: string; user?: string }
+export type RefusedClient = { address: string; client_id?: string; connections: number; idle_seconds?: number; missing_acl?: string; node: number; reason: string; service: string; tls?: boolean; user?: string }
 export type Remedy = { action?: string; command?: string; page?: string; path?: string }
 export type ReplicaChange = { from: Array<number>; partition: number; to: Array<number> }
 export type ReplicationChange = { dry_run?: boolean; replication_factor: number }
@@ -203,7 +204,7 @@ export type SchemaSubjectSummary = { compatibility: string; deleted?: boolean; l
 export type SchemaVersion = { deleted?: boolean; id: number; type: string; version: number }
 export type ScrubRequest = { accept_loss?: boolean; topic?: string; znodes?: boolean }
 export type ScrubStatus = { nodes: Array<NodeScrub> }
-export type SecurityChange = { applied: boolean; offline: Array<number>; omitted?: number; policy: SecurityPolicy; refused: Array<RefusedClient>; secured_node_port?: boolean; unconfirmed: Array<number> }
+export type SecurityChange = { applied: boolean; offline: Array<number>; omitted?: number; policy: SecurityPolicy; refused: Array<RefusedClient>; secured_node_port?: boolean; unconfirmed: Array<number>; zoo_cfg?: boolean }
 export type SecurityEnabling = { dry_run?: boolean; force?: boolean; no_acls?: boolean; no_authentication?: boolean; no_tls?: boolean; open_node_port?: boolean; transition?: boolean }
 export type SecurityPolicy = { acls: "off" | "transition" | "required"; authentication: "off" | "transition" | "required"; open_node_port?: boolean; tls: "off" | "transition" | "required" }
 export type SecurityStatus = { findings: Array<Finding>; node_port_authentication?: string; nodes: Array<NodeSecurity>; policy?: SecurityPolicy }
@@ -259,8 +260,8 @@ export type UnlockRevocation = { node: number; pending: Array<number> }
 export type UpdateFile = { board: string; bytes: string | number; sha256: string; version: string }
 export type User = { certificate: boolean; ignored_mqtt_logins?: MQTTIgnoredLogins; mechanisms: Array<string>; mqtt_only?: boolean; name: string; role: "none" | "viewer" | "admin"; zookeeper: boolean }
 export type UserCertificate = { ca: string; key: string }
-export type UserCreation = { name: string; password: string; role?: "none" | "viewer" | "admin"; zookeeper?: boolean }
-export type UserUpdate = { password?: string; role?: "none" | "viewer" | "admin"; zookeeper?: boolean }
+export type UserCreation = { name: string; password?: string; password_hash?: string; role?: "none" | "viewer" | "admin"; zookeeper?: boolean }
+export type UserUpdate = { password?: string; password_hash?: string; role?: "none" | "viewer" | "admin"; zookeeper?: boolean }
 export type Znode = { data?: Bytes; path: string; stat: ZnodeStat }
 export type ZnodeACE = { id: string; permissions: Array<"read" | "write" | "create" | "delete" | "admin">; scheme: string }
 export type ZnodeACL = { acl: Array<ZnodeACE>; version: number }
@@ -283,6 +284,7 @@ export interface Routes {
   "GET /appliance/disks": { args: {  }; result: ApplianceDisks }
   "POST /appliance/disks/move": { args: { body: ApplianceMoveRequest }; result: undefined }
   "POST /appliance/encryption": { args: { body: EncryptionRequest }; result: undefined }
+  "GET /appliance/licences": { args: {  }; result: undefined }
   "GET /appliance/log": { args: {  }; result: undefined }
   "GET /appliance/network": { args: {  }; result: ApplianceNetwork }
   "PUT /appliance/network": { args: { body: ApplianceNetwork }; result: undefined }
@@ -318,9 +320,11 @@ export interface Routes {
   "DELETE /cluster/nodes/{id}": { args: { path: { id: number | string } }; result: undefined }
   "POST /cluster/nodes/{id}/eviction": { args: { path: { id: number | string } }; result: NodeEviction }
   "POST /cluster/nodes/{id}/promotion": { args: { path: { id: number | string } }; result: undefined }
+  "POST /cluster/reconfiguration": { args: { body: ClusterReconfiguration }; result: undefined }
   "GET /cluster/recovery": { args: {  }; result: RecoveryPlan }
   "POST /cluster/recovery": { args: { body: RecoveryRequest }; result: undefined }
   "POST /cluster/rejoin": { args: {  }; result: undefined }
+  "GET /cluster/secret": { args: {  }; result: JoinSecret }
   "POST /cluster/secret/rotation": { args: {  }; result: JoinSecret }
   "GET /cluster/time": { args: {  }; result: ClusterTime }
   "PUT /cluster/time": { args: { body: TimeConfirmation }; result: ClusterTime }
@@ -404,6 +408,7 @@ export interface Routes {
   "POST /recovery-keys": { args: {  }; result: GeneratedRecoveryKey }
   "DELETE /restore": { args: {  }; result: undefined }
   "POST /restore": { args: { query?: { keep_expired?: boolean; bytes?: number | string; batch_bytes_max?: number | string } }; result: RestoreResult }
+  "POST /restore/import": { args: { query?: { dry_run?: boolean; bytes?: number | string; tree_bytes?: number | string; needs_logins?: boolean; needs_acls?: boolean } }; result: RestoreResult }
   "POST /restore/topic": { args: { query: { topic: string; as: string; bytes?: number | string; batch_bytes_max?: number | string } }; result: RestoreResult }
   "GET /schemas": { args: { query?: { deleted?: boolean } }; result: SchemaRegistry }
   "PATCH /schemas": { args: { body: SchemaSettings }; result: SchemaSettings }

@@ -1,10 +1,7 @@
 package appliance
 
 import (
-	"encoding/json"
 	"log/slog"
-	"net/http"
-	"net/http/httptest"
 	"path/filepath"
 	"reflect"
 	"strings"
@@ -26,47 +23,24 @@ func someMachine(t *testing.T) *machine {
 	return m
 }
 
-func TestPages(t *testing.T) {
+func TestOperations(t *testing.T) {
 	m := someMachine(t)
-	pages := http.NewServeMux()
-	for _, p := range m.pages() {
-		pages.Handle(p.Path, p.Handler)
-	}
-	request := func(method, path, kind, body string) *httptest.ResponseRecorder {
-		r := httptest.NewRequestWithContext(t.Context(), method, path, strings.NewReader(body))
-		r.Header.Set("Content-Type", kind)
-		w := httptest.NewRecorder()
-		pages.ServeHTTP(w, r)
-		return w
-	}
-
+	do := m.operations()
 	m.versions.wait("it has just started")
 	m.versions.failed.Store(&status.Failure{Version: "v3", Why: "no network"})
 	m.network.Store(&network.State{})
-	var s status.Status
-	if err := json.Unmarshal(request(http.MethodGet, status.Machine, "", "").Body.Bytes(), &s); err != nil {
-		t.Fatal(err)
-	}
+	s := do.Status()
 	if s.Version != "v2" || s.Board != "pi" || s.Slot != "b" || s.Kept || s.Trial == "" || s.Failure.Why != "no network" || !strings.Contains(s.Network, "no wired") || s.Up <= 0 {
 		t.Errorf("%+v", s)
 	}
-
-	for _, p := range m.pages() {
-		if p.Path == status.Machine || p.Path == status.Log || p.Path == status.Licences {
-			continue
-		}
-		if w := request(http.MethodPost, p.Path, "application/x-www-form-urlencoded", "x=1"); w.Code != http.StatusMethodNotAllowed {
-			t.Errorf("%s takes what a web page sends: %d %s", p.Path, w.Code, w.Body)
-		}
+	if err := do.Update(strings.NewReader("no update")); err == nil || !strings.Contains(err.Error(), "cannot be updated") {
+		t.Errorf("update: %v", err)
 	}
-	if w := request(http.MethodPost, status.Update, status.UpdateType, "no update"); w.Code != http.StatusConflict || !strings.Contains(w.Body.String(), "cannot be updated") {
-		t.Errorf("%d %s", w.Code, w.Body)
+	if do.Reset(status.Erasing{}) == nil {
+		t.Error("the reset is accepted")
 	}
-	if w := request(http.MethodPost, status.Reset, "application/json", "{}"); w.Code != http.StatusConflict {
-		t.Errorf("%d %s", w.Code, w.Body)
-	}
-	if w := request(http.MethodPost, status.Settings, status.SettingsType, "wrong"); w.Code != http.StatusConflict || !strings.Contains(w.Body.String(), "line 1") {
-		t.Errorf("%d %s", w.Code, w.Body)
+	if err := do.TrySettings([]byte("wrong")); err == nil || !strings.Contains(err.Error(), "line 1") {
+		t.Errorf("settings: %v", err)
 	}
 	if how := m.ending.get(); how != restartAfterExit {
 		t.Error("the node ends though nothing was done")
@@ -153,8 +127,8 @@ func TestMessageLine(t *testing.T) {
 	}
 }
 
-func TestThePagesOfferEveryOperation(t *testing.T) {
-	operations := reflect.ValueOf((&machine{settingsStore: new(settingsStore)}).pages()[0].Handler.(status.MachineHandler).Operations)
+func TestTheMachineOffersEveryOperation(t *testing.T) {
+	operations := reflect.ValueOf((&machine{settingsStore: new(settingsStore)}).operations()).Elem()
 	for i := range operations.NumField() {
 		if f := operations.Field(i); (f.Kind() == reflect.Func || f.Kind() == reflect.Pointer) && f.IsNil() {
 			t.Errorf("%s is missing", operations.Type().Field(i).Name)
