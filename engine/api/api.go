@@ -2,3 +2,10 @@ package api
 
 // Prefix is the path below which a node serves the API.
 const Prefix = "/api/v1"
+
+// DataHeader tells a client on loopback that must log in where the node's data directory is, so
+// that the node's owner can use its Unix socket instead. The path is percent-encoded.
+const DataHeader = "Cairn-Data"
+
+// WitnessHeader in a response of /readyz tells clients to prefer a node that has data.
+const WitnessHeader = "Cairn-Witness"

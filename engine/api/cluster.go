@@ -1,5 +1,7 @@
 package api
 
+import "time"
+
 // ClusterStatus is the cluster as one node sees it.
 type ClusterStatus struct {
 	ID        string         `json:"id"`
@@ -86,4 +88,33 @@ type NodeDrain struct {
 // RestoreResult describes a completed restore.
 type RestoreResult struct {
 	Notes []string `json:"notes" doc:"What the admin should know, such as a reduced replication factor."`
+}
+
+// NodeCondition is a node's summary of its own state. The response to GET /cluster/nodes, which is
+// outside Prefix, has one for each node that responded.
+type NodeCondition struct {
+	Server uint64 `json:"server"`
+	// Clock is the node's wall time.
+	Clock time.Time `json:"clock"`
+	// KeptClock means that the clock is synchronised or trusted by the operator.
+	KeptClock bool `json:"clock_kept"`
+	// AheadMs is how many milliseconds the described node's clock is ahead of the clock of the node
+	// that served the HTTP request.
+	AheadMs int64 `json:"clock_ahead_ms"`
+	// DiskUsed is the usage of the node's fullest disk, in percent.
+	DiskUsed int `json:"disk_used_percent"`
+	// Partitions is the number of replicas on the node, and Leads is how many of them are leaders.
+	Partitions int `json:"partitions"`
+	Leads      int `json:"leads"`
+	// Kafka and ZooKeeper are the addresses of the node's client listeners, or empty if there are
+	// none. If the node has several Kafka listeners, one on the network is preferred, and then one
+	// without authentication.
+	Kafka     string `json:"kafka,omitempty"`
+	ZooKeeper string `json:"zookeeper,omitempty"`
+	// HTTP is the address of the HTTP listener.
+	HTTP string `json:"http,omitempty"`
+	// Needed names a partition that would have too few in-sync replicas without this node, if any.
+	Needed string `json:"needed,omitempty"`
+	// LogDirFailed means that a log directory is offline until the node restarts.
+	LogDirFailed bool `json:"log_dir_failed,omitempty"`
 }

@@ -11,6 +11,7 @@ import (
 	"net/url"
 	"time"
 
+	"cairn/engine/api"
 	"cairn/engine/auth"
 	"cairn/platform/admission"
 	"cairn/platform/observe"
@@ -43,10 +44,6 @@ func newGuard(cfg *Config) *guard {
 // hides whether a password was hashed, which would reveal that the user exists.
 const throttledDelay = 100 * time.Millisecond
 
-// DataHeader tells a client on loopback that must log in where the node's data directory is, so
-// that the node's owner can use its Unix socket instead. The path is percent-encoded.
-const DataHeader = "Cairn-Data"
-
 // protect wraps a route's handler so that only authorized requests reach it.
 func (g *guard) protect(s *Section, h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -56,7 +53,7 @@ func (g *guard) protect(s *Section, h http.Handler) http.Handler {
 			case http.StatusUnauthorized:
 				w.Header().Set("WWW-Authenticate", `Basic realm="cairn", charset="UTF-8"`)
 				if g.Data != "" && addressOf(r).IsLoopback() && r.Header.Get("X-Forwarded-For")+r.Header.Get("Forwarded") == "" {
-					w.Header().Set(DataHeader, url.PathEscape(g.Data))
+					w.Header().Set(api.DataHeader, url.PathEscape(g.Data))
 				}
 			case http.StatusTooManyRequests:
 				w.Header().Set("Retry-After", "5")

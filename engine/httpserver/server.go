@@ -50,7 +50,7 @@ type Config struct {
 	// LoginRequired, if not nil, is called for each request. If it returns true, every client must
 	// log in, even a client on this machine and even if no user exists.
 	LoginRequired func() bool
-	// Data, unless it is empty, is the value for DataHeader.
+	// Data, unless it is empty, is the value for api.DataHeader.
 	Data string
 	// Refused, if not nil, is called for each failed password login.
 	Refused func()
@@ -217,6 +217,3 @@ func index(sections []Section) http.Handler {
 		}
 	})
 }
-
-// WitnessHeader in a response of /readyz tells clients to prefer a node that has data.
-const WitnessHeader = "Cairn-Witness"

@@ -1,6 +1,12 @@
 package node
 
-import "cairn/engine/control/backup"
+import (
+	"slices"
+
+	"cairn/engine/auth/policy"
+	"cairn/engine/broker"
+	"cairn/engine/control/backup"
+)
 
 // openBackups creates the service for full backups and restores.
 func (n *Node) openBackups() error {
@@ -17,4 +23,9 @@ func (n *Node) openBackups() error {
 	}
 	n.backups = backup.New(cfg, deps)
 	return nil
+}
+
+func (n *Node) protection() backup.Protection {
+	logins := slices.ContainsFunc(n.broker.Listeners(), func(d broker.OpenListener) bool { return d.RequiresLogin })
+	return backup.Protection{Logins: logins || n.policy.Get().Authentication == policy.Required, ACLs: broker.ServerOf(n.broker).EnforcesACLs()}
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"cairn/engine/control/cluster"
 	"cairn/platform/identity"
 	"cairn/platform/loopback"
 )
@@ -41,7 +42,7 @@ func (s *servers) bootstrap(secret identity.Secret, expect int, known []string, 
 		deps.Listen = s.listen
 		own := s.reserve()
 		known = append(known, own)
-		f := BootstrapConfig{Secret: secret, Expect: expect, Known: known, Listen: own, Waits: func(string, func() string) {}}
+		f := cluster.BootstrapConfig{Secret: secret, Expect: expect, Known: known, Listen: own, Waits: func(string, func() string) {}}
 		go func() { done <- formed{id, Form(s.t.Context(), cfg, deps, f)} }()
 	}
 	for range ids {

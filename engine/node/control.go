@@ -22,6 +22,7 @@ import (
 	"cairn/engine/control/zkconfig"
 	"cairn/engine/kafka/settings"
 	"cairn/platform/appliance/status"
+	"cairn/platform/discovery"
 )
 
 func (n *Node) openAccounts() (err error) {
@@ -156,4 +157,22 @@ func (n *Node) restartLock() *restart.Lock {
 		l.Catalog = n.broker.Catalog
 	}
 	return l
+}
+
+// AcquireRestartLock blocks until this node may restart, by acquiring the cluster-wide lock that
+// makes nodes restart one at a time. If the context ends first, it returns the context's cause. The
+// report callback is called whenever the reason for waiting changes.
+func (n *Node) AcquireRestartLock(ctx context.Context, report func(why string)) error {
+	return n.restartLock().Acquire(ctx, report)
+}
+
+// ReleaseRestartLock releases the lock of a rolling restart once this node is ready and all its
+// replicas are in sync. It returns early if this node does not hold the lock, if the lock expires,
+// or if the context ends.
+func (n *Node) ReleaseRestartLock(ctx context.Context) { n.restartLock().Release(ctx) }
+
+// Presence returns the node's name on the LAN and its mDNS announcements. Listeners that are bound
+// to loopback are left out, and a node that is configured by a zoo.cfg announces nothing.
+func (n *Node) Presence() (name string, services []discovery.Service) {
+	return n.endpoints.Announcements()
 }

@@ -82,7 +82,7 @@ func (s *servers) requests(id uint64, address string, secret identity.Secret) er
 // requestsFrom has a node ask that will listen for the others at own.
 func (s *servers) requestsFrom(id uint64, own, address string, secret identity.Secret) error {
 	s.t.Helper()
-	return s.nodes[id].cluster.Join(s.t.Context(), Joining{Address: address, Port: portOf(s.t, own), Listen: own}, secret)
+	return s.nodes[id].cluster.Join(s.t.Context(), cluster.Joining{Address: address, Port: portOf(s.t, own), Listen: own}, secret)
 }
 
 // A machine whose disk was lost joins from its old address, and votes at once instead of what it
@@ -181,7 +181,7 @@ func TestMachinesJoinAtOnce(t *testing.T) {
 		s.open(id)
 		s.ready(id)
 		own, n := s.reserve(), s.nodes[id]
-		q := Joining{Address: address, Port: portOf(t, own), Listen: own}
+		q := cluster.Joining{Address: address, Port: portOf(t, own), Listen: own}
 		go func() { done <- n.cluster.Join(t.Context(), q, secret) }()
 	}
 	for id := uint64(2); id <= last; id++ {
@@ -212,7 +212,7 @@ func TestAMachineThatIsUsedDoesNotJoin(t *testing.T) {
 		if err := n.store.Write(t.Context(), jute.Op{Type: jute.OpCreate2, Path: "/mine", ACL: metastore.OpenACL}); err != nil {
 			t.Fatal(err)
 		}
-		if err := n.cluster.Join(t.Context(), Joining{Address: address, Port: 9601}, secret); !errors.Is(err, cluster.ErrInUse) || strings.Contains(err.Error(), secret.Text()) || n.Failed() != nil {
+		if err := n.cluster.Join(t.Context(), cluster.Joining{Address: address, Port: 9601}, secret); !errors.Is(err, cluster.ErrInUse) || strings.Contains(err.Error(), secret.Text()) || n.Failed() != nil {
 			t.Errorf("it joins, and would lose a znode: %v, %v", err, n.Failed())
 		}
 	})
@@ -370,7 +370,7 @@ func TestAStoppedNodeJoins(t *testing.T) {
 			s.stop(id)
 		}
 		own := s.reserve()
-		q := Joining{Address: address, Port: portOf(t, own), Listen: own, Secret: secret.Text()}
+		q := cluster.Joining{Address: address, Port: portOf(t, own), Listen: own, Secret: secret.Text()}
 		cfg := s.configs[id]
 		if err := Enter(t.Context(), Config{Data: cfg.Data, Limits: cfg.Limits}, testDeps(), q); err != nil {
 			t.Fatal(err)

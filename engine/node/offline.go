@@ -26,7 +26,7 @@ func offline(cfg Config, deps Deps, f func(*Node) error) error {
 // that in its data directory. It returns immediately in two cases: the node is already a member, or
 // the node holds user data, which joining would delete. In the second case the node stays
 // standalone.
-func Form(ctx context.Context, cfg Config, deps Deps, f BootstrapConfig) error {
+func Form(ctx context.Context, cfg Config, deps Deps, f cluster.BootstrapConfig) error {
 	return offline(cfg, deps, func(n *Node) error {
 		_, err := deps.FS.Stat(path.Join(cfg.Data, ensembleDir))
 		ranBefore := err == nil
@@ -48,7 +48,7 @@ func Form(ctx context.Context, cfg Config, deps Deps, f BootstrapConfig) error {
 }
 
 // Enter joins a stopped node to a cluster, effective from the node's next start.
-func Enter(ctx context.Context, cfg Config, deps Deps, q Joining) error {
+func Enter(ctx context.Context, cfg Config, deps Deps, q cluster.Joining) error {
 	s, err := identity.ParseSecret(q.Secret)
 	if err != nil {
 		return err

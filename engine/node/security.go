@@ -6,11 +6,6 @@ import (
 	"cairn/platform/vfs"
 )
 
-type (
-	// SecurityStatus is the response to GET /security.
-	SecurityStatus = security.Status
-)
-
 // Secured reports whether the cluster's security policy requires clients to authenticate.
 func (n *Node) Secured() bool { return n.policy.Get().Check(false, true) != nil }
 

@@ -11,8 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"cairn/engine/api"
 	"cairn/engine/auth"
-	"cairn/engine/httpserver"
+	"cairn/platform/httpupgrade"
 	"cairn/platform/unixsocket"
 )
 
@@ -22,7 +23,7 @@ func (s *servers) speak(id uint64, protocol, path string) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return httpserver.Speak(c, protocol, path, 10*time.Second)
+	return httpupgrade.Request(c, protocol, path, 10*time.Second)
 }
 
 // A Kafka client of one node's unix socket reaches what the others lead, though each asks everybody
@@ -35,7 +36,7 @@ func TestTheSocketReachesAllBrokers(t *testing.T) {
 		return s.nodes[2].accounts.Users.Create(t.Context(), "anna", "correct horse", auth.NoRole, false) == nil
 	})
 	cl, err := kgo.NewClient(kgo.SeedBrokers("node-0:1"), kgo.ConsumeTopics("t"), kgo.Dialer(func(_ context.Context, _, address string) (net.Conn, error) {
-		return s.speak(1, "kafka", LocalKafka+strings.TrimSuffix(strings.TrimPrefix(address, "node-"), ":1"))
+		return s.speak(1, "kafka", api.LocalKafkaPath+strings.TrimSuffix(strings.TrimPrefix(address, "node-"), ":1"))
 	}))
 	if err != nil {
 		t.Fatal(err)
@@ -61,7 +62,7 @@ func TestTheSocketReachesAllBrokers(t *testing.T) {
 	consumeAll(t, cl, 60)
 
 	for _, c := range []struct{ protocol, path, reports string }{
-		{"kafka", LocalKafka + "9", "node 9"}, {"kafka", LocalKafka + "x", "invalid"}, {"smtp", LocalZooKeeper, "changes the protocol"},
+		{"kafka", api.LocalKafkaPath + "9", "node 9"}, {"kafka", api.LocalKafkaPath + "x", "invalid"}, {"smtp", api.LocalZooKeeperPath, "changes the protocol"},
 	} {
 		if got, err := s.speak(1, c.protocol, c.path); err == nil || !strings.Contains(err.Error(), c.reports) {
 			t.Errorf("%s: %v %v, want %q", c.path, got, err, c.reports)

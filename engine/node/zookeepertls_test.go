@@ -15,6 +15,7 @@ import (
 	"github.com/go-zookeeper/zk"
 
 	"cairn/engine/auth"
+	"cairn/engine/control/accounts"
 	"cairn/engine/control/zkconfig"
 )
 
@@ -61,7 +62,7 @@ func TestZooKeeperOverTLSWithTheClustersOwnCertificates(t *testing.T) {
 	if err := n.accounts.Users.Create(ctx, "anna", "correct horse", auth.Admin, false); err != nil {
 		t.Fatal(err)
 	}
-	anna, err := n.accounts.IssueCertificate(ctx, UserChange{Name: "anna"})
+	anna, err := n.accounts.IssueCertificate(ctx, accounts.UserChange{Name: "anna"})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -15,8 +15,8 @@ import (
 	"testing"
 	"time"
 
+	"cairn/engine/api"
 	"cairn/engine/auth/policy"
-	"cairn/engine/control/endpoints"
 	"cairn/engine/control/listener"
 	"cairn/engine/control/metastore"
 	"cairn/engine/node"
@@ -140,9 +140,9 @@ func TestServiceListenersObeyTheSecurityPolicy(t *testing.T) {
 	h, at := c.owner(), c.node(1).Addresses()
 	listed := func(secured bool) {
 		t.Helper()
-		var got node.Listeners
+		var got api.Listeners
 		h.released("GET", "/listeners", nil).want(200).into(&got)
-		want := []endpoints.ServiceListener{
+		want := []api.ServiceListener{
 			{Name: "greeter", Protocol: "greet", Address: at["greeter"].String(), Login: secured, TLS: secured},
 			{Name: "greeter-http", Protocol: "http", Address: at["greeter-http"].String(), Login: secured, TLS: secured},
 		}

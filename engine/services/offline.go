@@ -5,8 +5,10 @@ import (
 
 	"cairn/engine/control/metastore"
 	"cairn/engine/ensemble"
+	"cairn/engine/format/recordfmt"
 	"cairn/engine/servicekit/offer"
 	"cairn/engine/servicekit/service"
+	"cairn/engine/storage/backup/objects"
 	"cairn/platform/vfs"
 )
 
@@ -35,4 +37,23 @@ func UnusedTopic(e *ensemble.Ensemble, fs vfs.FS, data string) string {
 		return unused(metastore.New(e).View, fs, data)
 	}
 	return ""
+}
+
+// CompileJQ compiles an expression as a transform's jq step does. The program runs in the calling
+// process, without limits on its time and memory. An error completes "the expression …".
+func CompileJQ(expr string) (recordfmt.Program, error) {
+	compile := offer.Find[service.CompileJQ](Offers(List()))
+	if compile == nil {
+		return nil, errors.New("cannot run, because this build has no transforms")
+	}
+	return compile(expr)
+}
+
+// OpenBucket returns a client for a bucket with backups. It sends no request.
+func OpenBucket(cfg objects.BucketConfig) (objects.Store, error) {
+	open := offer.Find[objects.OpenBucket](Offers(List()))
+	if open == nil {
+		return nil, errors.New("this build has no connectors, and so no client for buckets")
+	}
+	return open(cfg)
 }

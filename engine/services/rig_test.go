@@ -16,9 +16,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cairn/engine/api"
-	"cairn/engine/httpserver"
 	"cairn/engine/node"
 	"cairn/engine/node/nodetest"
+	"cairn/platform/httpupgrade"
 	"cairn/platform/unixsocket"
 )
 
@@ -150,7 +150,7 @@ func (c *cluster) kafka(opts ...kgo.Opt) *kgo.Client {
 		if err != nil {
 			return nil, err
 		}
-		return httpserver.Speak(conn, "kafka", node.LocalKafka+"0", timeout)
+		return httpupgrade.Request(conn, "kafka", api.LocalKafkaPath+"0", timeout)
 	}
 	client := must(kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers("node-1:1"), kgo.Dialer(dial), kgo.MetadataMinAge(20 * time.Millisecond)}, opts...)...))(c.t)
 	c.t.Cleanup(client.Close)

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"cairn/engine/control/cluster"
 	"cairn/engine/ensemble/raftlog/powercut"
 	boxlink "cairn/engine/link"
 	"cairn/engine/node"
@@ -98,7 +99,7 @@ func (b *nodeID) form() {
 	w.trace("box %d waits for a cluster", b.id)
 	go func() {
 		defer cancel()
-		err := node.Form(ctx, w.nodeConfig(b), deps, node.BootstrapConfig{
+		err := node.Form(ctx, w.nodeConfig(b), deps, cluster.BootstrapConfig{
 			Secret: w.bootstrap.secret, Expect: len(w.ids), Own: func() string { return at }, Listen: w.bootstrap.listens(b), Find: p.find,
 			Waits: func(string, func() string) {},
 		})

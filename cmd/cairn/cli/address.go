@@ -15,8 +15,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"cairn/cmd/cairn/cli/contexts"
+	"cairn/engine/api"
 	"cairn/engine/api/client"
-	"cairn/engine/node"
 )
 
 // --address lists nodes, whichever protocol a command uses. It becomes the value of that
@@ -245,7 +245,7 @@ func (a nodeAddress) discover(c *cobra.Command, flag string) (string, error) {
 }
 
 // describeNode returns the cluster ID and the listeners of the node at an HTTP address.
-func describeNode(c *cobra.Command, at givenAddress, loginFlags []string) (id string, listeners node.Listeners, _ error) {
+func describeNode(c *cobra.Command, at givenAddress, loginFlags []string) (id string, listeners api.Listeners, _ error) {
 	probe, err := probeCommand(c, at, loginFlags)
 	if err != nil {
 		return "", listeners, err
@@ -262,7 +262,7 @@ func describeNode(c *cobra.Command, at givenAddress, loginFlags []string) (id st
 
 // portsOf returns a node's ports for a flag's protocol. Listeners that match the client's use of TLS
 // and SASL come first.
-func portsOf(listeners node.Listeners, flag string, tls, sasl bool) []string {
+func portsOf(listeners api.Listeners, flag string, tls, sasl bool) []string {
 	var matching, others []string
 	add := func(addresses []string, matches bool) {
 		if len(addresses) == 0 {

@@ -9,14 +9,13 @@ import (
 
 	"cairn/engine/api"
 	"cairn/engine/api/client"
-	"cairn/engine/node"
 	"cairn/platform/discovery"
 )
 
 // localCluster is the cluster of this machine's node, as GET /api/v1/cluster describes it.
 type localCluster struct {
 	api.ClusterStatus
-	listeners node.Listeners
+	listeners api.Listeners
 }
 
 var clusterArea = APIArea{Feature: "the cluster's status", Timeout: 2 * DialTime}

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"cairn/cmd/cairn/cli/contexts"
-	"cairn/engine/httpserver"
+	"cairn/engine/api"
 
 	"github.com/spf13/cobra"
 )
@@ -92,7 +92,7 @@ func (at *HTTPClient) checkReady(ctx context.Context) error {
 		return err
 	}
 	defer func() { _ = resp.Body.Close() }() // read-only
-	if resp.StatusCode != http.StatusOK || resp.Header.Get(httpserver.WitnessHeader) != "" {
+	if resp.StatusCode != http.StatusOK || resp.Header.Get(api.WitnessHeader) != "" {
 		return errNotReady
 	}
 	return nil

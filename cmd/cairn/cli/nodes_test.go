@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"cairn/cmd/cairn/cli/contexts"
-	"cairn/engine/httpserver"
+	"cairn/engine/api"
 	"cairn/platform/unixsocket"
 )
 
@@ -38,7 +38,7 @@ func TestTheOwnerFindsOnlyTheSocketOfTheWantedNode(t *testing.T) {
 		io.WriteString(w, `{"node":1,"nodes":[{"id":1,"summary":{"kafka":"127.0.0.1:1"}}]}`)
 	}))
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		w.Header().Set(httpserver.DataHeader, url.PathEscape(data))
+		w.Header().Set(api.DataHeader, url.PathEscape(data))
 	}))
 	defer server.Close()
 	for address, found := range map[string]bool{"127.0.0.1:1": true, "127.0.0.1:2": false} {

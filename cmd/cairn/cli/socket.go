@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"cairn/configs"
-	"cairn/engine/httpserver"
-	"cairn/engine/node"
+	"cairn/engine/api"
 	"cairn/platform/host"
+	"cairn/platform/httpupgrade"
 	"cairn/platform/unixsocket"
 
 	"github.com/spf13/cobra"
@@ -65,7 +65,7 @@ func ownSocket(ctx context.Context, address string, wanted givenAddress) LocalSo
 		return ""
 	}
 	_ = resp.Body.Close() // only the header is needed
-	data, _ := url.PathUnescape(resp.Header.Get(httpserver.DataHeader))
+	data, _ := url.PathUnescape(resp.Header.Get(api.DataHeader))
 	n := LocalSocket(unixsocket.Paths(data)[0])
 	if info, err := os.Stat(string(n)); data == "" || err != nil || int(host.InodeOf(info).UID) != os.Geteuid() {
 		return ""
@@ -121,7 +121,7 @@ func awaitsCluster(ctx context.Context, address string) bool {
 // LocalNode returns the socket of the node on this machine, and the status that the node reports on
 // that socket. The socket is "" if this process cannot open it. If the node responds late, as while
 // it starts, the status is empty.
-func LocalNode(ctx context.Context) (n LocalSocket, is node.Nearby) {
+func LocalNode(ctx context.Context) (n LocalSocket, is api.LocalStatus) {
 	data, err := DataDir(SelectedData(ctx), string(host.This))
 	if err != nil {
 		return "", is
@@ -189,10 +189,10 @@ func (n LocalSocket) Console() *HTTPClient {
 
 // status fetches the node's status, such as whether its ports require authentication, through the
 // socket.
-func (n LocalSocket) status(ctx context.Context, is *node.Nearby) error {
+func (n LocalSocket) status(ctx context.Context, is *api.LocalStatus) error {
 	ctx, cancel := context.WithTimeout(ctx, localTimeout)
 	defer cancel()
-	return n.Console().Get(ctx, node.Local, is)
+	return n.Console().Get(ctx, api.LocalPath, is)
 }
 
 // speak opens a connection to the socket and upgrades it from HTTP to another protocol.
@@ -201,7 +201,7 @@ func (n LocalSocket) speak(ctx context.Context, protocol, path string) (net.Conn
 	if err != nil {
 		return nil, err
 	}
-	return httpserver.Speak(c, protocol, path, DialTime)
+	return httpupgrade.Request(c, protocol, path, DialTime)
 }
 
 // Kafka connects to a broker through the socket. Clients of the socket are given placeholder broker
@@ -215,7 +215,7 @@ func (n LocalSocket) Kafka(ctx context.Context, _, address string) (net.Conn, er
 	if err != nil {
 		return nil, fmt.Errorf("the broker at %s cannot be reached through %s", address, n)
 	}
-	c, err := n.speak(ctx, "kafka", node.LocalKafka+strconv.FormatUint(number, 10))
+	c, err := n.speak(ctx, "kafka", api.LocalKafkaPath+strconv.FormatUint(number, 10))
 	if err != nil && number != 0 { // the client tries another broker only after this type of error
 		return nil, &net.OpError{Op: "dial", Net: name, Err: fmt.Errorf("the node is unreachable, and `cairn doctor` shows why: %w", err)}
 	}

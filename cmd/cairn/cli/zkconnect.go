@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"cairn/configs"
-	"cairn/engine/node"
+	"cairn/engine/api"
 
 	"github.com/go-zookeeper/zk"
 	"github.com/spf13/cobra"
@@ -46,7 +46,7 @@ func ZooKeeper(c *cobra.Command) (*Znodes, error) {
 	if n != "" {
 		text = string(n)
 		dial = func(ctx context.Context, _, _ string) (net.Conn, error) {
-			return n.speak(ctx, "zookeeper", node.LocalZooKeeper)
+			return n.speak(ctx, "zookeeper", api.LocalZooKeeperPath)
 		}
 	}
 	who, err := loginOf(c)

@@ -6,10 +6,10 @@ import (
 	"net/http"
 	"time"
 
+	v1 "cairn/engine/api"
 	"cairn/engine/broker"
 	"cairn/engine/broker/scrub"
 	"cairn/engine/control/cluster"
-	"cairn/engine/control/health"
 	"cairn/engine/control/httpjson"
 	"cairn/engine/control/metastore"
 	"cairn/engine/control/security"
@@ -17,8 +17,8 @@ import (
 )
 
 // Cluster returns the routes /cluster and /cluster/nodes.
-func Cluster(m *cluster.Manager, conditions func(context.Context) []health.Condition) []httpserver.Section {
-	nodes := func(r *http.Request) []health.Condition { return conditions(r.Context()) }
+func Cluster(m *cluster.Manager, conditions func(context.Context) []v1.NodeCondition) []httpserver.Section {
+	nodes := func(r *http.Request) []v1.NodeCondition { return conditions(r.Context()) }
 	return []httpserver.Section{
 		{Path: "/cluster", For: httpserver.Viewers, Title: "the members of the cluster", Handler: getAsync(m.Status)},
 		{Path: "/cluster/nodes", For: httpserver.Viewers, Title: "clock, disk and partitions of each node", Handler: httpjson.Get(nodes)},

@@ -1,5 +1,5 @@
 // Package endpoints tells clients and other machines where to connect. It serves GET /listeners,
-// writes ready settings for client libraries, and builds the node's mDNS announcements.
+// and builds the node's mDNS announcements.
 //
 // It has no mutable state, starts no goroutine and opens no socket: cmd/cairn sends the
 // announcements.
@@ -14,6 +14,7 @@ import (
 	"strconv"
 	"strings"
 
+	v1 "cairn/engine/api"
 	"cairn/engine/auth"
 	"cairn/engine/auth/policy"
 	"cairn/engine/broker"
@@ -25,46 +26,6 @@ import (
 	"cairn/engine/httpserver"
 	"cairn/platform/listen"
 )
-
-// Listeners is the response to GET /listeners. It describes how clients connect to the cluster.
-type Listeners struct {
-	Kafka     []KafkaListener    `json:"kafka"`
-	ZooKeeper *ZooKeeperListener `json:"zookeeper,omitempty"`
-	Services  []ServiceListener  `json:"services,omitempty"`
-}
-
-// ServiceListener describes a service's listener on this node.
-type ServiceListener struct {
-	Name     string `json:"name"`
-	Protocol string `json:"protocol"`
-	Address  string `json:"address"` // host:port
-	// Login and TLS say what clients must use, at the latest after the policy's transition.
-	Login   bool `json:"login,omitempty"`
-	TLS     bool `json:"tls,omitempty"`
-	OwnKeys bool `json:"own_keys,omitempty"` // see KafkaListener.OwnKeys
-}
-
-// KafkaListener describes one Kafka listener.
-type KafkaListener struct {
-	Name     string `json:"name"`
-	Protocol string `json:"protocol"` // PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL
-	// Mechanisms are the enabled SASL mechanisms.
-	Mechanisms []string `json:"mechanisms,omitempty"`
-	// Certificate means that clients must present a certificate (mTLS).
-	Certificate bool `json:"certificate,omitempty"`
-	// OwnKeys means that the listener uses the operator's certificate, which the cluster's CA has
-	// not signed.
-	OwnKeys bool `json:"own_keys,omitempty"`
-	// Brokers has the host:port of each node, with this node first.
-	Brokers []string `json:"brokers"`
-}
-
-// ZooKeeperListener describes the ZooKeeper client port, or the TLS-only port if there is one.
-type ZooKeeperListener struct {
-	Servers []string `json:"servers"` // host:port, with this node first
-	TLS     bool     `json:"tls,omitempty"`
-	OwnKeys bool     `json:"own_keys,omitempty"` // see KafkaListener.OwnKeys
-}
 
 // Config configures a Directory.
 type Config struct {
@@ -88,7 +49,7 @@ type Deps struct {
 	// Addresses returns the addresses of the open client listeners, by name.
 	Addresses func() map[string]net.Addr
 	// Conditions returns the summary of each reachable node.
-	Conditions func(context.Context) []health.Condition
+	Conditions func(context.Context) []v1.NodeCondition
 	// Networks, if not nil, returns the machine's reachable addresses.
 	Networks func() []netip.Prefix
 }
@@ -107,20 +68,20 @@ func New(cfg Config, deps Deps) *Directory { return &Directory{cfg, deps} }
 func (d *Directory) Section() httpserver.Section {
 	return httpserver.Section{
 		Path: "/listeners", For: httpserver.Users, Title: "addresses and security protocols for clients",
-		Handler: httpjson.Get(func(r *http.Request) Listeners { return d.Listeners(r.Context()) }),
+		Handler: httpjson.Get(func(r *http.Request) v1.Listeners { return d.Listeners(r.Context()) }),
 	}
 }
 
 // Listeners describes how clients connect to the cluster.
-func (d *Directory) Listeners(ctx context.Context) Listeners {
-	all := Listeners{Kafka: []KafkaListener{}, ZooKeeper: d.zooKeeperListener(ctx)}
+func (d *Directory) Listeners(ctx context.Context) v1.Listeners {
+	all := v1.Listeners{Kafka: []v1.KafkaListener{}, ZooKeeper: d.zooKeeperListener(ctx)}
 	if d.deps.Broker != nil {
 		for _, l := range d.deps.Broker.Listeners() {
 			all.Kafka = append(all.Kafka, d.kafkaListener(ctx, l))
 		}
 	}
 	for _, l := range d.deps.Services.Status() {
-		all.Services = append(all.Services, ServiceListener{
+		all.Services = append(all.Services, v1.ServiceListener{
 			Name: l.Name, Protocol: l.Service, Address: d.advertised(ctx, l.Bound, "", 0), Login: l.Authentication != policy.Off, TLS: l.TLS != policy.Off,
 			OwnKeys: l.OwnKeys,
 		})
@@ -131,13 +92,13 @@ func (d *Directory) Listeners(ctx context.Context) Listeners {
 // zooKeeperListener describes how clients reach ZooKeeper, or returns nil if this node has no
 // ZooKeeper listener. The other nodes' addresses come from the ensemble's configuration, or else
 // from those nodes' status reports.
-func (d *Directory) zooKeeperListener(ctx context.Context) *ZooKeeperListener {
+func (d *Directory) zooKeeperListener(ctx context.Context) *v1.ZooKeeperListener {
 	zk := d.deps.ZooKeeper
 	if zk == nil {
 		return nil
 	}
 	settings := zk.TLS()
-	l := &ZooKeeperListener{TLS: settings.Unified || d.deps.Policy.Get().Final().TLS == policy.Required, OwnKeys: settings.Key.Path != ""}
+	l := &v1.ZooKeeperListener{TLS: settings.Unified || d.deps.Policy.Get().Final().TLS == policy.Required, OwnKeys: settings.Key.Path != ""}
 	if at := zk.SecureAddr(); at != nil {
 		// List only this node: the ensemble's configuration does not include the other nodes' TLS
 		// ports.
@@ -169,9 +130,9 @@ func (d *Directory) zooKeeperListener(ctx context.Context) *ZooKeeperListener {
 	return l
 }
 
-func (d *Directory) kafkaListener(ctx context.Context, open broker.OpenListener) KafkaListener {
+func (d *Directory) kafkaListener(ctx context.Context, open broker.OpenListener) v1.KafkaListener {
 	settings := open.For(d.cfg.KafkaSettings)
-	l := KafkaListener{
+	l := v1.KafkaListener{
 		Name: open.Name, Protocol: open.Protocol, Certificate: open.RequiresLogin && !open.Login(),
 		OwnKeys: open.TLS() && (settings["ssl.keystore.location"] != "" || settings["ssl.keystore.key"] != ""),
 		Brokers: []string{d.advertised(ctx, open.Address, open.AdvertisedHost, open.AdvertisedPort)},

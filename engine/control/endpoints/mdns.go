@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	v1 "cairn/engine/api"
 	"cairn/engine/auth/policy"
 	"cairn/engine/control/doctor"
 	"cairn/engine/control/listener"
@@ -15,32 +16,13 @@ import (
 	"cairn/platform/identity"
 )
 
-// The DNS-SD service types that a node announces, and the keys in their TXT records.
-const (
-	ServiceNode       = "_cairn._tcp"
-	ServiceKafka      = "_kafka._tcp"
-	ServiceMQTT       = "_mqtt._tcp"
-	ServiceSecureMQTT = "_secure-mqtt._tcp"
-	ServiceZooKeeper  = "_zookeeper._tcp"
-
-	TextJoin    = "join"    // the fingerprint of the join secret (identity.Secret.Mark)
-	TextNode    = "node"    // the node ID
-	TextLogin   = "login"   // Kafka's security protocol, unless it is PLAINTEXT
-	TextCluster = "cluster" // the first ClusterDigits digits of the ensemble ID
-	TextMembers = "members" // the IP addresses of the members, with commas between; see package claim
-
-	// membersBytesMax keeps TextMembers within the 255 bytes of a TXT string.
-	membersBytesMax = 240
-
-	// ClusterDigits is how many digits of the ensemble ID are announced: enough to distinguish the
-	// clusters on one network.
-	ClusterDigits = 8
-)
+// membersBytesMax keeps the list of members within the 255 bytes of a TXT string.
+const membersBytesMax = 240
 
 // BootstrapAnnouncements returns the mDNS announcements of a node that has no cluster yet. The port
 // argument is the port on which that node listens for other nodes.
 func BootstrapAnnouncements(name string, port int, s identity.Secret) []discovery.Service {
-	return []discovery.Service{{Kind: ServiceNode, Instance: name, Port: port, Text: map[string]string{TextJoin: s.Mark()}}}
+	return []discovery.Service{{Kind: v1.ServiceNode, Instance: name, Port: port, Text: map[string]string{v1.TextJoin: s.Mark()}}}
 }
 
 // Announcements returns the node's name and the services that it announces. Listeners that are bound
@@ -50,9 +32,9 @@ func (d *Directory) Announcements() (name string, services []discovery.Service) 
 	if d.cfg.Silent {
 		return name, nil
 	}
-	text := map[string]string{TextNode: strconv.Itoa(int(d.cfg.NodeID))}
-	if id := d.deps.Cluster.EnsembleID(); len(id) > ClusterDigits {
-		text[TextCluster] = id[:ClusterDigits]
+	text := map[string]string{v1.TextNode: strconv.Itoa(int(d.cfg.NodeID))}
+	if id := d.deps.Cluster.EnsembleID(); len(id) > v1.ClusterDigits {
+		text[v1.TextCluster] = id[:v1.ClusterDigits]
 	}
 	add := func(kind string, at net.Addr, text map[string]string) {
 		if a, ok := at.(*net.TCPAddr); ok && !a.IP.IsLoopback() {
@@ -63,22 +45,22 @@ func (d *Directory) Announcements() (name string, services []discovery.Service) 
 	kafka, _ := kafkaOnLAN(listeners)
 	kafkaText := maps.Clone(text)
 	if protocol := d.protocolAt(kafka); protocol != settings.Plaintext {
-		kafkaText[TextLogin] = protocol
+		kafkaText[v1.TextLogin] = protocol
 	}
-	add(ServiceKafka, kafka, kafkaText)
-	add(ServiceZooKeeper, listeners["zookeeper"], text)
+	add(v1.ServiceKafka, kafka, kafkaText)
+	add(v1.ServiceZooKeeper, listeners["zookeeper"], text)
 	if kind, at := mqttOnLAN(d.deps.Services.Status()); at != nil {
 		add(kind, at, text)
 	}
 	if d.deps.Link != nil {
 		nodeText := maps.Clone(text)
 		if s, ok := d.deps.Cluster.LastSecret(); ok {
-			nodeText[TextJoin] = s.Mark()
+			nodeText[v1.TextJoin] = s.Mark()
 		}
 		if members := memberText(d.deps.Cluster.MemberAddresses()); members != "" {
-			nodeText[TextMembers] = members
+			nodeText[v1.TextMembers] = members
 		}
-		add(ServiceNode, d.deps.Link.Address(), nodeText)
+		add(v1.ServiceNode, d.deps.Link.Address(), nodeText)
 	}
 	return name, services
 }
@@ -122,9 +104,9 @@ func mqttOnLAN(listeners []listener.Status) (kind string, at net.Addr) {
 		switch a, ok := l.Bound.(*net.TCPAddr); {
 		case !ok || a.IP.IsLoopback() || l.Service != listener.MQTT:
 		case l.TLS == policy.Required:
-			return ServiceSecureMQTT, a
+			return v1.ServiceSecureMQTT, a
 		default:
-			return ServiceMQTT, a
+			return v1.ServiceMQTT, a
 		}
 	}
 	return "", nil

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"sync"
 
+	v1 "cairn/engine/api"
 	"cairn/engine/base/plural"
 	"cairn/engine/control/httpjson"
-	"cairn/engine/httpserver"
 	"cairn/engine/kafka/catalog"
 )
 
@@ -25,7 +25,7 @@ import (
 // serveReady implements /readyz.
 func (r *Reporter) serveReady(w http.ResponseWriter, request *http.Request) {
 	if r.cfg.Witness {
-		w.Header().Set(httpserver.WitnessHeader, "true")
+		w.Header().Set(v1.WitnessHeader, "true")
 	}
 	check := r.CheckReady
 	if values, ok := request.URL.Query()["replicas"]; ok {

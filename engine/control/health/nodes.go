@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	v1 "cairn/engine/api"
 	"cairn/engine/control/restart"
 	"cairn/engine/kafka/catalog"
 )
@@ -18,44 +19,15 @@ import (
 // peerTimeout is how long Conditions waits for the other nodes.
 const peerTimeout = 2 * time.Second
 
-// Condition is a node's summary of its own state. The response to GET /cluster/nodes has one for
-// each node that responded.
-type Condition struct {
-	Server uint64 `json:"server"`
-	// Clock is the node's wall time.
-	Clock time.Time `json:"clock"`
-	// KeptClock means that the clock is synchronised or trusted by the operator.
-	KeptClock bool `json:"clock_kept"`
-	// AheadMs is how many milliseconds the described node's clock is ahead of the clock of the node
-	// that served the HTTP request.
-	AheadMs int64 `json:"clock_ahead_ms"`
-	// DiskUsed is the usage of the node's fullest disk, in percent.
-	DiskUsed int `json:"disk_used_percent"`
-	// Partitions is the number of replicas on the node, and Leads is how many of them are leaders.
-	Partitions int `json:"partitions"`
-	Leads      int `json:"leads"`
-	// Kafka and ZooKeeper are the addresses of the node's client listeners, or empty if there are
-	// none. If the node has several Kafka listeners, one on the network is preferred, and then one
-	// without authentication.
-	Kafka     string `json:"kafka,omitempty"`
-	ZooKeeper string `json:"zookeeper,omitempty"`
-	// HTTP is the address of the HTTP listener.
-	HTTP string `json:"http,omitempty"`
-	// Needed names a partition that would have too few in-sync replicas without this node, if any.
-	Needed string `json:"needed,omitempty"`
-	// LogDirFailed means that a log directory is offline until the node restarts.
-	LogDirFailed bool `json:"log_dir_failed,omitempty"`
-}
-
-// conditionRequest asks another node for its Condition.
+// conditionRequest asks another node for its api.NodeCondition.
 type conditionRequest struct {
 	Condition bool `json:"condition"`
 }
 
 // Condition returns this node's summary.
-func (r *Reporter) Condition() Condition {
+func (r *Reporter) Condition() v1.NodeCondition {
 	d, id := &r.deps, r.cfg.NodeID
-	c := Condition{Server: uint64(id), Clock: d.SystemTime(), KeptClock: d.ClockSynchronised()}
+	c := v1.NodeCondition{Server: uint64(id), Clock: d.SystemTime(), KeptClock: d.ClockSynchronised()}
 	for _, disk := range d.Host.Sample().Disks {
 		if disk.Total > 0 {
 			c.DiskUsed = max(c.DiskUsed, int(100*(disk.Total-min(disk.Free, disk.Total))/disk.Total))
@@ -79,9 +51,9 @@ func (r *Reporter) Condition() Condition {
 
 // Conditions returns this node's summary, followed by that of each online node that responds in
 // time.
-func (r *Reporter) Conditions(ctx context.Context) []Condition {
+func (r *Reporter) Conditions(ctx context.Context) []v1.NodeCondition {
 	d, own := &r.deps, r.Condition()
-	all := []Condition{own}
+	all := []v1.NodeCondition{own}
 	if d.Request == nil {
 		return all
 	}
@@ -92,7 +64,7 @@ func (r *Reporter) Conditions(ctx context.Context) []Condition {
 	status, _ := d.Cluster.AwaitStatus(ctx) // after an error there are no members to query
 	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
-	responses := make(chan Condition, len(status.Members))
+	responses := make(chan v1.NodeCondition, len(status.Members))
 	var pending sync.WaitGroup
 	for _, m := range status.Members {
 		if m.Server == own.Server || !m.Alive {
@@ -101,7 +73,7 @@ func (r *Reporter) Conditions(ctx context.Context) []Condition {
 		pending.Go(func() {
 			began, sent := d.Clock.Now(), d.SystemTime()
 			b, err := d.Request(m.Server, request)
-			var c Condition
+			var c v1.NodeCondition
 			if err != nil || json.Unmarshal(b, &c) != nil || c.Server != m.Server {
 				return
 			}

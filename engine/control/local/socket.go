@@ -22,28 +22,12 @@ import (
 	"strconv"
 	"strings"
 
+	v1 "cairn/engine/api"
 	"cairn/engine/control/httpjson"
 	"cairn/engine/httpserver"
+	"cairn/platform/httpupgrade"
 	"cairn/platform/listen"
 )
-
-// Routes that exist only on the Unix socket.
-const (
-	// Path is the route that tells a local program whether the TCP ports require a login (see
-	// Nearby).
-	Path = "/local"
-	// KafkaPath is the prefix of the route that upgrades a connection to the Kafka protocol. It is
-	// followed by the ID of the broker to connect to, or by 0 for this node.
-	KafkaPath     = "/local/kafka/"
-	ZooKeeperPath = "/local/zookeeper"
-)
-
-// Nearby is the response to GET /local. It helps a program on the node's machine choose between the
-// Unix socket and the TCP ports.
-type Nearby struct {
-	// Login means that the TCP ports require a login.
-	Login bool `json:"login"`
-}
 
 // Config configures a Socket.
 type Config struct {
@@ -81,9 +65,9 @@ func Open(cfg Config, deps Deps) (*Socket, error) {
 	s := &Socket{nodeID: cfg.NodeID, deps: deps}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	sections := slices.Concat(cfg.Sections, []httpserver.Section{
-		{Path: Path, Handler: httpjson.Get(func(*http.Request) Nearby { return Nearby{deps.RequiresLogin()} })},
-		{Path: ZooKeeperPath, Handler: httpserver.Upgrade("zookeeper", s.routeZooKeeper)},
-		{Path: KafkaPath, Handler: httpserver.Upgrade("kafka", s.routeKafka)},
+		{Path: v1.LocalPath, Handler: httpjson.Get(func(*http.Request) v1.LocalStatus { return v1.LocalStatus{Login: deps.RequiresLogin()} })},
+		{Path: v1.LocalZooKeeperPath, Handler: httpupgrade.Handler("zookeeper", s.routeZooKeeper)},
+		{Path: v1.LocalKafkaPath, Handler: httpupgrade.Handler("kafka", s.routeKafka)},
 	})
 	open := func(string, string) (net.Listener, error) { return deps.Listen() }
 	var err error
@@ -114,7 +98,7 @@ func (s *Socket) routeZooKeeper(*http.Request) (func(net.Conn), error) {
 }
 
 func (s *Socket) routeKafka(r *http.Request) (func(net.Conn), error) {
-	node, err := strconv.ParseUint(strings.TrimPrefix(r.URL.Path, KafkaPath), 10, 32)
+	node, err := strconv.ParseUint(strings.TrimPrefix(r.URL.Path, v1.LocalKafkaPath), 10, 32)
 	switch {
 	case err != nil:
 		return nil, err

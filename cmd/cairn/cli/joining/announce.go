@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"time"
 
-	"cairn/engine/node"
+	"cairn/engine/api"
 	"cairn/platform/discovery"
 	"cairn/platform/identity"
 )
@@ -63,13 +63,13 @@ func (p *Announcement) End() {
 func FindMachines(ctx context.Context, site *discovery.Network, s identity.Secret, found func(address string, waits bool)) error {
 	ctx, cancel := context.WithTimeout(ctx, browseTime)
 	defer cancel()
-	return site.Browse(ctx, node.ServiceNode, func(m discovery.Service) {
-		if mark, ok := m.Text[node.TextJoin]; ok && mark != s.Mark() {
+	return site.Browse(ctx, api.ServiceNode, func(m discovery.Service) {
+		if mark, ok := m.Text[api.TextJoin]; ok && mark != s.Mark() {
 			return
 		}
-		_, member := m.Text[node.TextNode]
+		_, member := m.Text[api.TextNode]
 		for _, a := range reachable(m.Addresses) {
-			found(net.JoinHostPort(a.String(), strconv.Itoa(m.Port)), !member && m.Text[node.TextJoin] != "")
+			found(net.JoinHostPort(a.String(), strconv.Itoa(m.Port)), !member && m.Text[api.TextJoin] != "")
 		}
 	})
 }
@@ -79,14 +79,14 @@ func FindNodes(ctx context.Context, site *discovery.Network, found func(cluster 
 	ctx, cancel := context.WithTimeout(ctx, browseTime)
 	defer cancel()
 	// Ignore the error: if multicast is unavailable, the node uses the addresses it already knows.
-	_ = site.Browse(ctx, node.ServiceNode, func(m discovery.Service) {
-		text := m.Text[node.TextNode]
+	_ = site.Browse(ctx, api.ServiceNode, func(m discovery.Service) {
+		text := m.Text[api.TextNode]
 		id, err := strconv.ParseUint(text, 10, 32)
-		if err != nil && text != "" || m.Text[node.TextJoin] != "" && text == "" {
+		if err != nil && text != "" || m.Text[api.TextJoin] != "" && text == "" {
 			return // the machine does not belong to a cluster yet
 		}
 		for _, a := range reachable(m.Addresses) {
-			found(m.Text[node.TextCluster], id, net.JoinHostPort(a.String(), strconv.Itoa(m.Port)))
+			found(m.Text[api.TextCluster], id, net.JoinHostPort(a.String(), strconv.Itoa(m.Port)))
 		}
 	})
 }

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"cairn/engine/node"
+	"cairn/engine/api"
 	"cairn/platform/discovery"
 )
 
@@ -24,14 +24,14 @@ func FindClaim(site *discovery.Network) func(context.Context, func(member string
 			a, err := netip.ParseAddr(text)
 			return err == nil && own(a)
 		}
-		_ = site.Browse(ctx, node.ServiceNode, func(m discovery.Service) { // without multicast, there is no hint
+		_ = site.Browse(ctx, api.ServiceNode, func(m discovery.Service) { // without multicast, there is no hint
 			addresses := reachable(m.Addresses)
 			switch {
-			case len(addresses) == 0 || m.Text[node.TextNode] == "":
+			case len(addresses) == 0 || m.Text[api.TextNode] == "":
 			case own(addresses[0]):
 				shared = true
 				claimed("")
-			case !shared && slices.ContainsFunc(strings.Split(m.Text[node.TextMembers], ","), listed):
+			case !shared && slices.ContainsFunc(strings.Split(m.Text[api.TextMembers], ","), listed):
 				claimed(netip.AddrPortFrom(addresses[0], uint16(m.Port)).String())
 			}
 		})

@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"cairn/cmd/cairn/cli"
-	"cairn/engine/node"
+	"cairn/engine/storage/backup/series"
 )
 
 func deleteCommand() *cobra.Command {
@@ -19,12 +19,12 @@ func deleteCommand() *cobra.Command {
 	}
 	force := c.Flags().Bool("force", false, "delete the series even if no other series of its cluster has a newer, complete run")
 	dryRun := c.Flags().Bool("dry-run", false, "only show what would be deleted")
-	return onRepository(c, func(r *node.BackupRepository, out cli.Printer) error {
+	return onRepository(c, func(r *series.Repository, out cli.Printer) error {
 		if r.Series == "" {
 			return cli.Usage("name the series with --series; `cairn backup list` shows the series")
 		}
 		p, err := r.DeleteSeries(c.Context(), *force, *dryRun)
-		if errors.Is(err, node.ErrBackupSeriesInUse) {
+		if errors.Is(err, series.ErrMaybeInUse) {
 			return fmt.Errorf("%w: delete its connector, and then pass --force", err)
 		} else if err != nil {
 			return err

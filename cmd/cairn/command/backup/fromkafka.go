@@ -14,7 +14,7 @@ import (
 	"cairn/cmd/cairn/cli/previous"
 	"cairn/engine/api"
 	"cairn/engine/format/properties"
-	"cairn/engine/node"
+	"cairn/engine/servicekit/kafkaimport"
 	"cairn/platform/plaintext"
 )
 
@@ -33,9 +33,9 @@ func addImportFlags(c *cobra.Command) {
 	f.Bool("allow-unprotected", false, "with --from-kafka: import even if Kafka requires logins or enforces ACLs, and this cluster does not")
 }
 
-func kafkaSourceOf(c *cobra.Command, args []string) (s node.KafkaSource, _ error) {
+func kafkaSourceOf(c *cobra.Command, args []string) (s kafkaimport.Config, _ error) {
 	get := func(name string) string { return c.Flags().Lookup(name).Value.String() }
-	s = node.KafkaSource{Bootstrap: get("from-kafka"), ZooKeeper: get("kafka-zookeeper"), ZooKeeperAuth: get("kafka-zookeeper-auth")}
+	s = kafkaimport.Config{Bootstrap: get("from-kafka"), ZooKeeper: get("kafka-zookeeper"), ZooKeeperAuth: get("kafka-zookeeper-auth")}
 	switch other := cli.FirstSet(c, append([]string{"from", "from-zookeeper", "zookeeper-logs", "cancel", "data", "memory"}, fullRestoreFlags...)...); {
 	case s.Bootstrap == "":
 		return s, cli.Usage("--%s requires --from-kafka HOST:PORT", cli.FirstSet(c, importFlags...))
@@ -66,7 +66,7 @@ func importKafka(c *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
-	x, err := node.PlanKafkaImport(c.Context(), source)
+	x, err := kafkaimport.Plan(c.Context(), source)
 	if err != nil {
 		return cli.AdvisedError{Message: err.Error(), Remedy: "Check the source's addresses. If Kafka uses TLS or logins, pass a super user's client properties with --kafka-config."}
 	}
@@ -127,7 +127,7 @@ func postImport(c *cobra.Command, to *cli.HTTPClient, route string, write func(c
 	return reply.Notes, nil
 }
 
-func printImport(c *cobra.Command, x *node.KafkaImport, notes []string, lead, result string) (err error) {
+func printImport(c *cobra.Command, x *kafkaimport.Import, notes []string, lead, result string) (err error) {
 	out := cli.NewPrinter(c)
 	x.Notes = append(x.Notes, notes...)
 	var rows [][]any

@@ -1,10 +1,12 @@
 package backup
 
 import (
+	"bytes"
 	"cmp"
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"net/http"
 	"os"
@@ -18,7 +20,12 @@ import (
 
 	"cairn/cmd/cairn/cli"
 	"cairn/cmd/cairn/command/backup/backupfile"
-	"cairn/engine/node"
+	"cairn/engine/ensemble/dump"
+	"cairn/engine/ensemble/znode"
+	"cairn/engine/services"
+	"cairn/engine/storage/backup/objects"
+	"cairn/engine/storage/backup/series"
+	"cairn/platform/vfs"
 )
 
 const (
@@ -27,6 +34,8 @@ const (
 	objectTimeout = 30 * time.Minute
 	// outageMax is how long a request to a bucket is retried. It outlasts an outage of 15 minutes.
 	outageMax = 20 * time.Minute
+	// bucketRequests is how many requests are in flight. A year of hourly runs can need 17,500.
+	bucketRequests = 32
 	// connectionsMax keeps the connections of parallel downloads open.
 	connectionsMax = 64
 )
@@ -41,11 +50,11 @@ func addRepositoryFlags(c *cobra.Command) {
 }
 
 // repositoryOf returns the scheduled backups at a location.
-func repositoryOf(c *cobra.Command, location string) (r *node.BackupRepository, err error) {
+func repositoryOf(c *cobra.Command, location string) (r *series.Repository, err error) {
 	if strings.Contains(location, "://") {
 		r, err = bucketAt(c, location)
 	} else if location, err = filepath.Abs(location); err == nil {
-		r = node.BackupsInDirectory(location, objectTimeout)
+		r = &series.Repository{Store: objects.NewDirectory(vfs.OS(), location, objectTimeout), EmptyTree: emptyTree}
 	}
 	if err != nil {
 		return nil, cli.Usage("%w", err)
@@ -61,10 +70,10 @@ func repositoryOf(c *cobra.Command, location string) (r *node.BackupRepository, 
 	return r, nil
 }
 
-func bucketAt(c *cobra.Command, url string) (*node.BackupRepository, error) {
+func bucketAt(c *cobra.Command, url string) (*series.Repository, error) {
 	transport := http.DefaultTransport.(*http.Transport).Clone()
 	transport.DisableCompression, transport.MaxIdleConnsPerHost = true, connectionsMax
-	bucket := node.BackupBucket{
+	bucket := objects.BucketConfig{
 		URL: url, Region: cmp.Or(os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION")), Transport: transport, Timeout: objectTimeout,
 		AccessKey: os.Getenv("AWS_ACCESS_KEY_ID"), SecretKey: os.Getenv("AWS_SECRET_ACCESS_KEY"), SessionToken: os.Getenv("AWS_SESSION_TOKEN"),
 		OutageMax: outageMax, Waiting: func(cause error, waited time.Duration) {
@@ -74,7 +83,20 @@ func bucketAt(c *cobra.Command, url string) (*node.BackupRepository, error) {
 	if bucket.AccessKey == "" || bucket.SecretKey == "" {
 		return nil, errors.New("a bucket needs the variables AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")
 	}
-	return node.BackupsInBucket(bucket)
+	store, err := services.OpenBucket(bucket)
+	if err != nil {
+		return nil, err
+	}
+	return &series.Repository{Store: store, Requests: bucketRequests, EmptyTree: emptyTree}, nil
+}
+
+// emptyTree returns a backup of znodes that consist of the root.
+func emptyTree() (io.Reader, error) {
+	b, encoded := znode.NewBackup(1, 0), new(bytes.Buffer)
+	if err := b.Add(znode.Node{Path: "/", Kind: znode.Persistent}); err != nil {
+		return nil, err
+	}
+	return encoded, dump.Write(encoded, b)
 }
 
 // explainBucketTLS replaces a certificate error, which cli.Advice would attribute to a node.
@@ -86,7 +108,7 @@ func explainBucketTLS(err error) error {
 }
 
 // noteVersioning says if deleting frees no space, and reports whether that is so.
-func noteVersioning(c *cobra.Command, r *node.BackupRepository, out cli.Printer) bool {
+func noteVersioning(c *cobra.Command, r *series.Repository, out cli.Printer) bool {
 	versioned := r.Versioned(c.Context())
 	if versioned {
 		out.Line("The bucket has versioning, so deleting frees no space until a lifecycle rule expires the noncurrent versions.")
@@ -110,12 +132,12 @@ func (f *fileNames) String() string { return strings.Join(*f, ",") }
 func (*fileNames) Type() string { return "string" }
 
 // repositoryCommand is the work of a command whose argument is a location.
-type repositoryCommand = func(*node.BackupRepository, cli.Printer) error
+type repositoryCommand = func(*series.Repository, cli.Printer) error
 
 // reportingOtherKeys lets a command that changes nothing also read the runs that no given key has
 // signed. It then fails and names them, because they may be forged.
 func reportingOtherKeys(run repositoryCommand) repositoryCommand {
-	return func(r *node.BackupRepository, out cli.Printer) error {
+	return func(r *series.Repository, out cli.Printer) error {
 		var mu sync.Mutex // protects others
 		others := map[string][]int64{}
 		r.OnOtherKey = func(series string, number int64) {

@@ -8,7 +8,7 @@ import (
 
 	"cairn/cmd/cairn/cli"
 	"cairn/engine/base/quantity"
-	"cairn/engine/node"
+	"cairn/engine/storage/backup/series"
 )
 
 // timeOf returns the time in a flag, which is zero if the flag is not set.
@@ -22,7 +22,7 @@ func timeOf(c *cobra.Command, flag string) (at time.Time, err error) {
 }
 
 // periodOf returns the period of --since and --until.
-func periodOf(c *cobra.Command) (p node.BackupPeriod, err error) {
+func periodOf(c *cobra.Command) (p series.Period, err error) {
 	if since, _ := c.Flags().GetString("since"); since == "start" {
 		p.Since = time.UnixMilli(-1) // includes the records without a timestamp
 	} else if p.Since, err = timeOf(c, "since"); err != nil {
@@ -38,9 +38,9 @@ func periodOf(c *cobra.Command) (p node.BackupPeriod, err error) {
 }
 
 // reportGaps lists the gaps of a period, and adds them to the fields of the JSON output.
-func reportGaps(c *cobra.Command, gaps []node.BackupGap, fields map[string]any) {
+func reportGaps(c *cobra.Command, gaps []series.Gap, fields map[string]any) {
 	out := cli.NewPrinter(c)
-	fields["gaps"] = append([]node.BackupGap{}, gaps...)
+	fields["gaps"] = append([]series.Gap{}, gaps...)
 	for _, g := range gaps {
 		out.Line(fmt.Sprintf("Gap: no run has %v.", g))
 	}

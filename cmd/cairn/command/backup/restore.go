@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -18,10 +17,6 @@ import (
 	"cairn/engine/ensemble/dump"
 	"cairn/engine/ensemble/zkdata"
 	"cairn/engine/ensemble/znode"
-	"cairn/engine/node"
-	"cairn/platform/clock"
-	"cairn/platform/mailbox"
-	"cairn/platform/observe"
 	"cairn/platform/vfs"
 )
 
@@ -211,12 +206,8 @@ func (r *restorer) offline() error {
 	if err != nil {
 		return err
 	}
-	wall := clock.System()
-	deps := node.Deps{Runtime: mailbox.NewThreads(wall), Clock: wall, FS: vfs.OS(), Observer: observe.New(log), Random: rand.Reader}
-	return nodeconfig.AsNodeUser(nc.Data, func() (err error) {
-		r.zxid, err = node.RestoreOffline(nc, deps, b)
-		return err
-	})
+	r.zxid, err = nodeconfig.Restore(nc, log, b)
+	return err
 }
 
 // sendFile uploads the file unchanged to a running node, which validates it.

@@ -10,7 +10,7 @@ import (
 
 	"cairn/cmd/cairn/cli"
 	"cairn/cmd/cairn/command/backup/backupfile"
-	"cairn/engine/node"
+	"cairn/engine/storage/backup/series"
 )
 
 // runFlags apply only to scheduled backups.
@@ -133,9 +133,9 @@ func restoreRun(c *cobra.Command, location string) error {
 
 // reportDamage lists what a run has lost, and adds it to the fields of the JSON output. It fails
 // without --skip-damaged.
-func reportDamage(c *cobra.Command, s *node.BackupSnapshot, fields map[string]any) error {
+func reportDamage(c *cobra.Command, s *series.Snapshot, fields map[string]any) error {
 	out := cli.NewPrinter(c)
-	fields["damage"], fields["lost"] = s.Damage, append([]node.BackupLoss{}, s.Lost...)
+	fields["damage"], fields["lost"] = s.Damage, append([]series.Loss{}, s.Lost...)
 	if skip, _ := c.Flags().GetBool("skip-damaged"); skip {
 		printDamage(out, s.Damage, "Left out", s.Lost)
 		return nil
@@ -146,7 +146,7 @@ func reportDamage(c *cobra.Command, s *node.BackupSnapshot, fields map[string]an
 	}
 	lost, remedy := "other objects have the same content", "put back intact copies"
 	if len(s.Lost) > 0 {
-		lost = "lost: " + node.SummarizeBackupLosses(s.Lost)
+		lost = "lost: " + series.Summarize(s.Lost)
 	}
 	if s.Damage.Archived() {
 		remedy = archivedRemedy
@@ -157,7 +157,7 @@ func reportDamage(c *cobra.Command, s *node.BackupSnapshot, fields map[string]an
 const archivedRemedy = "have the provider restore the archived objects"
 
 // printDamage prints a line for each damaged object, and for each loss.
-func printDamage(out cli.Printer, damage []string, lead string, losses []node.BackupLoss) {
+func printDamage(out cli.Printer, damage []string, lead string, losses []series.Loss) {
 	for _, line := range damage {
 		out.Line(line)
 	}
@@ -170,7 +170,7 @@ func printDamage(out cli.Printer, damage []string, lead string, losses []node.Ba
 	}
 }
 
-func contentOf(snapshot *node.BackupSnapshot) content {
+func contentOf(snapshot *series.Snapshot) content {
 	return func(progress backupfile.Progress, use func(io.Reader) error) error {
 		out, in := io.Pipe()
 		written := make(chan error, 1)

@@ -13,11 +13,13 @@ import (
 	"cairn/cmd/cairn/cli"
 	"cairn/cmd/cairn/command/backup/backupfile"
 	"cairn/engine/base/quantity"
-	"cairn/engine/node"
+	"cairn/engine/storage/backup/objects"
+	"cairn/engine/storage/backup/series"
+	"cairn/platform/vfs"
 )
 
 // onRepository completes a command whose argument is a location.
-func onRepository(c *cobra.Command, run func(*node.BackupRepository, cli.Printer) error) *cobra.Command {
+func onRepository(c *cobra.Command, run func(*series.Repository, cli.Printer) error) *cobra.Command {
 	addRepositoryFlags(c)
 	c.Args, c.Long = cobra.ExactArgs(1), c.Long+" No node and no private key is needed.\n\n"+locationHelp
 	c.RunE = func(c *cobra.Command, args []string) error {
@@ -45,7 +47,7 @@ func initCommand() *cobra.Command {
 			}
 			dir, err := filepath.Abs(args[0])
 			if err == nil {
-				err = node.InitBackupDirectory(dir)
+				err = objects.NewDirectory(vfs.OS(), dir, 0).Init()
 			}
 			if err != nil {
 				return fmt.Errorf("backup init: %w", err)
@@ -60,7 +62,7 @@ func listCommand() *cobra.Command {
 		Use: "list LOCATION", Short: "List the runs of scheduled backups", Long: "List each run with the bytes that it added.",
 		Example: "  cairn backup list https://s3.example.com/backups/shop7",
 	}
-	return onRepository(c, reportingOtherKeys(func(r *node.BackupRepository, out cli.Printer) error {
+	return onRepository(c, reportingOtherKeys(func(r *series.Repository, out cli.Printer) error {
 		runs, damage, err := r.Runs(c.Context())
 		if err != nil {
 			return err
@@ -84,12 +86,12 @@ func verifyCommand() *cobra.Command {
 	quick := c.Flags().Bool("quick", false, "check only that the packs exist and are not archived, without downloading them")
 	c.Flags().StringArray("identity", nil, "show the names of damaged topics, with the age private key in this file; can be repeated")
 	c.Flags().Bool("quiet", false, "do not show progress")
-	return onRepository(c, reportingOtherKeys(func(r *node.BackupRepository, out cli.Printer) error {
+	return onRepository(c, reportingOtherKeys(func(r *series.Repository, out cli.Printer) error {
 		return verify(c, r, out, *quick)
 	}))
 }
 
-func verify(c *cobra.Command, r *node.BackupRepository, out cli.Printer, quick bool) (err error) {
+func verify(c *cobra.Command, r *series.Repository, out cli.Printer, quick bool) (err error) {
 	var keys backupfile.Keys
 	if c.Flags().Changed("identity") {
 		if keys, err = keysOf(c, "the backup", backupfile.PublicKey); err != nil {
@@ -105,7 +107,7 @@ func verify(c *cobra.Command, r *node.BackupRepository, out cli.Printer, quick b
 		if err := r.NameTopics(c.Context(), v.Lost, keys.Identities()); err != nil {
 			cli.Note(c, "cannot read the names of the topics: %v", err)
 		}
-	} else if slices.ContainsFunc(v.Lost, func(l node.BackupLoss) bool { return l.Partition != nil }) {
+	} else if slices.ContainsFunc(v.Lost, func(l series.Loss) bool { return l.Partition != nil }) {
 		cli.Note(c, "the names of topics are encrypted; pass --identity to see them")
 	}
 	printDamage(out, v.Damage, "Lost", v.Lost)
@@ -135,7 +137,7 @@ func pruneCommand() *cobra.Command {
 	last := c.Flags().Int("keep-last", 0, "keep this many of the newest runs")
 	age := c.Flags().String("keep-within", "", "keep the runs within this time before the newest run, such as 30d")
 	dryRun := c.Flags().Bool("dry-run", false, "only show what would be deleted")
-	return onRepository(c, func(r *node.BackupRepository, out cli.Printer) error {
+	return onRepository(c, func(r *series.Repository, out cli.Printer) error {
 		within, err := quantity.LongDuration(cmp.Or(*age, "0s"))
 		switch {
 		case err != nil:

@@ -18,8 +18,8 @@ import (
 	"cairn/cmd/cairn/cli/previous"
 	"cairn/configs"
 	"cairn/engine/api"
+	"cairn/engine/control/cluster"
 	"cairn/engine/ensemble"
-	"cairn/engine/node"
 	"cairn/platform/discovery"
 
 	"github.com/spf13/cobra"
@@ -243,11 +243,7 @@ func clusterRecover() *cobra.Command {
 // argument is a format string that tells the user what to do afterwards, with %s for the IDs of
 // the other nodes.
 func recoverNode(out cli.Printer, data, next string) error {
-	var got ensemble.Recovery
-	err := nodeconfig.AsNodeUser(data, func() (err error) {
-		got, err = node.Recover(nodeconfig.StoppedNode(data))
-		return err
-	})
+	got, err := nodeconfig.Recover(data)
 	if err != nil {
 		return err
 	}
@@ -299,7 +295,7 @@ func authorityOf(c *cobra.Command, secret, at string) ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		text, err := node.Authority(c.Context(), new(discovery.Network).DialContext, address, s)
+		text, err := cluster.FetchCA(c.Context(), new(discovery.Network).DialContext, address, s)
 		return []byte(text), err
 	}
 	if _, given := cli.AddressGiven(c, "http"); at != "" && !given {

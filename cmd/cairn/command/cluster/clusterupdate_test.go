@@ -14,8 +14,8 @@ import (
 	"testing"
 
 	"cairn/cmd/cairn/cli"
+	"cairn/engine/api"
 	"cairn/engine/ensemble"
-	"cairn/engine/node"
 	"cairn/platform/appliance/bundle"
 	"cairn/platform/appliance/status"
 )
@@ -60,9 +60,9 @@ func (f *flashed) serve(i int, w http.ResponseWriter, r *http.Request) {
 		}
 		response = c
 	case "/cluster/nodes":
-		var all []node.Condition
+		var all []api.NodeCondition
 		for n, at := range f.at {
-			all = append(all, node.Condition{Server: uint64(n + 1), HTTP: at})
+			all = append(all, api.NodeCondition{Server: uint64(n + 1), HTTP: at})
 		}
 		response = all
 	case "/api/v1/appliance":

@@ -15,7 +15,6 @@ import (
 	"cairn/engine/base/backoff"
 	"cairn/engine/control/rollout"
 	"cairn/engine/ensemble"
-	"cairn/engine/node"
 	"cairn/platform/appliance/status"
 )
 
@@ -101,12 +100,12 @@ func (u *updater) give(ctx context.Context, number int32) error {
 }
 
 // look fetches the status of each machine in the cluster.
-func (u *updater) look(ctx context.Context, got ensemble.Cluster, conditions []node.Condition) ([]rollout.Node, error) {
+func (u *updater) look(ctx context.Context, got ensemble.Cluster, conditions []api.NodeCondition) ([]rollout.Node, error) {
 	u.boards = map[int32]string{}
 	var nodes []rollout.Node
 	for _, m := range got.Members {
 		n := rollout.NodeOf(m, got.Leader)
-		if i := slices.IndexFunc(conditions, func(c node.Condition) bool { return c.Server == m.Server }); i >= 0 {
+		if i := slices.IndexFunc(conditions, func(c api.NodeCondition) bool { return c.Server == m.Server }); i >= 0 {
 			n.Needed = conditions[i].Needed
 			if m.Server != got.Server && conditions[i].HTTP != "" {
 				u.consoles[n.Number] = u.contact.Elsewhere(cli.ReachedAt(conditions[i].HTTP, m.Peer))
@@ -139,7 +138,7 @@ func (u *updater) look(ctx context.Context, got ensemble.Cluster, conditions []n
 
 // cluster fetches the cluster's membership and each node's status summary. It first tries the node
 // that the user specified, and then the other known nodes until one responds.
-func (u *updater) cluster(ctx context.Context) (got ensemble.Cluster, conditions []node.Condition, err error) {
+func (u *updater) cluster(ctx context.Context) (got ensemble.Cluster, conditions []api.NodeCondition, err error) {
 	for _, at := range append([]*cli.HTTPClient{u.contact}, slices.Collect(maps.Values(u.consoles))...) {
 		if err = at.Show(ctx, "/cluster", &got); err == nil && got.Leader == 0 {
 			err = errNoLeader

@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"cairn/cmd/cairn/cli"
-	"cairn/engine/node"
+	"cairn/engine/api"
 	"cairn/platform/unixsocket"
 )
 
@@ -39,7 +39,7 @@ func mockDrain(t *testing.T, responses ...drainResponse) {
 	}
 	var requests atomic.Int32
 	server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path == node.Local {
+		if r.URL.Path == api.LocalPath {
 			<-r.Context().Done()
 			return
 		}

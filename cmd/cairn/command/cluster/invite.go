@@ -21,8 +21,7 @@ import (
 	"cairn/configs"
 	"cairn/engine/api"
 	"cairn/engine/base/backoff"
-	"cairn/engine/node"
-	"cairn/platform/discovery"
+	"cairn/engine/control/cluster"
 	"cairn/platform/identity"
 )
 
@@ -181,10 +180,8 @@ func JoinCommand() *cobra.Command {
 			return err
 		}
 		if *data != "" {
-			q := node.Joining{Address: address, Port: *port, Secret: text}
-			cfg, deps := nodeconfig.StoppedNode(*data)
-			deps.Dial = new(discovery.Network).DialContext
-			if err := nodeconfig.AsNodeUser(*data, func() error { return node.Enter(c.Context(), cfg, deps, q) }); err != nil {
+			q := cluster.Joining{Address: address, Port: *port, Secret: text}
+			if err := nodeconfig.Enter(c.Context(), *data, q); err != nil {
 				return err
 			}
 			return cli.NewPrinter(c).Result("This machine has joined the cluster. Start the node with the data directory "+*data+".",

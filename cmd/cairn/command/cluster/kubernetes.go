@@ -19,7 +19,8 @@ import (
 	"cairn/engine/api"
 	"cairn/engine/auth"
 	"cairn/engine/base/backoff"
-	"cairn/engine/node"
+	"cairn/engine/control/accounts"
+	"cairn/engine/control/cluster"
 	"cairn/platform/identity"
 )
 
@@ -147,7 +148,7 @@ func (s *clusterSetup) run(c *cobra.Command) error {
 func (s *clusterSetup) attempt(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	_, err := node.CreateUser(ctx, cli.Site.DialContext, s.node, s.secret, node.UserChange{Name: s.admin.User, Password: s.admin.Password, Role: "admin", Initial: true})
+	_, err := cluster.CreateUser(ctx, cli.Site.DialContext, s.node, s.secret, accounts.UserChange{Name: s.admin.User, Password: s.admin.Password, Role: "admin", Initial: true})
 	if errors.Is(err, errors.ErrUnsupported) {
 		return fmt.Errorf("the node at %s must be upgraded first, because its release cannot tell whether the cluster has been set up", s.node)
 	}
@@ -155,7 +156,7 @@ func (s *clusterSetup) attempt(ctx context.Context) error {
 		return err
 	}
 	s.created = s.created || err == nil
-	authority, err := node.Authority(ctx, cli.Site.DialContext, s.node, s.secret)
+	authority, err := cluster.FetchCA(ctx, cli.Site.DialContext, s.node, s.secret)
 	if err != nil {
 		return err
 	}

@@ -8,7 +8,6 @@ import (
 	"cairn/cmd/cairn/cli"
 	"cairn/cmd/cairn/cli/nodeconfig"
 	"cairn/configs"
-	"cairn/engine/node"
 )
 
 const rejoinHelp = `A node whose data belongs to a different ensemble than that of its peers refuses to serve clients
@@ -43,7 +42,7 @@ func clusterRejoin() *cobra.Command {
 		case *keep:
 			return recoverNode(out, *data, keptNext)
 		default:
-			if err := nodeconfig.AsNodeUser(*data, func() error { return node.Discard(nodeconfig.StoppedNode(*data)) }); err != nil {
+			if err := nodeconfig.Discard(*data); err != nil {
 				return err
 			}
 			if out.JSON {

@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"cairn/cmd/cairn/cli"
+	"cairn/engine/api"
 	"cairn/engine/broker/controller"
 	"cairn/engine/ensemble"
-	"cairn/engine/node"
 
 	"github.com/spf13/cobra"
 )
@@ -53,7 +53,7 @@ func clusterStatus() *cobra.Command {
 // each node's clock, disk and partition counts and the rebalancing status.
 type clusterState struct {
 	ensemble.Cluster
-	Nodes     []node.Condition            `json:"nodes,omitempty"`
+	Nodes     []api.NodeCondition         `json:"nodes,omitempty"`
 	Rebalance *controller.RebalanceStatus `json:"rebalance,omitempty"`
 }
 
@@ -73,14 +73,14 @@ func printCluster(out cli.Printer, got clusterState) error {
 	}
 	if got.Leader != 0 {
 		line := fmt.Sprintf("server %d leads; %d of %s alive; zxid 0x%x, term %d, rules %d", got.Leader, alive, cli.Count(voters, "voter"), got.Zxid, got.Term, got.Rules)
-		if len(got.Ensemble) > node.ClusterDigits {
+		if len(got.Ensemble) > api.ClusterDigits {
 			// the same prefix of the cluster ID as in mDNS announcements
-			line += "; cluster " + got.Ensemble[:node.ClusterDigits]
+			line += "; cluster " + got.Ensemble[:api.ClusterDigits]
 		}
 		out.Line(line)
 	}
 	for i, m := range got.Members {
-		if at := slices.IndexFunc(got.Nodes, func(n node.Condition) bool { return n.Server == m.Server }); at >= 0 && m.Client == "" {
+		if at := slices.IndexFunc(got.Nodes, func(n api.NodeCondition) bool { return n.Server == m.Server }); at >= 0 && m.Client == "" {
 			m.Client = got.Nodes[at].ZooKeeper
 		}
 		got.Members[i].Client = cli.ReachedAt(m.Client, m.Peer)
@@ -97,7 +97,7 @@ func printCluster(out cli.Printer, got clusterState) error {
 }
 
 // printNodes prints a table of the nodes that responded.
-func printNodes(out cli.Printer, nodes []node.Condition) error {
+func printNodes(out cli.Printer, nodes []api.NodeCondition) error {
 	if len(nodes) == 0 {
 		return nil
 	}

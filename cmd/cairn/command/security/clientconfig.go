@@ -14,7 +14,7 @@ import (
 
 	"cairn/cmd/cairn/cli"
 	"cairn/engine/api"
-	"cairn/engine/node"
+	"cairn/engine/control/endpoints/clientconfig"
 )
 
 // ClientConfigCommand returns `cairn client-config`.
@@ -28,8 +28,8 @@ func ClientConfigCommand() *cobra.Command {
 		Example: "  cairn client-config --user sensor-7 --for java > client.properties\n  cairn cluster ca > ca.pem\n  cairn client-config --user boiler --for mosquitto",
 	}
 	cli.AddHTTP(c)
-	kafka, zookeeper := node.Listeners{}.Clients()
-	clients := slices.Concat(kafka, zookeeper, node.Listeners{}.MQTTClients())
+	kafka, zookeeper := clientconfig.Clients()
+	clients := slices.Concat(kafka, zookeeper, clientconfig.MQTTClients())
 	client := c.Flags().String("for", "", "client to print the settings for: "+strings.Join(clients, ", "))
 	listener := c.Flags().String("listener", "", "name of the Kafka or MQTT listener to connect to, such as SASL_SSL")
 	c.RunE = func(c *cobra.Command, _ []string) error {
@@ -44,13 +44,13 @@ func ClientConfigCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		var all node.Listeners
+		var all api.Listeners
 		if err := json.Unmarshal(respBody, &all); err != nil {
 			return err
 		}
 		user, _ := c.Flags().GetString("user")
-		settings, err := all.Settings(*client, user, *listener)
-		if invalid, ok := errors.AsType[parameterError](err); ok {
+		settings, err := clientconfig.For(all, *client, user, *listener)
+		if invalid, ok := errors.AsType[*clientconfig.ParameterError](err); ok {
 			return cli.Usage("--%s: %v", invalid.Parameter(), invalid)
 		} else if err != nil {
 			return err
@@ -65,12 +65,6 @@ func ClientConfigCommand() *cobra.Command {
 		return err
 	}
 	return c
-}
-
-// parameterError is an error that one flag has caused.
-type parameterError interface {
-	error
-	Parameter() string
 }
 
 // clientUserNote looks up a user, and returns the note about that user. It returns "" if the caller may

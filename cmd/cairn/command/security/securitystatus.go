@@ -11,7 +11,7 @@ import (
 
 	"cairn/cmd/cairn/cli"
 	"cairn/engine/control/doctor"
-	"cairn/engine/node"
+	"cairn/engine/control/security"
 )
 
 func securityStatus() *cobra.Command {
@@ -22,7 +22,7 @@ func securityStatus() *cobra.Command {
 			"the nodes differ in security, or if a node may not enforce the policy.",
 		Example: "  cairn security status",
 		RunE: func(c *cobra.Command, _ []string) error {
-			var got node.SecurityStatus
+			var got security.Status
 			if err := cli.HTTPCall(c, http.MethodGet, "/security", nil, &got); err != nil {
 				return err
 			}
@@ -39,7 +39,7 @@ func securityStatus() *cobra.Command {
 	}
 }
 
-func printSecurity(out cli.Printer, got node.SecurityStatus) error {
+func printSecurity(out cli.Printer, got security.Status) error {
 	if out.JSON {
 		return out.Object(got)
 	}

@@ -19,7 +19,8 @@ import (
 	"cairn/cmd/cairn/cli/joining"
 	"cairn/engine/api"
 	"cairn/engine/auth"
-	"cairn/engine/node"
+	"cairn/engine/control/accounts"
+	"cairn/engine/control/cluster"
 	"cairn/platform/discovery"
 )
 
@@ -81,7 +82,7 @@ func userWithPassword(verb, short string) *cobra.Command {
 				return err
 			}
 		}
-		q := node.UserChange{Name: args[0], Password: password, Role: *role, ZooKeeper: *zookeeper}
+		q := accounts.UserChange{Name: args[0], Password: password, Role: *role, ZooKeeper: *zookeeper}
 		q.NoZooKeeper = verb == "passwd" && c.Flags().Changed("zookeeper") && !*zookeeper
 		if *secret != "" {
 			err = userBySecret(c, verb, *secret, *at, *saved, q)
@@ -104,16 +105,16 @@ func userWithPassword(verb, short string) *cobra.Command {
 
 // userBySecret creates a user or changes a password, with a request that is authenticated by the
 // join secret.
-func userBySecret(c *cobra.Command, verb, file, at, saved string, q node.UserChange) error {
+func userBySecret(c *cobra.Command, verb, file, at, saved string, q accounts.UserChange) error {
 	ctx := c.Context()
 	s, address, err := joining.BySecret(ctx, file, at)
 	if err != nil {
 		return err
 	}
 	cli.ConnectsTo(c, address)
-	send := node.CreateUser
+	send := cluster.CreateUser
 	if verb == "passwd" {
-		send = node.SetPassword
+		send = cluster.SetPassword
 	}
 	authority, err := send(ctx, new(discovery.Network).DialContext, address, s, q)
 	if err != nil {
@@ -126,7 +127,7 @@ func userBySecret(c *cobra.Command, verb, file, at, saved string, q node.UserCha
 }
 
 // userByLogin creates a user or changes a password through the HTTP API.
-func userByLogin(c *cobra.Command, verb string, q node.UserChange) error {
+func userByLogin(c *cobra.Command, verb string, q accounts.UserChange) error {
 	if err := auth.CheckPassword(q.Password); err != nil { // JSON would replace invalid bytes
 		return err
 	}

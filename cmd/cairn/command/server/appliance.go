@@ -15,6 +15,7 @@ import (
 	"cairn/cmd/cairn/cli/joining"
 	"cairn/configs"
 	"cairn/engine/auth"
+	"cairn/engine/control/cluster"
 	"cairn/engine/node"
 	"cairn/platform/appliance"
 	"cairn/platform/appliance/status"
@@ -70,7 +71,7 @@ func findCluster(ctx context.Context, secret identity.Secret, address string) (_
 	if err != nil || len(list) != 1 {
 		return "", fmt.Errorf("the cluster's address is %.100q, want a host, and its port if that is not 9601", address)
 	}
-	if _, err := node.Authority(ctx, new(discovery.Network).DialContext, list[0], secret); err != nil {
+	if _, err := cluster.FetchCA(ctx, new(discovery.Network).DialContext, list[0], secret); err != nil {
 		return "", fmt.Errorf("cannot join the cluster at %s: %w", list[0], err)
 	}
 	return list[0], nil

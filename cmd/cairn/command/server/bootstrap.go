@@ -13,6 +13,8 @@ import (
 	"cairn/cmd/cairn/cli/nodeconfig"
 	"cairn/configs"
 	"cairn/engine/base/backoff"
+	"cairn/engine/control/cluster"
+	"cairn/engine/control/endpoints"
 	"cairn/engine/node"
 	"cairn/platform/clock"
 	"cairn/platform/mailbox"
@@ -40,12 +42,12 @@ func (l *process) bootstrap(ctx context.Context, nodeConfig node.Config) error {
 		Runtime: mailbox.NewThreads(wall), Clock: wall, FS: l.files, Observer: observe.New(l.log), Random: rand.Reader,
 		Listen: func(network, address string) (net.Listener, error) { return l.site.Listen(ctx, network, address) },
 		Dial:   l.site.DialContext, Socket: l.socket.share, Appliance: machine, UpdateKept: machineUpdateKept,
-	}, node.BootstrapConfig{
+	}, cluster.BootstrapConfig{
 		Secret: *nodeConfig.Secret, Expect: expected(l.cfg), Own: l.ownAddress, Listen: l.cfg.LinkListen, Advertise: l.cfg.LinkAdvertise,
 		Waits: func(name string, waits func() string) {
 			if _, text, err := net.SplitHostPort(l.cfg.LinkListen); err == nil && !nodeconfig.OnLoopback(l.cfg.LinkListen) {
 				port, _ := strconv.Atoi(text) // the port was validated when the settings were read
-				l.announcement.Set(l.site, l.log, name, node.Waiting(name, port, *nodeConfig.Secret))
+				l.announcement.Set(l.site, l.log, name, endpoints.BootstrapAnnouncements(name, port, *nodeConfig.Secret))
 			}
 			if expected(l.cfg) != l.cfg.Expect {
 				l.log.Info("this node will only join an existing cluster, because join does not list its link-advertise",

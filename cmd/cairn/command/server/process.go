@@ -17,6 +17,7 @@ import (
 
 	"cairn/cmd/cairn/cli/joining"
 	"cairn/configs"
+	"cairn/engine/api"
 	"cairn/engine/kafka/settings"
 	"cairn/engine/node"
 	"cairn/platform/appliance/status"
@@ -210,7 +211,7 @@ func (l *process) serve(ctx context.Context, n *node.Node, busy []busyPort, read
 func (l *process) announce(n *node.Node, ready bool) {
 	name, services := n.Presence()
 	if !ready {
-		services = slices.DeleteFunc(services, func(s discovery.Service) bool { return s.Kind != node.ServiceNode })
+		services = slices.DeleteFunc(services, func(s discovery.Service) bool { return s.Kind != api.ServiceNode })
 	}
 	l.announcement.Set(l.site, l.log, name, services)
 }

@@ -6,8 +6,9 @@ import (
 	"net/http"
 	"slices"
 
+	v1 "cairn/engine/api"
 	"cairn/engine/auth"
-	"cairn/engine/control/endpoints"
+	"cairn/engine/control/endpoints/clientconfig"
 	"cairn/engine/servicekit/route"
 )
 
@@ -37,15 +38,15 @@ type ClientListener struct {
 
 func (n *routes) listClients(ctx context.Context, _ *struct{}) (ClientChoices, error) {
 	all := n.Endpoints.Listeners(ctx)
-	c := ClientChoices{Listeners: route.Convert(all.Kafka, func(l endpoints.KafkaListener) ClientListener { return ClientListener{l.Name, l.Protocol} })}
-	if c.Kafka, c.ZooKeeper = all.Clients(); len(all.Kafka) == 0 {
+	c := ClientChoices{Listeners: route.Convert(all.Kafka, func(l v1.KafkaListener) ClientListener { return ClientListener{l.Name, l.Protocol} })}
+	if c.Kafka, c.ZooKeeper = clientconfig.Clients(); len(all.Kafka) == 0 {
 		c.Kafka = []string{}
 	}
 	if all.ZooKeeper == nil {
 		c.ZooKeeper = []string{}
 	}
-	c.MQTTListeners = route.Convert(all.MQTT(), func(l endpoints.ServiceListener) string { return l.Name })
-	if c.MQTT = all.MQTTClients(); len(c.MQTTListeners) == 0 {
+	c.MQTTListeners = route.Convert(clientconfig.MQTTListeners(all), func(l v1.ServiceListener) string { return l.Name })
+	if c.MQTT = clientconfig.MQTTClients(); len(c.MQTTListeners) == 0 {
 		c.MQTT = []string{}
 	}
 	return c, nil
@@ -64,15 +65,15 @@ func (n *routes) clientSettings(ctx context.Context, in *struct {
 	Listener string `query:"listener" doc:"The name of a Kafka or MQTT listener. The default is the most secure Kafka listener, or the first MQTT listener on the network."`
 },
 ) (ClientSettings, error) {
-	kafka, zookeeper := endpoints.Listeners{}.Clients()
-	if !slices.Contains(slices.Concat(kafka, zookeeper, endpoints.Listeners{}.MQTTClients()), in.Client) {
+	kafka, zookeeper := clientconfig.Clients()
+	if !slices.Contains(slices.Concat(kafka, zookeeper, clientconfig.MQTTClients()), in.Client) {
 		return ClientSettings{}, route.Errorf(http.StatusNotFound, "client_not_found", "there are no settings for the client %q", in.Client)
 	}
 	if err := auth.CheckName(in.User); err != nil && in.User != "" { // a line break would add a setting
 		return ClientSettings{}, route.Invalid("%v", err)
 	}
-	s, err := n.Endpoints.Listeners(ctx).Settings(in.Client, in.User, in.Listener)
-	if _, invalid := errors.AsType[*endpoints.ParameterError](err); invalid {
+	s, err := clientconfig.For(n.Endpoints.Listeners(ctx), in.Client, in.User, in.Listener)
+	if _, invalid := errors.AsType[*clientconfig.ParameterError](err); invalid {
 		return ClientSettings{}, route.Invalid("%v", err)
 	} else if err != nil {
 		return ClientSettings{}, route.WithStatus(http.StatusNotImplemented, err)

@@ -28,7 +28,7 @@ func (n *routes) addStatusRoutes(t *route.Table) {
 func (n *routes) describeCluster(ctx context.Context, _ *struct{}) (v1.ClusterStatus, error) {
 	ctx, cancel := context.WithTimeout(ctx, health.StatusTimeout)
 	defer cancel()
-	summaries := make(chan []health.Condition, 1)
+	summaries := make(chan []v1.NodeCondition, 1)
 	go func() { summaries <- n.Health.Conditions(ctx) }()
 	c, err := n.Cluster.AwaitStatus(ctx)
 	if err != nil {
@@ -49,12 +49,12 @@ func (n *routes) describeCluster(ctx context.Context, _ *struct{}) (v1.ClusterSt
 	return s, nil
 }
 
-func describeMember(m ensemble.ClusterMember, conditions []health.Condition) v1.ClusterNode {
+func describeMember(m ensemble.ClusterMember, conditions []v1.NodeCondition) v1.ClusterNode {
 	node := v1.ClusterNode{ID: int32(m.Server), Role: m.Role, State: m.State, Witness: m.Witness, Alive: m.Alive, Address: m.Peer, Version: m.Build}
 	if m.Behind >= 0 {
 		node.Behind = new(route.Int64(m.Behind))
 	}
-	if i := slices.IndexFunc(conditions, func(c health.Condition) bool { return c.Server == m.Server }); i >= 0 {
+	if i := slices.IndexFunc(conditions, func(c v1.NodeCondition) bool { return c.Server == m.Server }); i >= 0 {
 		c := conditions[i]
 		node.Summary = &v1.NodeSummary{
 			ClockSynchronised: c.KeptClock, ClockAhead: route.Int64(c.AheadMs), DiskUsedPercent: int32(c.DiskUsed), Replicas: int32(c.Partitions), Leaders: int32(c.Leads),

@@ -24,7 +24,7 @@ import (
 	"cairn/cmd/cairn/command/security"
 	"cairn/cmd/cairn/command/site"
 	"cairn/cmd/cairn/command/topic"
-	"cairn/engine/node"
+	"cairn/engine/services"
 )
 
 // terminal runs command lines at a location, against one node.
@@ -38,7 +38,7 @@ type terminal struct {
 func rootCommand() *cobra.Command {
 	return cli.NewRoot(cli.Section{Title: "Commands", Commands: []*cobra.Command{
 		backup.Command(), backup.RestoreCommand(), clustercmd.Command(), connect.Command(), fleet.Command(), health.AcknowledgeCommand(),
-		notify.Command(), records.ProduceCommand(schema.Codec{}), records.ConsumeCommand(schema.Codec{}, node.CompileJQ),
+		notify.Command(), records.ProduceCommand(schema.Codec{}), records.ConsumeCommand(schema.Codec{}, services.CompileJQ),
 		security.Command(), security.UserCommand(), security.ACLCommand(), site.ApplyCommand(), site.DiffCommand(), site.ExportCommand(),
 		topic.Command(), getCommand(),
 	}})

@@ -1,4 +1,4 @@
-package endpoints
+package clientconfig
 
 import (
 	"fmt"

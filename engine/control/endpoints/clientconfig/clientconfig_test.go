@@ -1,16 +1,18 @@
-package endpoints
+package clientconfig
 
 import (
 	"strings"
 	"testing"
+
+	"cairn/engine/api"
 )
 
 func TestClientConfigForOthers(t *testing.T) {
 	t.Parallel()
 	brokers := []string{"10.0.0.1:9093", "[fd00::2]:9093"}
-	sasl := kafkaSettings{KafkaListener{Name: "OUT", Protocol: "SASL_SSL", Mechanisms: []string{"SCRAM-SHA-512", "PLAIN"}, Brokers: brokers}, `é"\`}
-	cert := kafkaSettings{KafkaListener{Name: "SSL", Protocol: "SSL", Certificate: true, OwnKeys: true, Brokers: brokers}, "anna"}
-	open := kafkaSettings{KafkaListener{Name: "PLAINTEXT", Protocol: "PLAINTEXT", Brokers: brokers[:1]}, ""}
+	sasl := kafkaSettings{api.KafkaListener{Name: "OUT", Protocol: "SASL_SSL", Mechanisms: []string{"SCRAM-SHA-512", "PLAIN"}, Brokers: brokers}, `é"\`}
+	cert := kafkaSettings{api.KafkaListener{Name: "SSL", Protocol: "SSL", Certificate: true, OwnKeys: true, Brokers: brokers}, "anna"}
+	open := kafkaSettings{api.KafkaListener{Name: "PLAINTEXT", Protocol: "PLAINTEXT", Brokers: brokers[:1]}, ""}
 	for _, c := range []struct {
 		client string
 		of     kafkaSettings
@@ -94,8 +96,8 @@ settings = {
 
 func TestClientConfigForZooKeeper(t *testing.T) {
 	t.Parallel()
-	secure := zookeeperSettings{ZooKeeperListener{Servers: []string{"10.0.0.1:2182"}, TLS: true}, `a"b`}
-	open := zookeeperSettings{ZooKeeperListener{Servers: []string{"10.0.0.1:2181", "10.0.0.2:2181"}}, ""}
+	secure := zookeeperSettings{api.ZooKeeperListener{Servers: []string{"10.0.0.1:2182"}, TLS: true}, `a"b`}
+	open := zookeeperSettings{api.ZooKeeperListener{Servers: []string{"10.0.0.1:2181", "10.0.0.2:2181"}}, ""}
 	for _, c := range []struct {
 		client string
 		of     zookeeperSettings
@@ -136,9 +138,9 @@ Client {
 
 func TestClientConfigForOAuth(t *testing.T) {
 	t.Parallel()
-	all := Listeners{Kafka: []KafkaListener{{Name: "OUT", Protocol: "SASL_SSL", Mechanisms: []string{"OAUTHBEARER"}}}}
+	all := api.Listeners{Kafka: []api.KafkaListener{{Name: "OUT", Protocol: "SASL_SSL", Mechanisms: []string{"OAUTHBEARER"}}}}
 	for client, want := range map[string]string{"java": `clientId="app"`, "kcat": "sasl.oauthbearer.client.id=app\n", "kafkajs": ""} {
-		got, err := all.Settings(client, "app", "")
+		got, err := For(all, client, "app", "")
 		if (err != nil) != (want == "") || !strings.Contains(got.Text, want) || strings.Contains(got.Text, "PLAIN") {
 			t.Errorf("%s: %s, %v", client, got.Text, err)
 		}

@@ -1,4 +1,4 @@
-package endpoints
+package clientconfig
 
 import (
 	"errors"
@@ -8,8 +8,9 @@ import (
 	"slices"
 	"strings"
 
+	"cairn/engine/api"
 	"cairn/engine/auth"
-	"cairn/engine/control/listener"
+	"cairn/engine/auth/policy"
 )
 
 // mqttPasswordVariable is the environment variable from which MQTT clients read the password.
@@ -30,35 +31,35 @@ func mqttForms() map[string]func(mqttSettings) string {
 	return map[string]func(mqttSettings) string{"mosquitto": mosquittoSettings, "paho-mqtt": pahoSettings, "mqtt.js": mqttJSSettings}
 }
 
-// MQTTClients returns the sorted names of the MQTT clients that Settings knows.
-func (Listeners) MQTTClients() []string { return slices.Sorted(maps.Keys(mqttForms())) }
+// MQTTClients returns the sorted names of the MQTT clients that For knows.
+func MQTTClients() []string { return slices.Sorted(maps.Keys(mqttForms())) }
 
-// MQTT returns this node's MQTT listeners.
-func (all Listeners) MQTT() []ServiceListener {
-	return slices.DeleteFunc(slices.Clone(all.Services), func(l ServiceListener) bool { return l.Protocol != listener.MQTT })
+// MQTTListeners returns this node's MQTT listeners.
+func MQTTListeners(all api.Listeners) []api.ServiceListener {
+	return slices.DeleteFunc(slices.Clone(all.Services), func(l api.ServiceListener) bool { return l.Protocol != policy.MQTT })
 }
 
-func (all Listeners) mqttClientSettings(form func(mqttSettings) string, user, name string) (ClientSettings, error) {
-	l, err := chooseMQTTListener(all.MQTT(), name)
+func mqttClientSettings(all api.Listeners, form func(mqttSettings) string, user, name string) (Settings, error) {
+	l, err := chooseMQTTListener(MQTTListeners(all), name)
 	if err != nil {
-		return ClientSettings{}, err
+		return Settings{}, err
 	}
 	if l.Login && user == "" {
-		return ClientSettings{}, invalid("user", "a user is required, because listener %s requires authentication", l.Name)
+		return Settings{}, invalid("user", "a user is required, because listener %s requires authentication", l.Name)
 	}
 	// Every MQTT port accepts TLS, and MQTT sends the password as it is.
 	m := mqttSettings{tls: l.TLS || user != "", ownKeys: l.OwnKeys, user: user}
 	if m.host, m.port, err = net.SplitHostPort(l.Address); err != nil {
-		return ClientSettings{}, fmt.Errorf("listener %s: %w", l.Name, err)
+		return Settings{}, fmt.Errorf("listener %s: %w", l.Name, err)
 	}
-	return ClientSettings{form(m), m.tls && !m.ownKeys, user, auth.Plain}, nil
+	return Settings{form(m), m.tls && !m.ownKeys, user, auth.Plain}, nil
 }
 
 // chooseMQTTListener returns the listener with the given name. Without a name, it prefers a listener
 // that other machines can reach.
-func chooseMQTTListener(list []ServiceListener, name string) (ServiceListener, error) {
+func chooseMQTTListener(list []api.ServiceListener, name string) (api.ServiceListener, error) {
 	if len(list) == 0 {
-		return ServiceListener{}, errors.New("this node does not serve MQTT: start it with --mqtt-listen")
+		return api.ServiceListener{}, errors.New("this node does not serve MQTT: start it with --mqtt-listen")
 	}
 	var names []string
 	for _, l := range list {
@@ -71,7 +72,7 @@ func chooseMQTTListener(list []ServiceListener, name string) (ServiceListener, e
 	if name == "" {
 		return list[0], nil
 	}
-	return ServiceListener{}, invalid("listener", "no such MQTT listener: %q; the node has %s", name, strings.Join(names, ", "))
+	return api.ServiceListener{}, invalid("listener", "no such MQTT listener: %q; the node has %s", name, strings.Join(names, ", "))
 }
 
 func (m mqttSettings) remarks(comment string) string {

@@ -1,13 +1,15 @@
-package endpoints
+package clientconfig
 
 import (
 	"strings"
 	"testing"
+
+	"cairn/engine/api"
 )
 
 func TestClientConfigForMQTT(t *testing.T) {
 	t.Parallel()
-	all := Listeners{Services: []ServiceListener{
+	all := api.Listeners{Services: []api.ServiceListener{
 		{Name: "schema-registry", Protocol: "http", Address: "10.0.0.1:8081"},
 		{Name: "mqtt", Protocol: "mqtt", Address: "127.0.0.1:1883"},
 		{Name: "mqtt 2", Protocol: "mqtt", Address: "10.0.0.1:1884"},
@@ -26,7 +28,7 @@ func TestClientConfigForMQTT(t *testing.T) {
 		{"mqtt.js", "", "mqtt 3", "a user is required", false},
 		{"mqtt.js", "", "schema-registry", "the node has mqtt, mqtt 2, mqtt 3", false},
 	} {
-		got, err := all.Settings(c.client, c.user, c.listener)
+		got, err := For(all, c.client, c.user, c.listener)
 		if err != nil {
 			got.Text = err.Error()
 		}
@@ -34,7 +36,7 @@ func TestClientConfigForMQTT(t *testing.T) {
 			t.Errorf("%+v: got %+v", c, got)
 		}
 	}
-	if _, err := (Listeners{}).Settings("mosquitto", "", ""); err == nil || !strings.Contains(err.Error(), "--mqtt-listen") {
+	if _, err := For(api.Listeners{}, "mosquitto", "", ""); err == nil || !strings.Contains(err.Error(), "--mqtt-listen") {
 		t.Errorf("without MQTT: %v", err)
 	}
 }

@@ -1,4 +1,6 @@
-package httpserver
+// Package httpupgrade switches an HTTP connection to another protocol (RFC 9110, section 7.8), as a
+// server and as a client. It starts no goroutine and authenticates no client.
+package httpupgrade
 
 import (
 	"bufio"
@@ -11,10 +13,13 @@ import (
 	"time"
 )
 
-// Upgrade returns a handler that switches the connection to another protocol (RFC 9110, section
-// 7.8). For each request, the find callback returns either an error to send to the client, or a
-// function that serves the upgraded connection and takes ownership of it.
-func Upgrade(protocol string, find func(*http.Request) (func(net.Conn), error)) http.Handler {
+// reasonBytesMax limits how much of a refusal is read.
+const reasonBytesMax = 1 << 20
+
+// Handler returns a handler that switches the connection to another protocol. For each request, the
+// find callback returns either an error to send to the client, or a function that serves the
+// upgraded connection and takes ownership of it.
+func Handler(protocol string, find func(*http.Request) (func(net.Conn), error)) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("Upgrade") != protocol {
 			w.Header().Set("Upgrade", protocol)
@@ -41,10 +46,10 @@ func Upgrade(protocol string, find func(*http.Request) (func(net.Conn), error)) 
 	})
 }
 
-// Speak is the client side of Upgrade. It requests a protocol upgrade on a new connection, and
-// returns the upgraded connection. If the server refuses, Speak closes the connection and returns
+// Request is the client side of Handler. It requests a protocol upgrade on a new connection, and
+// returns the upgraded connection. If the server refuses, Request closes the connection and returns
 // the server's reason.
-func Speak(c net.Conn, protocol, path string, within time.Duration) (net.Conn, error) {
+func Request(c net.Conn, protocol, path string, within time.Duration) (net.Conn, error) {
 	read := bufio.NewReader(c)
 	if err := requestUpgrade(c, read, protocol, path, within); err != nil {
 		return nil, errors.Join(err, c.Close())
@@ -67,7 +72,7 @@ func requestUpgrade(c net.Conn, read *bufio.Reader, protocol, path string, withi
 		return c.SetDeadline(time.Time{})
 	}
 	defer func() { _ = response.Body.Close() }() // the body was only read, so the error does not matter
-	why, err := io.ReadAll(io.LimitReader(response.Body, bodyBytesMax))
+	why, err := io.ReadAll(io.LimitReader(response.Body, reasonBytesMax))
 	return errors.Join(err, fmt.Errorf("%s %s: %s", protocol, path, strings.TrimSpace(string(why))))
 }
 

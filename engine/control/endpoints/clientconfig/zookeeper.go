@@ -1,13 +1,15 @@
-package endpoints
+package clientconfig
 
 import (
 	"fmt"
 	"strings"
+
+	"cairn/engine/api"
 )
 
 // zookeeperSettings are the connection settings of a ZooKeeper client, independent of its library.
 type zookeeperSettings struct {
-	ZooKeeperListener
+	api.ZooKeeperListener
 	user string // empty if the client does not authenticate
 }
 

@@ -1,4 +1,4 @@
-package endpoints
+package clientconfig
 
 import (
 	"encoding/json"
@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"cairn/engine/api"
 	"cairn/engine/auth"
 )
 
@@ -14,7 +15,7 @@ const tokenURL = "TOKEN_URL"
 
 // kafkaSettings are the connection settings of a Kafka client, independent of its library.
 type kafkaSettings struct {
-	KafkaListener
+	api.KafkaListener
 	user string
 }
 

@@ -1,4 +1,6 @@
-package endpoints
+// Package clientconfig writes ready settings for Kafka, ZooKeeper and MQTT client libraries, for the
+// HTTP API and for `cairn client-config`. The package is pure.
+package clientconfig
 
 import (
 	"errors"
@@ -7,11 +9,12 @@ import (
 	"slices"
 	"strings"
 
+	"cairn/engine/api"
 	"cairn/engine/auth"
 )
 
-// ClientSettings are ready-to-use settings for one client library. They hold no password.
-type ClientSettings struct {
+// Settings are ready-to-use settings for one client library. They hold no password.
+type Settings struct {
 	Text string
 	// NeedsCA means that Text refers to the cluster's CA certificate, as the file ca.pem.
 	NeedsCA bool
@@ -20,7 +23,7 @@ type ClientSettings struct {
 	mechanism string // the credential that the user needs; "" for a certificate
 }
 
-// ParameterError is an error that one argument of Settings has caused.
+// ParameterError is an error that one argument of For has caused.
 type ParameterError struct{ name, reason string }
 
 // Error implements error.
@@ -33,45 +36,45 @@ func invalid(parameter, format string, args ...any) error {
 	return &ParameterError{parameter, fmt.Sprintf(format, args...)}
 }
 
-// Clients returns the sorted names of the Kafka and ZooKeeper clients that Settings knows.
-func (Listeners) Clients() (kafka, zookeeper []string) {
+// Clients returns the sorted names of the Kafka and ZooKeeper clients that For knows.
+func Clients() (kafka, zookeeper []string) {
 	return slices.Sorted(maps.Keys(clientForms())), slices.Sorted(maps.Keys(zookeeperForms()))
 }
 
-// Settings returns the settings with which a client library connects as the user. They use the named
+// For returns the settings with which a client library connects as the user. They use the named
 // Kafka or MQTT listener, or the best one if that name is empty. The error is a *ParameterError, unless
 // the node does not serve the client's protocol.
-func (all Listeners) Settings(client, user, listener string) (ClientSettings, error) {
+func For(all api.Listeners, client, user, listener string) (Settings, error) {
 	if form := mqttForms()[client]; form != nil {
-		return all.mqttClientSettings(form, user, listener)
+		return mqttClientSettings(all, form, user, listener)
 	}
 	if form := zookeeperForms()[client]; form != nil {
 		switch {
 		case all.ZooKeeper == nil:
-			return ClientSettings{}, errors.New("this node does not serve ZooKeeper")
+			return Settings{}, errors.New("this node does not serve ZooKeeper")
 		case listener != "":
-			return ClientSettings{}, invalid("listener", "a listener applies only to Kafka and MQTT clients")
+			return Settings{}, invalid("listener", "a listener applies only to Kafka and MQTT clients")
 		}
 		z := *all.ZooKeeper
-		return ClientSettings{form(zookeeperSettings{z, user}), z.TLS && !z.OwnKeys, user, auth.DigestMD5}, nil
+		return Settings{form(zookeeperSettings{z, user}), z.TLS && !z.OwnKeys, user, auth.DigestMD5}, nil
 	}
 	form := clientForms()[client]
 	if form == nil {
-		return ClientSettings{}, invalid("for", "unknown client %q", client)
+		return Settings{}, invalid("for", "unknown client %q", client)
 	}
 	l, err := chooseListener(all.Kafka, listener)
 	if err != nil {
-		return ClientSettings{}, err
+		return Settings{}, err
 	}
 	k := kafkaSettings{l, user}
-	s := ClientSettings{Text: form(k), NeedsCA: k.tls() && !l.OwnKeys}
+	s := Settings{Text: form(k), NeedsCA: k.tls() && !l.OwnKeys}
 	// These clients can get an access token by configuration alone (KIP-768).
 	oauthClients := []string{"confluent-kafka", "java", "kcat", "librdkafka"}
 	switch oauth := k.mechanism() == auth.OAuthBearer; {
 	case user == "" && (k.login() || l.Certificate):
-		return ClientSettings{}, invalid("user", "a user is required, because listener %s requires authentication", l.Name)
+		return Settings{}, invalid("user", "a user is required, because listener %s requires authentication", l.Name)
 	case oauth && !slices.Contains(oauthClients, client):
-		return ClientSettings{}, invalid("for", "listener %s accepts only OAUTHBEARER, and %s needs your own code to get a token; "+
+		return Settings{}, invalid("for", "listener %s accepts only OAUTHBEARER, and %s needs your own code to get a token; "+
 			"settings are available for %s", l.Name, client, strings.Join(oauthClients, ", "))
 	case k.login() && !oauth:
 		s.user, s.mechanism = user, k.mechanism()
@@ -83,7 +86,7 @@ func (all Listeners) Settings(client, user, listener string) (ClientSettings, er
 
 // UserNote says why the cluster would reject the user of the settings, given whether that user exists
 // and has credentials for which mechanisms. It returns "" if all is well.
-func (s ClientSettings) UserNote(exists bool, mechanisms []string) string {
+func (s Settings) UserNote(exists bool, mechanisms []string) string {
 	zookeeper := s.mechanism == auth.DigestMD5
 	switch {
 	case s.user == "":
@@ -102,13 +105,13 @@ func (s ClientSettings) UserNote(exists bool, mechanisms []string) string {
 
 // chooseListener returns the listener with the given name, or the most secure listener if name is
 // empty.
-func chooseListener(list []KafkaListener, name string) (KafkaListener, error) {
+func chooseListener(list []api.KafkaListener, name string) (api.KafkaListener, error) {
 	if len(list) == 0 {
-		return KafkaListener{}, errors.New("this node does not serve Kafka")
+		return api.KafkaListener{}, errors.New("this node does not serve Kafka")
 	}
 	if name == "" {
 		safety := []string{"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"} // from least to most secure
-		return slices.MaxFunc(list, func(a, b KafkaListener) int {
+		return slices.MaxFunc(list, func(a, b api.KafkaListener) int {
 			return slices.Index(safety, a.Protocol) - slices.Index(safety, b.Protocol)
 		}), nil
 	}
@@ -119,5 +122,5 @@ func chooseListener(list []KafkaListener, name string) (KafkaListener, error) {
 		}
 		names = append(names, l.Name)
 	}
-	return KafkaListener{}, invalid("listener", "no such listener: %q; the node has %s", name, strings.Join(names, ", "))
+	return api.KafkaListener{}, invalid("listener", "no such listener: %q; the node has %s", name, strings.Join(names, ", "))
 }
