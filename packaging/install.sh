@@ -16,9 +16,6 @@ systemd() { [ -d /run/systemd/system ] && has_systemctl; }
 if [ "${1:-}" = --remove ]; then
 	if systemd; then systemctl stop cairn.service || true; fi
 	if has_systemctl; then systemctl disable cairn.service || true; fi
-	# An older release, which may be installed next, cannot replay the commit journal.
-	moved=$(sed -n 's/^Environment="CAIRN_DATA=\(.*\)"$/\1/p' /etc/systemd/system/cairn.service.d/data.conf 2>/dev/null || true)
-	cairn data replay --config /etc/cairn/cairn.toml ${moved:+--data "$moved"} || true
 	[ ! -e /var/lib/cairn-tune/journal.json ] || cairn tune revert || true
 	find . -type f ! -path './etc/cairn/*' | while read -r name; do rm -f "/$name"; done
 	if systemd; then systemctl daemon-reload; fi

@@ -1,6 +1,5 @@
 # Functions for the scripts that run after the files are unpacked.
 #include common.sh
-#include replay.sh
 
 make_user() {
 	getent passwd cairn >/dev/null && return

@@ -1,6 +1,5 @@
 # Functions for the scripts that run before the files are removed.
 #include common.sh
-#include replay.sh
 
 stop_all() {
 	running_systemd || return 0

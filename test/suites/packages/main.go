@@ -20,9 +20,10 @@ import (
 type suite struct {
 	dir  string // for the machines
 	root string // of a system that is copied for each machine
-	// Directories of packages: of this commit, of an older one, and of this one with a format of data
-	// that nobody else knows.
+	// Directories of packages: of this commit, of the previous release, and of this commit with a format
+	// of data that nobody else knows.
 	packages, old, raised string
+	tooOld                string // packages of the release before the previous one
 	round                 string // binary of test/round
 	repositories          string // signed, of this commit
 	manifests             string // for Kubernetes, as JSON
@@ -46,8 +47,8 @@ var cases = []struct {
 	{"three", "three nodes are upgraded in the same minute under load", (*suite).three},
 	{"rpm", "the same with rpm and dnf", (*suite).rpm},
 	{"sudo", "the service starts after root has joined or recovered its stopped node", (*suite).stoppedNode},
-	{"journal-deb", "a downgrade or a removal with apt leaves no live commit journal to the older version", (*suite).journalDeb},
-	{"journal-rpm", "the same with rpm", (*suite).journalRPM},
+	{"floor-deb", "apt refuses an upgrade from release 5 on a running cluster member, but not on a stopped or single node", (*suite).floorDeb},
+	{"floor-rpm", "the same with rpm", (*suite).floorRPM},
 	{"signed", "apt and dnf install from the signed repositories", (*suite).signed},
 	{"unattended", "canaries update by themselves, and the others after the promotion", (*suite).unattended},
 	{"archive", "the archive's installer installs, upgrades and removes", (*suite).archive},
@@ -63,7 +64,8 @@ func main() {
 	flag.StringVar(&s.dir, "dir", "", "empty directory to work in")
 	flag.StringVar(&s.root, "root", "", "directory with a Debian system that has systemd, rpm and dnf")
 	flag.StringVar(&s.packages, "packages", "", "packages of this commit")
-	flag.StringVar(&s.old, "old", "", "packages of an older commit")
+	flag.StringVar(&s.old, "old", "", "packages of the previous release")
+	flag.StringVar(&s.tooOld, "too-old", "", "packages of the release before the previous one")
 	flag.StringVar(&s.raised, "raised", "", "packages of a commit with a newer format of data")
 	flag.StringVar(&s.round, "round", "", "binary of test/round")
 	flag.StringVar(&s.repositories, "repositories", "", "signed repositories of this commit")
