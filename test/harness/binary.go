@@ -47,6 +47,10 @@ func Binary(t testing.TB) string {
 	return binary
 }
 
+// PreviousRelease is the only release that may share a cluster with this build, and to which this
+// build may be downgraded.
+const PreviousRelease = "b0ad1b00"
+
 // ReleasedBinary returns the binary in TEST_CAIRN_BINARY_<commit>, or else builds that commit.
 func ReleasedBinary(t testing.TB, commit string) string {
 	t.Helper()

@@ -44,5 +44,5 @@ func Join(binary, dir string, count int, prefix ...string) ([]*Node, error) {
 }
 
 // WithNodeID returns a command prefix that sets a node's ID in every release. The first release
-// lacks the flag --node.
-func WithNodeID(id int) []string { return []string{"env", "CAIRN_NODE=" + strconv.Itoa(id)} }
+// knows neither the flag --node nor its variable.
+func WithNodeID(id int) []string { return []string{"env", "CAIRN_BOX=" + strconv.Itoa(id)} }

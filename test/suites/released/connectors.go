@@ -16,15 +16,19 @@ var connectorCases = []struct {
 	name  string
 	nodes int
 	run   func(*pipeline, context.Context) error
+	since string // the first release to which the case applies; empty: every one
 }{
-	{"a rolling upgrade", 3, (*pipeline).roll},
-	{"an upgrade, a downgrade and an upgrade after kills", 1, (*pipeline).alternate},
-	{"the restore of the release's full backup", 1, (*pipeline).restore},
+	{"a rolling upgrade", 3, (*pipeline).roll, previousRelease},
+	{"a kill and an upgrade", 1, (*pipeline).alternate, ""},
+	{"the restore of the release's full backup", 1, (*pipeline).restore, ""},
 }
 
 // checkConnectors has the release start connectors and transforms, and the new build continue them.
 func (s *suite) checkConnectors(ctx context.Context) error {
 	for i, c := range connectorCases {
+		if !s.atLeast(c.since) {
+			continue
+		}
 		began, p := time.Now(), &pipeline{suite: s, home: filepath.Join(s.dir, fmt.Sprintf("connectors-%d", i))}
 		err := p.start(ctx, c.nodes)
 		if err == nil {
@@ -59,10 +63,15 @@ func (p *pipeline) roll(ctx context.Context) error {
 	return p.content(ctx, p.nodes, 0)
 }
 
-// alternate also downgrades, because a task can move back to an old node during a rolling upgrade.
+// alternate also downgrades to the previous release, because a task can move back to an old node
+// during a rolling upgrade.
 func (p *pipeline) alternate(ctx context.Context) error {
 	p.mayRepeat = []string{"mqtt"} // at least once
-	for i, binary := range []string{p.new, p.old, p.new} {
+	builds := []string{p.new}
+	if p.atLeast(previousRelease) {
+		builds = append(builds, p.old, p.new)
+	}
+	for i, binary := range builds {
 		if err := p.replace(ctx, 0, binary, true); err != nil {
 			return fmt.Errorf("change %d of the build: %w", i+1, err)
 		}

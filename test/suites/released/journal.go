@@ -2,12 +2,9 @@ package main
 
 import (
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -22,8 +19,6 @@ import (
 const (
 	sensorsTopic      = "sensors"
 	sensorsPartitions = 24
-	// refusal is the part of meta.properties that a release prints when it refuses a live journal.
-	refusal = "its commit journal holds records; start the newer cairn and stop it cleanly"
 )
 
 // journalCases are the sites that are downgraded after a crash.
@@ -40,10 +35,6 @@ var journalCases = []struct {
 
 // checkJournal crashes the new build while its commit journal holds records, and then downgrades.
 func (s *suite) checkJournal(ctx context.Context) error {
-	treats := "refuses"
-	if s.atLeast(thirdRelease) {
-		treats = "reads"
-	}
 	for i, c := range journalCases {
 		began, dir := time.Now(), filepath.Join(s.dir, fmt.Sprintf("journal-%d", i))
 		at, err := c.make(dir, c.nodes)
@@ -61,7 +52,7 @@ func (s *suite) checkJournal(ctx context.Context) error {
 			faults = strings.Split(err.Error(), "\n")
 		}
 		at.Kill()
-		s.outcome(c.name+": the release "+treats+" a live journal, and has all records after a replay", began, faults)
+		s.outcome(c.name+": the release replays a live journal, and has all records", began, faults)
 	}
 	return nil
 }
@@ -76,20 +67,12 @@ type downgrade struct {
 }
 
 func (d *downgrade) run(ctx context.Context) error {
-	crash := []func(context.Context) error{d.startWith(d.new), d.crash, d.refused}
-	type step struct {
+	steps := []struct {
 		what string
 		do   []func(context.Context) error
-	}
-	steps := []step{
+	}{
 		{"write with the release", []func(context.Context) error{d.startWith(d.old), d.write, d.kill}},
-		{"first crash", crash},
-		{"downgrade after a start and a clean stop", []func(context.Context) error{d.startWith(d.new), d.stop, d.startWith(d.old), d.stop}},
-		{"second crash", crash},
-		{"downgrade after cairn data replay", []func(context.Context) error{d.replay, d.startWith(d.old)}},
-	}
-	if d.atLeast(thirdRelease) {
-		steps = []step{steps[0], {"downgrade after a crash", []func(context.Context) error{d.startWith(d.new), d.crash, d.startWith(d.old)}}}
+		{"downgrade after a crash", []func(context.Context) error{d.startWith(d.new), d.crash, d.startWith(d.old)}},
 	}
 	for _, step := range steps {
 		for _, do := range step.do {
@@ -151,18 +134,6 @@ func (d *downgrade) produce(ctx context.Context) error {
 }
 
 func (d *downgrade) kill(context.Context) error { d.nodes.Kill(); return nil }
-
-func (d *downgrade) stop(context.Context) error {
-	failures := make(chan error, len(d.nodes))
-	for _, one := range d.nodes {
-		go func() { failures <- one.Stop(stopMax) }()
-	}
-	var err error
-	for range d.nodes {
-		err = errors.Join(err, <-failures)
-	}
-	return err
-}
 
 // crash kills the nodes after records that only the journals have made durable. It then cuts those
 // records from the segments, as a power failure would.
@@ -238,102 +209,4 @@ func (d *downgrade) progress() (progress, error) {
 		}
 	}
 	return p, nil
-}
-
-// refused checks that the release exits with the message, and changes no log directory.
-func (d *downgrade) refused(ctx context.Context) error {
-	before, err := checksums(d.dirs)
-	if err != nil {
-		return err
-	}
-	if err := d.startRefused(ctx); err != nil {
-		return err
-	}
-	after, err := checksums(d.dirs)
-	if changed := append(before.Lost(after), after.Lost(before)...); len(changed) > 0 {
-		return fmt.Errorf("the release has changed files:\n%s", strings.Join(changed, "\n"))
-	}
-	return err
-}
-
-// startRefused starts the release on all nodes at once, so that they could form a quorum.
-func (d *downgrade) startRefused(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, serveMax)
-	defer cancel()
-	before := d.refusals()
-	for _, one := range d.nodes {
-		if one.Use(d.old); one.Spawn() != nil {
-			return errors.New("the release cannot be run")
-		}
-	}
-	for i, one := range d.nodes {
-		var exit *exec.ExitError
-		if err := one.Ready(ctx); !errors.As(err, &exit) {
-			return fmt.Errorf("node %d: the release has not failed beside a live journal: %v", i+1, err) //nolint:errorlint // it may be nil
-		}
-	}
-	if reported := d.refusals() - before; reported < len(d.nodes) {
-		return fmt.Errorf("%d of %d nodes say %q", reported, len(d.nodes), refusal)
-	}
-	return nil
-}
-
-// refusals counts the refusals in the output of the nodes.
-func (d *downgrade) refusals() (n int) {
-	_ = filepath.WalkDir(d.home, func(name string, e fs.DirEntry, err error) error {
-		if err == nil && strings.HasSuffix(name, ".log") && !strings.HasPrefix(e.Name(), "0") {
-			text, _ := os.ReadFile(name)
-			n += strings.Count(string(text), refusal)
-		}
-		return nil
-	})
-	return n
-}
-
-// replay runs cairn data replay on every node. With two log directories, it first replays only one,
-// which must not be enough for the release.
-func (d *downgrade) replay(ctx context.Context) error {
-	var flags []string
-	if len(d.dirs) > len(d.nodes) {
-		partial := filepath.Join(d.home, "first.toml")
-		if err := os.WriteFile(partial, fmt.Appendf(nil, "[kafka]\n\"log.dirs\" = %q\n", d.dirs[0]), 0o644); err != nil {
-			return err
-		}
-		if err := errors.Join(d.replayNode(ctx, 0, "--config", partial), d.startRefused(ctx)); err != nil {
-			return fmt.Errorf("with only the second journal live: %w", err)
-		}
-		flags = []string{"--config", filepath.Join(d.home, "cairn.toml")}
-	}
-	for i := range d.nodes {
-		if err := d.replayNode(ctx, i, flags...); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func (d *downgrade) replayNode(ctx context.Context, i int, flags ...string) error {
-	out, err := exec.CommandContext(ctx, d.new, append([]string{"data", "replay", "--data", d.nodes[i].Data()}, flags...)...).CombinedOutput()
-	if err != nil || strings.Count(string(out), "replayed the commit journal") != 1 {
-		return fmt.Errorf("cairn data replay on node %d: %v: %s", i+1, err, out) //nolint:errorlint // it may be nil
-	}
-	return nil
-}
-
-// checksums returns the checksum of every file below the directories.
-func checksums(dirs []string) (Facts, error) {
-	all := Facts{}
-	for _, dir := range dirs {
-		if err := filepath.WalkDir(dir, func(name string, e fs.DirEntry, err error) error {
-			if err != nil || e.IsDir() || strings.Contains(e.Name(), "ballast") {
-				return err
-			}
-			b, err := os.ReadFile(name)
-			all[name] = fmt.Sprintf("%x", sha256.Sum256(b))
-			return err
-		}); err != nil {
-			return nil, err
-		}
-	}
-	return all, nil
 }

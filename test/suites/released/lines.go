@@ -2,7 +2,7 @@ package main
 
 import (
 	"context"
-	_ "embed" // the lines
+	"embed"
 	"errors"
 	"fmt"
 	"os"
@@ -13,20 +13,8 @@ import (
 	"time"
 )
 
-//go:embed commands.txt
-var commandLines string
-
-//go:embed commands-1fd5b15.txt
-var secondReleaseLines string
-
-//go:embed commands-3a362fa.txt
-var thirdReleaseLines string
-
-//go:embed commands-4e93a59a.txt
-var fourthReleaseLines string
-
-//go:embed commands-5dc0186c.txt
-var fifthReleaseLines string
+//go:embed commands*.txt
+var commandFiles embed.FS
 
 //go:embed ensemble.txt
 var ensembleLines string
@@ -67,6 +55,19 @@ on() { env -u CAIRN_BOOTSTRAP -u CAIRN_SERVERS -u CAIRN_HTTP CAIRN_DATA="$1" "${
 try() { on "$@" >&2; echo $?; }
 api() { curl -fsS "http://$HTTP/api/v1/$1"; }
 `
+
+// commandLines returns the lines for one node. Each release after the first has added a file.
+func commandLines() (all []string) {
+	for i, commit := range releasedCommits() {
+		name := "commands-" + commit + ".txt"
+		if i == 0 {
+			name = "commands.txt"
+		}
+		text, _ := commandFiles.ReadFile(name) // the suite reports the commands of a missing file as not run
+		all = append(all, linesOf(string(text))...)
+	}
+	return all
+}
 
 // linesOf are the lines of a script that are to be run.
 func linesOf(script string) (all []string) {

@@ -26,21 +26,21 @@ type suite struct {
 var parts = []struct {
 	name  string
 	run   func(*suite, context.Context) error
-	since string // the first release that has what the part checks; empty: every one
+	since string // the first release to which the part applies; empty: every one
 }{
 	{"data", (*suite).checkData, ""},
-	{"journal", (*suite).checkJournal, ""},
-	{"upgrade", (*suite).checkUpgrades, ""},
+	{"floor", (*suite).checkFloor, ""},
+	{"journal", (*suite).checkJournal, previousRelease},
+	{"upgrade", (*suite).checkUpgrades, previousRelease},
 	{"connectors", (*suite).checkConnectors, thirdRelease},
 	{"services", (*suite).checkServices, fourthRelease},
-	{"witness", (*suite).checkWitness, fifthRelease},
+	{"witness", (*suite).checkWitness, previousRelease},
 	{"time", (*suite).checkClusterTime, fifthRelease},
 	{"periods", (*suite).checkPeriods, fifthRelease},
 	{"mosquitto", (*suite).checkImportedUsers, fifthRelease},
 	{"orders", (*suite).checkOrders, fifthRelease},
-	{"features", (*suite).checkFeatures, ""},
 	{"settings", (*suite).checkSettings, ""},
-	{"surface", (*suite).checkSurface, ""},
+	{"surface", (*suite).checkSurface, previousRelease},
 }
 
 func main() {
@@ -73,7 +73,7 @@ func main() {
 			continue
 		}
 		if !s.atLeast(part.since) {
-			s.outcome("the release has nothing for the part "+part.name, time.Now(), nil)
+			s.outcome("the part "+part.name+" does not apply to the release", time.Now(), nil)
 			continue
 		}
 		if err := part.run(s, ctx); err != nil {

@@ -4,6 +4,8 @@ import (
 	_ "embed" // the list
 	"slices"
 	"strings"
+
+	"cairn/test/harness"
 )
 
 //go:embed releases.txt
@@ -22,11 +24,18 @@ const fourthRelease = "4e93a59a"
 // users and orders.
 const fifthRelease = "5dc0186c"
 
+const previousRelease = harness.PreviousRelease
+
 // atLeast reports whether the released build is the given release or a later one.
 func (s *suite) atLeast(release string) bool {
-	var commits []string
+	commits := releasedCommits()
+	return slices.Index(commits, s.commit) >= slices.Index(commits, release)
+}
+
+// releasedCommits returns the commits of releases.txt, oldest first.
+func releasedCommits() (commits []string) {
 	for _, line := range linesOf(releaseList) {
 		commits = append(commits, strings.Fields(line)[0])
 	}
-	return slices.Index(commits, s.commit) >= slices.Index(commits, release)
+	return commits
 }

@@ -67,14 +67,14 @@ func (s *suite) checkServices(ctx context.Context) error {
 	p.webhook = httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { p.notified.Add(1) }))
 	defer p.webhook.Close()
 	defer func() { p.devices.close(); p.nodes.Kill() }()
-	s.scenario("MQTT, share groups, schemas, the site file, notifications and backups continue through a rolling upgrade",
+	how, roll := "a rolling upgrade", p.roll
+	if !s.atLeast(previousRelease) {
+		how, roll = "a full stop", func(context.Context) error { return nil }
+	}
+	s.scenario("MQTT, share groups, schemas, the site file, notifications and backups continue through "+how,
 		func() error { return p.start(ctx) },
-		func() error { return p.replace(ctx, 0, p.new, false) },
-		func() error { return p.replace(ctx, 1, p.new, true) },
-		func() error { return p.replace(ctx, 0, p.old, false) },
-		func() error { return p.replace(ctx, 0, p.new, false) },
-		func() error { return p.replace(ctx, 2, p.new, false) },
-		func() error { p.nodes.Kill(); return p.nodes.Start(ctx, p.new) },
+		func() error { return roll(ctx) },
+		func() error { return p.restartAll(ctx) },
 		func() error { return p.round(ctx, 2) },
 		func() error { return p.devices.verify(ctx) },
 		func() error { return p.verifySeries(ctx) },
@@ -116,6 +116,26 @@ func (p *shop) start(ctx context.Context) (err error) {
 		func() error { return p.round(ctx, 0) },
 		func() (err error) { p.releasedRun, err = p.awaitNewRun(ctx); return err },
 	)
+}
+
+// roll upgrades the nodes one by one, and downgrades one of them in between.
+func (p *shop) roll(ctx context.Context) error {
+	return inOrder(
+		func() error { return p.replace(ctx, 0, p.new, false) },
+		func() error { return p.replace(ctx, 1, p.new, true) },
+		func() error { return p.replace(ctx, 0, p.old, false) },
+		func() error { return p.replace(ctx, 0, p.new, false) },
+		func() error { return p.replace(ctx, 2, p.new, false) },
+	)
+}
+
+// restartAll kills all nodes, and starts them with the new build.
+func (p *shop) restartAll(ctx context.Context) error {
+	p.nodes.Kill()
+	for i := range p.builds {
+		p.builds[i] = p.new
+	}
+	return p.nodes.Start(ctx, p.new)
 }
 
 func (p *shop) replace(ctx context.Context, i int, binary string, kill bool) error {

@@ -68,7 +68,7 @@ func configured(dir, name, file string) (*configuredNode, error) {
 		return nil, err
 	}
 	free := map[string]string{}
-	for _, what := range []string{"KAFKA", "ZOOKEEPER", "HTTP", "OWN"} {
+	for _, what := range []string{"KAFKA", "ZOOKEEPER", "HTTP", "OWN", "LINK"} {
 		address, err := loopback.Address()
 		if err != nil {
 			return nil, err
@@ -77,7 +77,7 @@ func configured(dir, name, file string) (*configuredNode, error) {
 	}
 	config := filepath.Join(dir, name)
 	n := &configuredNode{log: filepath.Join(dir, "log"), http: free["HTTP"]}
-	values := []string{"{DATA}", dir, "{KAFKA}", free["KAFKA"]}
+	values := []string{"{DATA}", dir, "{KAFKA}", free["KAFKA"], "{LINK}", free["LINK"]}
 	if name == "zoo.cfg" {
 		n.args = []string{"start", "--zoo-cfg", config}
 		for _, what := range []string{"ZOOKEEPER", "HTTP"} {

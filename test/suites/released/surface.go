@@ -25,24 +25,12 @@ func (s *suite) checkSurface(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	lines, three := linesOf(commandLines), linesOf(ensembleLines)
-	if s.atLeast(secondRelease) {
-		lines = append(lines, linesOf(secondReleaseLines)...)
-	}
-	if s.atLeast(thirdRelease) {
-		lines = append(lines, linesOf(thirdReleaseLines)...)
-	}
-	if s.atLeast(fourthRelease) {
-		lines = append(lines, linesOf(fourthReleaseLines)...)
-	}
-	if s.atLeast(fifthRelease) {
-		lines = append(lines, linesOf(fifthReleaseLines)...)
-	}
+	lines, three := commandLines(), linesOf(ensembleLines)
 	help, err := s.help(ctx, s.old)
 	if err != nil {
 		return err
 	}
-	s.outcome("every released command and flag has a line that runs it", time.Now(), help.unused(slices.Concat(lines, three)))
+	s.outcome("every released command and flag has a line that runs it", time.Now(), unwanted(help.unused(slices.Concat(lines, three)), wanted))
 	for _, c := range []struct {
 		name string
 		look func(ctx context.Context, dir, server, tool string) (Facts, error)
@@ -56,7 +44,7 @@ func (s *suite) checkSurface(ctx context.Context) error {
 	} {
 		var was Facts
 		for i, build := range []struct{ name, server, tool string }{
-			{"the released build", s.old, s.old}, {"the new build", s.new, s.new}, {"the released command line beside the new build", s.new, s.old},
+			{"the released build", s.old, s.old}, {"the new build", s.new, s.new}, {"the new command line beside the released build", s.old, s.new},
 		} {
 			began := time.Now()
 			dir := filepath.Join(s.dir, fmt.Sprintf("surface-%s-%d", c.name[:3], i))
@@ -105,11 +93,9 @@ func (s *suite) look(ctx context.Context, dir, server, tool string, lines []stri
 		return nil, err
 	}
 	node := made.(nodes)[0]
-	var mqtt, registry string
-	if s.atLeast(fourthRelease) {
-		if mqtt, registry, err = addServices(node); err != nil {
-			return nil, err
-		}
+	mqtt, registry, err := addServices(node)
+	if err != nil {
+		return nil, err
 	}
 	webhook := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	defer webhook.Close()
@@ -136,10 +122,7 @@ func (s *suite) look(ctx context.Context, dir, server, tool string, lines []stri
 	if err := f.run(ctx, lines, tool, dir, env); err != nil {
 		return nil, err
 	}
-	if s.atLeast(thirdRelease) {
-		err = readAPI(ctx, node.HTTP, f)
-	}
-	return f, errors.Join(err, readPages(ctx, node.HTTP, f), readWords(node.ZooKeeper, f), readInterface(ctx, made.Kafka(), "sensors", f))
+	return f, errors.Join(readAPI(ctx, node.HTTP, f), readPages(ctx, node.HTTP, f), readWords(node.ZooKeeper, f), readInterface(ctx, made.Kafka(), "sensors", f))
 }
 
 // lookAtThree starts three servers that a zoo.cfg sets up, runs the lines, and notes the pages and

@@ -88,7 +88,7 @@ func (s *suite) upgrade(ctx context.Context, at site, order []int, kill bool) ([
 	}
 	var data []string
 	if all, ok := at.(nodes); ok {
-		if err := s.invite(ctx, all); err != nil {
+		if err := invite(ctx, s.new, all); err != nil {
 			return l.Faults(), err
 		}
 		if err := errors.Join(l.Whole(ctx), mixed(ctx, at, l, len(order))); err != nil {
@@ -104,10 +104,10 @@ func (s *suite) upgrade(ctx context.Context, at site, order []int, kill bool) ([
 }
 
 // invite has the nodes talk by their keys alone from now on.
-func (s *suite) invite(ctx context.Context, all nodes) error {
+func invite(ctx context.Context, binary string, all nodes) error {
 	ctx, cancel := context.WithTimeout(ctx, wholeMax)
 	defer cancel()
-	out, err := exec.CommandContext(ctx, s.new, "cluster", "invite", "--http", all[0].HTTP, "--address", "127.0.0.1").CombinedOutput()
+	out, err := exec.CommandContext(ctx, binary, "cluster", "invite", "--http", all[0].HTTP, "--address", "127.0.0.1").CombinedOutput()
 	if err != nil {
 		return fmt.Errorf("cairn cluster invite: %w\n%s", err, out)
 	}
@@ -159,7 +159,7 @@ func mixed(ctx context.Context, at site, l *clients.Clients, step int) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, kafkaMax)
 	defer cancel()
-	// Whichever build is the controller must store a target life, and a release must ignore it.
+	// Whichever build is the controller must store a broker setting.
 	altered, err := l.Admin.Client.AlterBrokerConfigs(ctx, []kadm.AlterConfig{{Name: "cairn.flash.life.years", Value: new(fmt.Sprint(5 + step))}})
 	if err == nil {
 		err = altered[0].Err

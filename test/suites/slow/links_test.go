@@ -36,7 +36,7 @@ const (
 
 // nodeGroups runs node N with the group ID 7000+N, by which nftables tells its connections apart.
 var nodeGroups = []string{"sh", "-c",
-	`for a; do case $a in CAIRN_NODE=*) id=${a#*=} ;; esac; done; exec setpriv --regid $((7000+id)) --clear-groups "$@"`, "sh"}
+	`for a; do case $a in CAIRN_BOX=*) id=${a#*=} ;; esac; done; exec setpriv --regid $((7000+id)) --clear-groups "$@"`, "sh"}
 
 func TestAFaultyLinkCausesAHandover(t *testing.T) {
 	// Nodes are named by role: 0 is the raft leader, 1 and 2 are the followers.
