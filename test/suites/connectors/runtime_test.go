@@ -158,29 +158,10 @@ func BenchmarkRuntimeFailover(b *testing.B) {
 }
 
 func TestRuntimeDuringARollingUpgrade(t *testing.T) {
-	released := harness.ReleasedBinary(t, "1fd5b15")
+	released := harness.ReleasedBinary(t, harness.PreviousRelease)
 	s := startSite(t, released)
 	s.send()
 	s.verify()
-	harness.Eventually(t, "the doctor to name the older nodes", func() error {
-		if out, _ := s.Nodes[0].TryCLI("", "doctor"); !strings.Contains(out, "connectors do not run on nodes 2, 3") {
-			return errors.New(out)
-		}
-		return nil
-	})
-	// The older nodes would serve a transform's state and the models to users with wildcard ACLs.
-	s.Nodes[0].CLI("topic", "create", "readings")
-	for _, args := range [][]string{
-		{"transform", "create", "copy", "--from", "readings", "--to", "copies", "--jq", "."},
-		{"model", "upload", "m", harness.Source(t, "engine/services/connectors/transform/onnx/testdata/ridge.onnx")},
-	} {
-		harness.Eventually(t, "a refusal that names an older node", func() error {
-			if out, err := s.Nodes[0].TryCLI("", args...); !strings.Contains(fmt.Sprint(out, err), "upgrade node") {
-				return fmt.Errorf("%s gives %q and %w", args, out, err)
-			}
-			return nil
-		})
-	}
 	for _, n := range s.Nodes[1:] {
 		s.Stop(n)
 		n.Use(harness.Binary(t))

@@ -64,7 +64,7 @@ func (o owner) file(name, content string) string {
 // admin logs in with what the setup has left.
 func (o owner) admin(v *vm) *admin {
 	password := o.file("password", ownerPassword)
-	return &admin{o.t, []string{"--address", v.Address, "--ca", o.path("ca.pem"), "--user", "admin", "--password-file", password}}
+	return &admin{t: o.t, flags: []string{"--address", v.Address, "--ca", o.path("ca.pem"), "--user", "admin", "--password-file", password}}
 }
 
 // useClients runs three clients with the settings that the page has shown, and returns the topic orders.

@@ -140,7 +140,7 @@ func (s *shop) login(v *vm) *admin {
 
 // at returns the same login for another machine.
 func (a *admin) at(v *vm) *admin {
-	return &admin{a.t, append([]string{"--http", v.Address + ":9600"}, a.flags[2:]...)}
+	return &admin{t: a.t, program: a.program, flags: append([]string{"--http", v.Address + ":9600"}, a.flags[2:]...)}
 }
 
 func (a *admin) nodeID() string {

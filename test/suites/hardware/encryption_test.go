@@ -94,7 +94,7 @@ func steal(s *shop, a *admin, v *vm, id string) {
 	a.awaitOutput("node "+id+" is on, but locked", "doctor")
 	wantMatch(t, a.run("cluster", "evict", id), "no member can unlock it any more")
 	run(t, "nft", "delete table bridge theft")
-	asker := &admin{t, []string{"--http", v.Address, "--secret-file", s.path("cairn.toml")}}
+	asker := &admin{t: t, flags: []string{"--http", v.Address, "--secret-file", s.path("cairn.toml")}}
 	asker.awaitOutput("it is locked: .*has deleted its key.*has deleted its key", "machine", "status")
 	wantMatch(t, fmt.Sprint(thief.unlock(v, "key")), "the key was not sent")
 	if v.reported("unlocked by") > 0 || box.Ready(v.Address+":9600") {

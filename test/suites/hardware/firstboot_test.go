@@ -106,7 +106,7 @@ func TestReleaseWithOldPartitions(t *testing.T) {
 	v.on()
 	v.await("created the first admin")
 	v.use("-keep", "before")
-	a, outcome := v.admin(settings), make(chan error, 1)
+	a, outcome := v.adminWith("cairn-4e93a59a", settings), make(chan error, 1)
 	go func() {
 		_, err := a.try("cluster", "update", bundle)
 		outcome <- err

@@ -24,8 +24,9 @@ func TestReleaseBelowTheFloor(t *testing.T) {
 		v.on()
 		all = append(all, v)
 	}
-	a := s.login(all[0])
+	all[0].serves()
 	all[1].serves()
+	a := all[0].adminWith("cairn-5dc0186c", s.settings)
 	all[0].use("-keep", "before")
 	count := func(text string) int { return all[0].reported(text) + all[1].reported(text) }
 	const opened = `msg="ensemble opened"`

@@ -11,7 +11,8 @@ import (
 	"cairn/test/image/machine"
 )
 
-// releaseImage returns the preparation that builds the image of a release.
+// releaseImage returns the preparation that builds the image of a release, and its command line
+// cairn-COMMIT.
 func releaseImage(commit, file string) string {
 	return strings.NewReplacer("COMMIT", commit, "FILE", file).Replace(`
 root=$PWD
@@ -28,6 +29,8 @@ release() {
 }
 cached image-COMMIT release
 old=$cache/image-COMMIT
+[ -e "$1/cairn-COMMIT" ] || [ "$(go env GOHOSTARCH)" != amd64 ] || ln -s "$old/cairn" "$1/cairn-COMMIT"
+[ -e "$1/cairn-COMMIT" ] || test/check/build-commit COMMIT "$1/cairn-COMMIT"
 [ "$1/FILE" -nt "$1/update.pub" ] || "$old/cairn-image" build --board amd64 --version COMMIT \
 	--cairn "$old/cairn" --packages "$old/packages" --trust "$1/update.pub" --out "$1/FILE"`)
 }
@@ -58,7 +61,7 @@ func TestReleaseWithOldLoader(t *testing.T) {
 	wantText(t, v.await("Linux version"), oldKernel)
 	v.serves()
 	v.use("-keep", "before")
-	a := v.admin(settings)
+	a := v.adminWith("cairn-1fd5b15", settings)
 
 	outcome := make(chan error, 1)
 	go func() {

@@ -221,10 +221,19 @@ func managed(t testing.TB) string {
 type admin struct {
 	t     testing.TB
 	flags []string
+	// program is the command line of a release, or empty for that of this build.
+	program string
 }
 
 // admin waits until the admin of settings from managed can log in.
 func (v *vm) admin(settings string) *admin {
+	v.t.Helper()
+	return v.adminWith("cairn", settings)
+}
+
+// adminWith is like admin, with another command line. That of this build manages no release before
+// the previous one.
+func (v *vm) adminWith(program, settings string) *admin {
 	v.t.Helper()
 	password := regexp.MustCompile(`(?m)^password = "(.*)"`).FindStringSubmatch(settings)
 	if password == nil {
@@ -236,10 +245,10 @@ func (v *vm) admin(settings string) *admin {
 	}
 	var ca string
 	eventually(v.t, "fetch the cluster's CA", func() (err error) {
-		ca, err = try(v.t, "cairn", "cluster", "ca", "--secret-file", file("cairn.toml", settings), "--node", v.Address)
+		ca, err = try(v.t, program, "cluster", "ca", "--secret-file", file("cairn.toml", settings), "--node", v.Address)
 		return err
 	})
-	a := &admin{v.t, []string{"--http", v.Address + ":9600", "--ca", file("ca.pem", ca), "--user", "admin", "--password-file", file("password", password[1])}}
+	a := &admin{t: v.t, program: program, flags: []string{"--http", v.Address + ":9600", "--ca", file("ca.pem", ca), "--user", "admin", "--password-file", file("password", password[1])}}
 	eventually(v.t, "log in as admin", func() error {
 		_, err := a.try("machine", "status")
 		if err != nil {
@@ -252,7 +261,7 @@ func (v *vm) admin(settings string) *admin {
 
 // try runs a cairn command, such as "machine", "status".
 func (a *admin) try(args ...string) (string, error) {
-	return try(a.t, "cairn", append(args[:len(args):len(args)], a.flags...)...)
+	return try(a.t, cmp.Or(a.program, "cairn"), append(args[:len(args):len(args)], a.flags...)...)
 }
 
 // run is try for a command that must succeed.

@@ -56,7 +56,7 @@ func TestSetupByName(t *testing.T) {
 		check(t, v.Cut(nil))
 	}
 	first.on()
-	bySecret := &admin{t, []string{"--http", first.Address, "--secret-file", o.path("cairn-recovery.toml")}}
+	bySecret := &admin{t: t, flags: []string{"--http", first.Address, "--secret-file", o.path("cairn-recovery.toml")}}
 	eventually(t, "read the log without a quorum", func() error { _, err := bySecret.try("machine", "log"); return err })
 	o.browse(task{"name": "rescue", "url": console, "peer": machines[1].Address})()
 	if first.reported("ready for setup") > 0 {
@@ -140,7 +140,7 @@ func TestSetupRescue(t *testing.T) {
 		v.await("if the network drops multicast")
 	}
 	first, peer := machines[0].Address, machines[1].Address
-	a := &admin{t, []string{"--address", first, "--secret-file", o.file("cairn.toml", settings)}}
+	a := &admin{t: t, flags: []string{"--address", first, "--secret-file", o.file("cairn.toml", settings)}}
 	eventually(t, "read the status", func() error { _, err := a.try("machine", "status"); return err })
 	wantMatch(t, a.run("machine", "log"), "1 more of 2 machines")
 	wantMatch(t, a.run("machine", "reach", peer+":9601"), "tcp +ok")

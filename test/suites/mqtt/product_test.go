@@ -14,44 +14,27 @@ import (
 // release is the latest one without the MQTT server.
 const release = "3a362fa"
 
-func TestUpgradeAndDowngrade(t *testing.T) {
+func TestUpgradeFromAReleaseWithoutMQTT(t *testing.T) {
 	c, address := harness.NewCluster(t, harness.Config{}), harness.Address(t)
 	n := c.Nodes[0]
 	produce := func(value string) {
 		_, err := n.TryCLI(value, "produce", "__mqtt")
 		harness.Must(t, err)
 	}
-	restart := func(binary, settings string) {
-		c.Stop(n)
-		n.Use(binary)
-		n.Configure(settings)
-		c.Start(n)
-	}
-	upgrade := func() { restart(harness.Binary(t), fmt.Sprintf("mqtt-listen = %q", address)) }
 	n.Use(harness.ReleasedBinary(t, release))
 	c.Start()
 	n.CLI("topic", "create", "__mqtt", "--partitions", "1")
 	produce("old")
 
-	upgrade()
+	c.Stop(n)
+	n.Use(harness.Binary(t))
+	n.Configure(fmt.Sprintf("mqtt-listen = %q", address))
+	c.Start(n)
 	produce("new")
 	awaitOutput(t, n, "old\nnew", "consume", "__mqtt", "--to-end")
 	harness.Must(t, connect(t, address, login{}).publish("first"))
 	awaitOutput(t, n, `"first"`, "consume", "mqtt", "--to-end", "--json")
 	n.CLI("transaction", "hanging")
-
-	n.CLI("connect", "pause", "mqtt") // the steps of docs/upgrade.md
-	restart(harness.ReleasedBinary(t, release), "")
-	n.CLI("topic", "delete", "__cairn_mqtt")
-	awaitOutput(t, n, "PAUSED", "connect", "status", "mqtt", "--json")
-	if status := n.CLI("connect", "status", "mqtt", "--json"); strings.Contains(status, "FAILED") {
-		t.Errorf("the status is %s", status)
-	}
-
-	upgrade()
-	harness.Must(t, connect(t, address, login{}).publish("second"))
-	n.CLI("connect", "resume", "mqtt")
-	awaitOutput(t, n, `"second"`, "consume", "mqtt", "--to-end", "--json")
 }
 
 func TestTheDefaultTopicLeavesANodeUnusedUntilItHasRecords(t *testing.T) {

@@ -17,7 +17,6 @@ import (
 )
 
 const (
-	release   = "5dc0186c"
 	resumeMax = 30 * time.Second
 	// watchMin outlasts a lease, so that a pause which begins late is measured too.
 	watchMin = 15 * time.Second
@@ -30,7 +29,7 @@ func TestMain(m *testing.M) {
 		javac -proc:none -cp "$kafka_classpath" -d "$cache/outage-client" testdata/Client.java`
 	paths := harness.NeedDownload("TEST_OUTAGE_CLIENTS", prepare, "$cache/outage-client:$kafka_classpath\n$confluent_kafka_path")
 	classPath, pythonPath, _ = strings.Cut(paths, "\n")
-	harness.NeedRelease(release)
+	harness.NeedRelease(harness.PreviousRelease)
 	harness.MainIsolated(m, harness.Tool{Command: "nft", Package: "nftables"})
 }
 
@@ -148,7 +147,7 @@ func (s *site) others() []*harness.Node {
 	return slices.Delete(slices.Clone(s.Nodes), s.victim.ID-1, s.victim.ID)
 }
 
-// A node of the release has no lease, so its clients leave only when it is killed.
+// Clients resume in time while one node is upgraded and the others run the previous release.
 func TestAMixedCluster(t *testing.T) {
 	for name, c := range map[string]struct {
 		upgradesVictim bool
@@ -159,7 +158,7 @@ func TestAMixedCluster(t *testing.T) {
 		"a newer node is cut off": {true, (*site).cutOff},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := newSite(t, harness.Config{Binary: harness.ReleasedBinary(t, release)}, !c.upgradesVictim)
+			s := newSite(t, harness.Config{Binary: harness.ReleasedBinary(t, harness.PreviousRelease)}, !c.upgradesVictim)
 			upgraded := s.others()[0]
 			if c.upgradesVictim {
 				upgraded = s.victim

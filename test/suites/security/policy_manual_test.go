@@ -127,19 +127,19 @@ func policyAnonymous(l *policyLAN, m int) (served []string) {
 	return served
 }
 
-// Three open nodes with data of the second release are upgraded and secured under load, with the
+// Three open nodes of the previous release are upgraded and secured under load, with the
 // steps in docs/secure/security.md. A fourth node then joins with default settings.
 func TestPolicySecuresARunningCluster(t *testing.T) {
 	l := newPolicyLAN(t, 4, func() []string {
 		venv := harness.Download(t, "prepare_kazoo", "$venv")
-		return []string{"TEST_CAIRN_PYTHON=" + venv + "/bin/python", "TEST_CAIRN_BINARY_1fd5b15=" + harness.ReleasedBinary(t, "1fd5b15")}
+		return []string{"TEST_CAIRN_PYTHON=" + venv + "/bin/python", "TEST_CAIRN_BINARY_" + harness.PreviousRelease + "=" + harness.ReleasedBinary(t, harness.PreviousRelease)}
 	})
 	if l == nil {
 		return
 	}
 	flags := []string{"--lan", "--join", fmt.Sprintf("%s:9601,%s:9601,%s:9601", l.host(1), l.host(2), l.host(3))}
 	for m := 1; m <= 3; m++ {
-		l.start(m, harness.ReleasedBinary(t, "1fd5b15"), flags...)
+		l.start(m, harness.ReleasedBinary(t, harness.PreviousRelease), flags...)
 	}
 	l.awaitReady(1, 2, 3)
 	harness.Eventually(t, "create the topic", func() error {

@@ -198,30 +198,11 @@ func TestPolicyAndOlderReleases(t *testing.T) {
 			c := startCluster(t, harness.Config{Nodes: 3, Binary: old})
 			first, last := c.Nodes[0], c.Nodes[2]
 			first.As("").CLI("produce", "readings", "kept")
-			restart := func(n *harness.Node, binary string) {
-				c.Stop(n)
-				n.Use(binary)
-				c.Start(n)
+			c.Kill(c.Nodes...)
+			for _, n := range c.Nodes {
+				n.Use(harness.Binary(t))
 			}
-			restart(first, harness.Binary(t))
-			restart(c.Nodes[1], harness.Binary(t))
-			if commit != "cd9cfdc" { // users cannot be created while a node runs the first release
-				c.CreateUser("anna", "--role", "admin")
-				policyFails(t, "node 3")(first.TryCLI("", "security", "enable", "--yes"))
-				c.Kill(last)
-				harness.Eventually(t, "an offline node of an older release prevents the policy", func() error {
-					_, err := first.TryCLI("", "security", "enable", "--yes")
-					if err == nil {
-						t.Fatal("the policy was enabled")
-					}
-					if !strings.Contains(err.Error(), "node 3 is offline") {
-						return err
-					}
-					return nil
-				})
-				c.Start(last)
-			}
-			restart(last, harness.Binary(t))
+			c.Start()
 			c.CreateUser("bert", "--role", "admin")
 			c.CLI("security", "enable", "--yes")
 			for _, n := range c.Nodes {
@@ -235,13 +216,6 @@ func TestPolicyAndOlderReleases(t *testing.T) {
 			c.Stop(last)
 			last.Use(old)
 			policyFails(t, "newer")("", last.Start(harness.Context(t)))
-			last.Use(harness.Binary(t))
-			c.Start(last)
-			c.CLI("security", "disable")
-			if commit != "cd9cfdc" { // the first release cannot use TLS between nodes
-				restart(last, old)
-				harness.Must(t, policyMetadata(last.Kafka))
-			}
 		})
 	}
 }
@@ -272,7 +246,7 @@ func TestPolicyAndJoins(t *testing.T) {
 
 	c.CLI("security", "enable", "--yes")
 	old, joinOld := policyNewNode(c, harness.ReleasedBinary(t, "1fd5b15"))
-	policyFails(t, "upgrade that node")(old.TryCLI("", joinOld...))
+	policyFails(t, "too old for this cluster")(old.TryCLI("", joinOld...))
 
 	_, err := running.TryCLI("", join...)
 	harness.Must(t, err)

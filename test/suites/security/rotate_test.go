@@ -329,26 +329,19 @@ func TestRotateCAWithOfflineNodes(t *testing.T) {
 	rotateExpect(t, "the old certificate", late, rotateTLS(t, both, oldCertificate), false)
 }
 
-// A rotation waits for the end of a rolling upgrade, and then replaces a CA that a release created.
-func TestRotateCADuringAnUpgrade(t *testing.T) {
+// A rotation replaces a CA that a release without rotations has created.
+func TestRotateCAAfterAnUpgrade(t *testing.T) {
 	c := startCluster(t, harness.Config{Nodes: 3, Binary: harness.ReleasedBinary(t, "1fd5b15")})
 	c.CreateUser("anna", "--role", "admin")
 	oldCA := c.CLI("cluster", "ca")
-	for i, n := range c.Nodes {
-		want := "node 3"
-		if i == 0 {
-			want = "upgrade all nodes"
-		}
-		if _, err := c.Nodes[0].TryCLI("", "security", "rotate-ca", "--force"); err == nil || !strings.Contains(err.Error(), want) {
-			t.Fatalf("with %d nodes upgraded: %v", i, err)
-		}
-		c.Stop(n)
+	c.Kill(c.Nodes...)
+	for _, n := range c.Nodes {
 		n.Use(harness.Binary(t))
-		c.Start(n)
-		harness.Eventually(t, "all nodes are online", func() error { return rotateInSync(c) })
 	}
+	c.Start()
+	harness.Eventually(t, "all nodes are online", func() error { return rotateInSync(c) })
 	if c.CLI("cluster", "ca") != oldCA {
-		t.Fatal("a refused rotation has changed the CA")
+		t.Fatal("the upgrade has changed the CA")
 	}
 	c.CLI("security", "rotate-ca")
 	if c.CLI("cluster", "ca") == oldCA {

@@ -18,9 +18,6 @@ import (
 	"cairn/test/nodes/process"
 )
 
-// lastRelease has share groups, but does not store their losses.
-const lastRelease = "4e93a59a"
-
 // place makes node 1 lead the queue's partition, and another node coordinate all groups.
 func (q *queue) place(coordinator int) {
 	q.CLI("topic", "reassign", q.name, "-p", "0", "--to", "1,2,3", "--wait")
@@ -188,9 +185,16 @@ func TestLossesSurviveADowngrade(t *testing.T) {
 	q := startCairn(t, harness.Config{}).newQueue("jobs", 1)
 	q.produce("a", "b", "c")
 	q.CLI("consume", "jobs", "--share", "jobs", "--max", "1", "--exec", "exit 65")
-	q.restartWith(q.Nodes[0], harness.ReleasedBinary(t, lastRelease))
+	q.restartWith(q.Nodes[0], harness.ReleasedBinary(t, harness.PreviousRelease))
 	sameValues(t, consumeWithCommand(q, 1), []string{"b"})
 	q.restartWith(q.Nodes[0], harness.Binary(t))
 	sameValues(t, consumeWithCommand(q, 1), []string{"c"})
 	harness.Eventually(t, "the loss", q.reports("bad share-records-rejected 1"))
+}
+
+func (s *server) restartWith(n *harness.Node, binary string) {
+	s.Stop(n)
+	n.Use(binary)
+	s.Start(n)
+	s.AwaitBrokers()
 }

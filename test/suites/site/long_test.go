@@ -19,7 +19,6 @@ import (
 var longTime = flag.Duration("site.long", 0, "after a rolling upgrade, measure the resources of small nodes for this long")
 
 const (
-	latestRelease   = "3a362fa"
 	longMemoryBytes = 128 << 20
 	longDiskBytes   = 8 << 30
 	longRoundTime   = 6 * time.Second
@@ -34,14 +33,14 @@ func TestLong(t *testing.T) {
 	if *longTime <= 0 {
 		t.Skip("this test runs with -site.long 1h")
 	}
-	s := newSite(t, harness.Config{Binary: harness.ReleasedBinary(t, latestRelease), MemoryBytes: longMemoryBytes, DiskBytes: longDiskBytes, DiskInFile: true})
+	s := newSite(t, harness.Config{Binary: harness.ReleasedBinary(t, harness.PreviousRelease), MemoryBytes: longMemoryBytes, DiskBytes: longDiskBytes, DiskInFile: true})
 	s.round = longRoundTime
 	s.open()
 	s.underLoad(func() {
 		s.keepCheckpoint()
 		s.rollingRestart(func(n *harness.Node) { n.Use(harness.Binary(t)) })
 	})
-	t.Logf("all nodes are upgraded from %s", latestRelease)
+	t.Logf("all nodes are upgraded from %s", harness.PreviousRelease)
 	s.underLoad(func() {
 		s.planServices()
 		s.rollingRestart(func(*harness.Node) {})

@@ -24,7 +24,7 @@ var (
 
 func TestMain(m *testing.M) {
 	if flag.Parse(); *longTime > 0 {
-		harness.NeedRelease(latestRelease)
+		harness.NeedRelease(harness.PreviousRelease)
 	}
 	harness.MainIsolated(m, harness.Tool{Command: "mosquitto", Package: "mosquitto"})
 }

@@ -197,7 +197,7 @@ func TestTheLogIsOnTheHungDisk(t *testing.T) {
 
 func TestAHungDiskAmongOlderNodes(t *testing.T) {
 	t.Parallel()
-	s := startStallSite(t, harness.Config{Binary: harness.ReleasedBinary(t, baseline)})
+	s := startStallSite(t, harness.Config{Binary: harness.ReleasedBinary(t, harness.PreviousRelease)})
 	hung := s.Nodes[0]
 	hung.Use(harness.Binary(t))
 	hung.Configure(`disk-timeout = "4s"`)

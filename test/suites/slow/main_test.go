@@ -8,7 +8,7 @@ import (
 	"cairn/test/harness"
 )
 
-// baseline is the release with which tests compare. Pass it to harness.ReleasedBinary.
+// baseline is the release with which benchmarks compare. Pass it to harness.ReleasedBinary.
 const baseline = "3a362fa"
 
 // uncompared is the last release whose restarted nodes did not compare their logs. The benchmark of
@@ -19,6 +19,7 @@ const uncompared = "4e93a59a"
 const unleased = "5dc0186c"
 
 func TestMain(m *testing.M) {
+	harness.NeedRelease(harness.PreviousRelease)
 	harness.NeedRelease(baseline)
 	harness.NeedRelease(uncompared)
 	harness.NeedRelease(unleased)

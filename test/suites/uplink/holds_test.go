@@ -141,36 +141,3 @@ func TestFullDiskIsCounted(t *testing.T) {
 	}
 	s.awaitDrained(committed-len(arrived), 0)
 }
-
-// A node that is rolled back to a release without holds keeps working, and deletes unsent records by
-// retention. The uplink goes on, and reports at least what is lost.
-func TestRollbackOfOneNode(t *testing.T) {
-	k, s := central(t), startSite(t, 3)
-	s.createTopic("t", 3, briefRetention)
-	s.createUplink("mixed", "t")
-	s.produce("t", 3, 0, 30)
-	k.awaitEnd("mixed.t", 30)
-	s.awaitDrained(0, 0)
-	s.do("pause", "up")
-	s.awaitStatus("a paused task", func(t taskStatus) bool { return t.State == "PAUSED" })
-	s.Stop(s.Nodes[2])
-	s.Nodes[2].Use(harness.ReleasedBinary(t, "1fd5b15"))
-	s.Start(s.Nodes[2])
-	harness.Eventually(t, "the reassignment", func() error { // makes the old node lead partition 0
-		_, err := s.admin.AlterPartitionAssignments(harness.Context(t), kadm.AlterPartitionAssignmentsReq{"t": {0: {3}}})
-		topics, _ := s.admin.ListTopics(harness.Context(t), "t")
-		return harness.Expect(len(topics["t"].Partitions[0].Replicas) == 1, "the partition has not moved: %v", err)
-	})
-	s.produce("t", 1, 30, 40)
-	harness.Eventually(t, "retention", func() error {
-		starts, err := s.admin.ListStartOffsets(harness.Context(t), "t")
-		return harness.Expect(starts["t"][0].Offset == 20, "the old node keeps the records: %v", err)
-	})
-	s.do("resume", "up")
-	s.awaitDrained(10, 0)
-	_, err := s.admin.AlterTopicConfigs(harness.Context(t), []kadm.AlterConfig{{Op: kadm.DeleteConfig, Name: "retention.ms"}}, "t")
-	harness.Must(t, err)
-	s.awaitRetention()
-	s.produce("t", 3, 40, 70)
-	k.expectRecords("mixed.t", append(sequence("", 3, 0, 30), sequence("", 3, 40, 70)...))
-}

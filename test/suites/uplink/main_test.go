@@ -20,7 +20,6 @@ const fetchMirror = `maven_jars "mirror-$kafka_version" org.apache.kafka:connect
 func TestMain(m *testing.M) {
 	flag.Parse()
 	if benchmark := flag.Lookup("test.bench").Value.String(); benchmark != "Baseline" {
-		harness.NeedRelease("1fd5b15")
 		kafkaJars = harness.NeedDownload("TEST_KAFKA_JARS", "need java openjdk-17-jre-headless; kafka_jars", "$cache/kafka-$kafka_version")
 		if benchmark != "" {
 			mirrorJars = harness.NeedDownload("TEST_MIRROR_JARS", fetchMirror, "$cache/mirror-$kafka_version")
