@@ -55,7 +55,7 @@ func TestLengthOfTheReadme(t *testing.T) {
 
 // Only the upgrade page names the commits of releases. Other pages use their numbers.
 func TestReleasesAreNamedOnce(t *testing.T) {
-	for _, commit := range []string{"cd9cfdc", "1fd5b15", "3a362fa", "4e93a59"} {
+	for _, commit := range []string{"cd9cfdc", "1fd5b15", "3a362fa", "4e93a59", "b0ad1b0"} {
 		var pages []string
 		for _, page := range allPages(t) {
 			pages = append(pages, slices.Repeat([]string{page}, strings.Count(read(t, page), commit))...)
