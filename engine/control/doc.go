@@ -9,6 +9,7 @@
 //	cluster              bootstrap, join, drain, eviction, node keys, addresses, cloned disks
 //	claim                keeps an unused node from serving at the address of a cluster's member
 //	features             tracks and records the features that the members support
+//	floor                refuses running nodes that are older than the previous release
 //	restart              the lock of a rolling restart
 //	rollout              the order of a rolling upgrade; pure
 //	clustertime          the cluster's time, which all timestamps and all expiry use
