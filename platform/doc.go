@@ -23,16 +23,17 @@
 //
 // The network:
 //
-//	listen      the listener and accept loop of all servers, with limits on connections
-//	admission   one CPU budget for all TLS handshakes and password checks of clients
-//	sockio      sends byte slices and file ranges on a connection
-//	netconn     looks through the wrappers of a connection
-//	unixsocket  the socket for local programs
-//	identity    the keys with which machines authenticate each other
-//	discovery   multicast DNS
-//	floating    adds a floating address to an interface
-//	arp         ARP frames
-//	uplinkonly  the interfaces that accept no connections
+//	listen       the listener and accept loop of all servers, with limits on connections
+//	admission    one CPU budget for all TLS handshakes and password checks of clients
+//	sockio       sends byte slices and file ranges on a connection
+//	netconn      looks through the wrappers of a connection
+//	httpupgrade  switches an HTTP connection to another protocol
+//	unixsocket   the socket for local programs
+//	identity     the keys with which machines authenticate each other
+//	discovery    multicast DNS
+//	floating     adds a floating address to an interface
+//	arp          ARP frames
+//	uplinkonly   the interfaces that accept no connections
 //
 // The machine:
 //

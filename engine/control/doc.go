@@ -22,7 +22,7 @@
 //	listener   the listeners of services: TLS, logins and the security policy
 //	bind       opens listeners that a reconfiguration can move
 //	local      the Unix socket
-//	endpoints  /listeners and the mDNS announcements
+//	endpoints  /listeners, settings for client libraries, and the mDNS announcements
 //	rescue     TLS and logins for a machine without a working cluster
 //
 // Health:
@@ -35,7 +35,7 @@
 //
 // Administration, and the adapters between the servers:
 //
-//	admin       the cluster's status, rebalancing, the scrub and ZooKeeper's /commands
+//	admin       the status routes outside /api/v1, and ZooKeeper's /commands
 //	backup      full backup and restore of a running cluster
 //	metastore   cairn's own state in the tree; the broker's adapter to the ensemble
 //	transport   connects the ensemble and the broker to the link
@@ -111,7 +111,7 @@
 //  1. The program opens the Unix socket, which is restricted to root and the group cairn
 //     (platform/unixsocket).
 //  2. The HTTP server treats the program as an admin, without a login. On request, it upgrades the
-//     connection to the Kafka or the ZooKeeper protocol (httpserver/upgrade.go:Upgrade).
+//     connection to the Kafka or the ZooKeeper protocol (local/socket.go:Open).
 //  3. A Kafka client must talk to the leader of each partition. The node forwards a connection for
 //     another broker over the link (local/socket.go:routeKafka), and that broker also
 //     treats it as an admin's.

@@ -16,8 +16,8 @@
 //     (encrypted.go, encrypt.go), load the settings (settings.go), start the network (connect.go), and
 //     wait for the owner of a new machine (setup.go).
 //  6. It runs the node, and receives the node's sd_notify messages in place of systemd (run.go,
-//     service.go). It adds routes for managing the machine to the node's HTTP port (pages.go), and
-//     redirects port 80 there (browsers.go).
+//     service.go). It gives the node's HTTP API the operations that manage the machine
+//     (operations.go), and redirects port 80 to the node's HTTP port (browsers.go).
 //
 // While the node runs, a supervising goroutine (node.go) creates the cluster's first admin user. It
 // also watches changes that are on trial, meaning that they can still be rolled back: a newly

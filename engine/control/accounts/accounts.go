@@ -1,6 +1,6 @@
 // Package accounts stores the cluster's users, its delegation tokens and its certificate authority
-// (CA) in the replicated tree, and serves the HTTP routes that manage them. It also replaces the CA
-// on request (rotation.go).
+// (CA) in the replicated tree, and serves the CA certificate over HTTP. It also replaces the CA on
+// request (rotation.go).
 //
 // The rules for passwords, roles and certificates are in package auth; this package must only
 // connect them to storage and HTTP. It runs one goroutine while it waits for the first user, and

@@ -1,5 +1,5 @@
 // Package backup takes a full backup of a running cluster, and restores one into a cluster without
-// topics. It serves the HTTP routes behind `cairn backup --all` and `cairn restore`. Package
+// topics. It does the work behind `cairn backup --all` and `cairn restore`. Package
 // archive defines the format, and the command line encrypts it.
 //
 // The node that gets the request does all the work. It reads and writes its own copy of the tree,
