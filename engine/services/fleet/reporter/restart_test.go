@@ -23,11 +23,11 @@ func TestRestartHidesNoOtherProblem(t *testing.T) {
 	}
 }
 
-func TestFailedQueryIsAProblemExceptInAnUpgrade(t *testing.T) {
+func TestFailedQueryIsAProblemExceptInARestart(t *testing.T) {
 	var r api.FleetReport
 	addNode(&r, unknownHealth(2, errors.New("timeout")))
 	addNode(&r, unknownHealth(3, errors.New("refused")))
-	if demoteRestarts(&r, []int32{3}); len(r.Problems) != 1 || r.Problems[0].Subject != "node/2" || len(r.Notes) != 0 {
+	if demoteRestarts(&r, []int32{3}); len(r.Problems) != 1 || r.Problems[0].Subject != "node/2" || len(r.Notes) != 1 {
 		t.Errorf("the problems are %v, and the notes %v", r.Problems, r.Notes)
 	}
 }
