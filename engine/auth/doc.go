@@ -15,7 +15,7 @@
 //   - imported.go: passwords from Mosquitto, which are valid only for MQTT
 //   - change.go: which credentials a password change removes
 //   - login.go, scram.go: SCRAM (RFC 5802, RFC 7677) and PLAIN (RFC 4616)
-//   - digestmd5.go, digestanswer.go: DIGEST-MD5 for ZooKeeper (RFC 2831), server and client side
+//   - digestmd5.go, digestclient.go: DIGEST-MD5 for ZooKeeper (RFC 2831), server and client side
 //   - zookeeperplain.go: PLAIN instead of DIGEST-MD5, for the cairn commands over TLS
 //   - oauth.go: OAUTHBEARER (RFC 7628); package bearer validates the tokens
 //   - passwords.go: HTTP Basic authentication (RFC 7617)

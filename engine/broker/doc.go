@@ -154,7 +154,7 @@
 //     the result (auth/loginlimiter.go:settle).
 //  3. The connection remembers its principal. When a user is deleted, the server closes that user's
 //     connections (kafkaserver/login.go:closeDeletedUsers).
-//  4. Each request is authorized by the ACLs and the user's role (kafkaserver/rights.go:judge).
+//  4. Each request is authorized by the ACLs and the user's role (kafkaserver/rights.go:authorize).
 //     Managing other users needs an explicit right (kafkaserver/rights.go:permitsManaging).
 //
 // # Changing topics, brokers or settings

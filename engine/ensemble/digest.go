@@ -64,12 +64,12 @@ func (o *owner) repeatDigest() {
 // compareDigests compares the tree digests that the nodes have reported, and notifies each node
 // whose tree has diverged.
 func (o *owner) compareDigests() {
-	for _, found := range o.trees.Judge() {
+	for _, found := range o.trees.Compare() {
 		if found.Server == o.e.cfg.NodeID {
 			o.markDiverged(found.Index, found.Right)
 			return
 		}
-		o.e.deps.Observer.Log.Error("a member's tree has diverged; telling that member to fetch a snapshot from this node", "box", found.Server, "index", found.Index)
+		o.e.deps.Observer.Log.Error("a member's tree has diverged; telling that member to fetch a snapshot from this node", "node", found.Server, "index", found.Index)
 		o.e.deps.Transport.Send(found.Server, words(frameDiffers, found.Index, found.Right), false)
 	}
 }

@@ -294,7 +294,7 @@ func TestBackupWithoutAMajority(t *testing.T) {
 
 // A node that lags and is brought a snapshot from behind a restore ends its local sessions too,
 // which the restore ended.
-func TestLocalSessionsOfABoxThatMissesTheRestore(t *testing.T) {
+func TestLocalSessionsOfANodeThatMissesTheRestore(t *testing.T) {
 	small := smallLimits()
 	small.CatchUpEntries = 10
 	net := three(t, 67, small)

@@ -56,7 +56,7 @@ func (o *owner) onSnapshotRequest(nodeID uint64, f *peerFrame) {
 		return
 	}
 	if o.trees.Differs(f.index, f.digest) {
-		o.e.deps.Observer.Log.Error("cannot send a replacement tree: this node's tree digest differs from the digest that the requesting member expects", "box", nodeID, "index", f.index)
+		o.e.deps.Observer.Log.Error("cannot send a replacement tree: this node's tree digest differs from the digest that the requesting member expects", "node", nodeID, "index", f.index)
 		return
 	}
 	if latest := o.disk.latest; latest.Index > 0 && latest.Index >= f.least {

@@ -116,7 +116,7 @@ func (n *network) same(t *testing.T, victim string) {
 // A node whose tree differs, voter or observer, is found out by the next comparison: its clients are
 // sent away, it is brought the leader's tree while writes go on, and serves again. A restart starts
 // from the right tree, and the others never stopped.
-func TestABoxThatDiffersRejoins(t *testing.T) {
+func TestANodeThatDiffersRejoins(t *testing.T) {
 	l := smallLimits()
 	l.SnapshotEntries = 300
 	for _, which := range []string{"a voter", "an observer"} {
@@ -201,7 +201,7 @@ func foundOut(t *testing.T, seed uint64, l limits.ZooKeeper) (net *network, id u
 
 // A node that goes down before it was brought the right tree knows when it comes back that its own
 // is wrong.
-func TestABoxThatDiffersIsRestartedInTheMiddle(t *testing.T) {
+func TestANodeThatDiffersIsRestartedInTheMiddle(t *testing.T) {
 	l := smallLimits()
 	l.SnapshotEntries = 300
 	for seed := uint64(1); seed <= seedCount(3); seed++ {
@@ -263,7 +263,7 @@ func TestTheLeadersTreeCountsAmongTwo(t *testing.T) {
 }
 
 // A node whose tree differs and that lags so far that raft brings it a snapshot needs no other.
-func TestABoxThatDiffersIsBroughtRaftsSnapshot(t *testing.T) {
+func TestANodeThatDiffersIsBroughtRaftsSnapshot(t *testing.T) {
 	l := smallLimits()
 	l.CatchUpEntries, l.SnapshotEntries, l.SnapshotLogBytes = 20, 200, 16<<10
 	net, id := foundOut(t, 3, l)
@@ -412,7 +412,7 @@ func TestATreeThatIsAheadWaits(t *testing.T) {
 
 // A node whose tree is wrong says nothing about who belongs to the ensemble: that stands in the
 // tree.
-func TestABoxThatDiffersDoesNotVouchForOthers(t *testing.T) {
+func TestANodeThatDiffersDoesNotVerifyOthers(t *testing.T) {
 	a := newRequesting(t, 3, 1, 2, 3)
 	r := &rot{path: "/victim", nodes: map[uint64]string{}}
 	a.configure = func(c *Config) {

@@ -15,7 +15,7 @@ func (b *node) flushes() uint64 {
 }
 
 // A write costs each node one flush: to hear afterwards how far the log is committed costs none.
-func TestAWriteIsOneFlushOnEachBox(t *testing.T) {
+func TestAWriteIsOneFlushOnEachNode(t *testing.T) {
 	net := three(t, 31, smallLimits())
 	leader := net.leader(t)
 	net.s.RunFor(time.Second)
@@ -91,7 +91,7 @@ func TestAnAcknowledgementThatWasLostIsSaidAgain(t *testing.T) {
 
 // Whoever was told that the tree is recent may look at it and write to it: a new tree has its
 // secret by then.
-func TestAReadIndexIsAnsweredWhenTheDoorsAreOpen(t *testing.T) {
+func TestAReadIndexIsAnsweredWhenTheListenersAreOpen(t *testing.T) {
 	s := scheduler(3)
 	b := openOn(t, s, seeded(3), Config{Dir: tempDir(t)})
 	var reported, served bool

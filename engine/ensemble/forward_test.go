@@ -164,7 +164,7 @@ func TestALostReportIsRepeated(t *testing.T) {
 
 // A session moves from node to node with its password. The node that had it ends its connection, and
 // takes no more of its writes. semantics 21.
-func TestASessionMovesBetweenBoxes(t *testing.T) {
+func TestASessionMovesBetweenNodes(t *testing.T) {
 	net := three(t, 5, limits.ZooKeeper{})
 	leader, a, b := net.followers(t)
 	outs := []*outbox{{}, {}, {}, {}}
@@ -284,7 +284,7 @@ func TestForwardedWritesKeepTheirOrder(t *testing.T) {
 // A node that was away for longer than the log in memory goes back is brought a snapshot, while the
 // others write on; its clients are sent away, its subscribers are told everything anew, and after a
 // restart it is still there.
-func TestALaggingBoxIsBroughtASnapshot(t *testing.T) {
+func TestALaggingNodeIsBroughtASnapshot(t *testing.T) {
 	l := smallLimits()
 	l.CatchUpEntries, l.SnapshotEntries = 20, 200
 	l.SnapshotLogBytes = 16 << 10
@@ -345,7 +345,7 @@ func TestALaggingBoxIsBroughtASnapshot(t *testing.T) {
 
 // A node whose directory was lost says so, instead of voting as if it had never promised anything,
 // and the others go on.
-func TestABoxThatForgotStops(t *testing.T) {
+func TestANodeThatForgotStops(t *testing.T) {
 	net := three(t, 9, limits.ZooKeeper{})
 	leader, forgetful, _ := net.followers(t)
 	for n := range 20 {

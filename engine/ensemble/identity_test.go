@@ -94,7 +94,7 @@ func TestAThirdThatComesLateKeepsItsData(t *testing.T) {
 
 // Two clusters with the same numbers: node 3 of the first comes to be reached where node 3 of the
 // second was.
-func TestABoxOfAnotherClusterIsAStranger(t *testing.T) {
+func TestANodeOfAnotherClusterIsRefused(t *testing.T) {
 	x := newRequesting(t, 5, 1, 2, 3)
 	x.begin(1, 2, 3)
 	x.put("/x")
@@ -124,7 +124,7 @@ func TestABoxOfAnotherClusterIsAStranger(t *testing.T) {
 
 // A server is down, and another one's disk is from elsewhere: the last server that is left is no
 // stranger, and nobody is told to discard what it holds.
-func TestAServerAmongStrangersIsNoStranger(t *testing.T) {
+func TestAServerAmongForeignOnesIsNotForeign(t *testing.T) {
 	x := newRequesting(t, 5, 1, 2, 3)
 	x.begin(1, 2, 3)
 	x.put("/x")
@@ -206,7 +206,7 @@ func TestAnEnsembleGetsItsID(t *testing.T) {
 
 // A node hears its leader's heartbeats on a connection from before there was an id, and nothing
 // else: what would tell it the id is refused because it does not know it.
-func TestABoxThatMissedTheIDAsksForIt(t *testing.T) {
+func TestANodeThatMissedTheIDAsksForIt(t *testing.T) {
 	a := newRequesting(t, 8, 1, 2, 3)
 	a.configure = func(c *Config) { c.unnamed = true }
 	a.begin(1, 2, 3)

@@ -90,7 +90,7 @@ func (a *inFlight) voting(id uint64, want ...uint64) {
 
 // Nodes that are all empty begin together; one that comes late, and was not there at the founding,
 // is given a place.
-func TestTheFounding(t *testing.T) {
+func TestTheBootstrap(t *testing.T) {
 	a := newRequesting(t, 3, 1, 2, 3)
 	a.start(1)
 	a.s.RunFor(20 * time.Second)
@@ -202,7 +202,7 @@ func TestAWipedVoterDoesNotVote(t *testing.T) {
 }
 
 // A number that another node has, which is alive, is not given to a second one.
-func TestTwoBoxesWithOneNumber(t *testing.T) {
+func TestTwoNodesWithOneNumber(t *testing.T) {
 	a := newRequesting(t, 7, 1, 2, 3)
 	a.begin(1, 2, 3)
 	a.s.RunFor(3 * time.Second)

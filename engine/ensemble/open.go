@@ -64,7 +64,7 @@ func Open(cfg Config, deps Deps) (*Ensemble, error) {
 	if err != nil {
 		return nil, errors.Join(err, log.Close())
 	}
-	deps.Observer.Log.Info("ensemble opened", "box", cfg.NodeID, "snapshot", recovered.Snapshot.Index,
+	deps.Observer.Log.Info("ensemble opened", "node", cfg.NodeID, "snapshot", recovered.Snapshot.Index,
 		"entries", len(recovered.Entries), "commit", recovered.HardState.Commit)
 	if c := recovered.Cut; c.File != "" {
 		deps.Observer.Log.Info("truncated a torn write at the end of the raft log", "file", c.File, "at", c.At, "bytes", c.Bytes, "reason", c.Reason)

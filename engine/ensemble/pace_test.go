@@ -22,7 +22,7 @@ func (n *network) stalls(id uint64, holds bool) {
 }
 
 // Nodes on busy processors do not take each other for dead again and again.
-func TestSlowBoxesKeepTheirLeader(t *testing.T) {
+func TestSlowNodesKeepTheirLeader(t *testing.T) {
 	changes := 0
 	for seed := uint64(1); seed <= seedCount(6); seed++ {
 		net := three(t, seed, limits.ZooKeeper{})
@@ -68,7 +68,7 @@ func TestLateVotesCount(t *testing.T) {
 
 // A node that was slow is waited for; once none was for a while, a silent leader is replaced as soon
 // as ever.
-func TestPatienceEnds(t *testing.T) {
+func TestTheTimeoutEnds(t *testing.T) {
 	for _, c := range []struct{ calm, least, most time.Duration }{
 		{0, 1000 * time.Millisecond, 1700 * time.Millisecond},
 		{slowFor, 0, 850 * time.Millisecond},

@@ -153,7 +153,7 @@ func (o *owner) takeState(nodeID uint64, f *peerFrame) {
 		return
 	}
 	if o.members.ReportBuild(nodeID, f.rules, f.build) {
-		o.e.deps.Observer.Log.Info("member reported its build", "box", nodeID, "build", f.build, "rules", f.rules, "tree_rules", o.e.tree.Rules())
+		o.e.deps.Observer.Log.Info("member reported its build", "node", nodeID, "build", f.build, "rules", f.rules, "tree_rules", o.e.tree.Rules())
 	}
 	o.again = true
 }

@@ -53,7 +53,7 @@ func (n *network) goes(t *testing.T, seen *node, id uint64) time.Duration {
 // A node that falls silent is registered for the length of its lease, one whose connection ends for
 // a moment, and one that is silent for less stays. The leader's own registration ends with its
 // silence, which its successor counts.
-func TestABoxIsRegisteredWhileItIsHeard(t *testing.T) {
+func TestANodeIsRegisteredWhileItIsHeard(t *testing.T) {
 	for _, test := range []struct {
 		name     string
 		leader   bool

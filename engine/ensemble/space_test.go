@@ -76,7 +76,7 @@ func TestWithAFullDeviceTheEnsembleGoesOn(t *testing.T) {
 
 // A log that has no room at all waits, and what was asked meanwhile comes to pass as soon as there
 // is room, on a node that is alone and does nothing else.
-func TestALogWithoutRoomGoesOnByItself(t *testing.T) {
+func TestALogWithoutSpaceGoesOnByItself(t *testing.T) {
 	smalldisk.Run(t, 4<<20, func(dir string) {
 		cfg := Config{Dir: filepath.Join(dir, "ensemble"), Limits: limits.Derive(0).ZooKeeper}
 		cfg.Limits.BallastBytes = 0
@@ -114,7 +114,7 @@ func TestALogWithoutRoomGoesOnByItself(t *testing.T) {
 }
 
 // A node that starts where nothing at all is free waits, and serves as soon as there is room.
-func TestAStartWithoutRoomGoesOnByItself(t *testing.T) {
+func TestAStartWithoutSpaceGoesOnByItself(t *testing.T) {
 	smalldisk.Run(t, 4<<20, func(dir string) {
 		cfg := Config{Dir: filepath.Join(dir, "ensemble"), Limits: limits.Derive(0).ZooKeeper}
 		cfg.Limits.BallastBytes = 0
@@ -148,7 +148,7 @@ func TestAStartWithoutRoomGoesOnByItself(t *testing.T) {
 
 // A snapshot that found no room is written soon after there is some, though hardly anything is
 // written meanwhile.
-func TestASnapshotWithoutRoomIsWrittenLater(t *testing.T) {
+func TestASnapshotWithoutSpaceIsWrittenLater(t *testing.T) {
 	smalldisk.Run(t, 16<<20, func(dir string) {
 		cfg := Config{Dir: filepath.Join(dir, "ensemble"), Limits: limits.Derive(0).ZooKeeper}
 		cfg.Limits.BallastBytes, cfg.Limits.SnapshotEntries = 1<<20, 100

@@ -16,7 +16,7 @@ import (
 
 // A leader whose log has no room can apply nothing, though the others have every record. It leaves
 // the lead, and then its clients, to them.
-func TestALeaderWithoutRoomLetsAnotherLead(t *testing.T) {
+func TestALeaderWithoutSpaceLetsAnotherLead(t *testing.T) {
 	smalldisk.Run(t, 4<<20, func(dir string) {
 		cryptotest.SetGlobalRandom(t, 7)
 		net := newNetwork(scheduler(5), 1, 2, 3)

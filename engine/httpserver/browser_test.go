@@ -57,7 +57,7 @@ func TestBrowsersMustUseAKnownHostName(t *testing.T) {
 		"User-Agent: Mozilla/5.0+(compatible; UptimeRobot/2.0; http://x.y/)": false,
 	} {
 		for host, known := range hosts {
-			for _, audience := range []Audience{Admins, Everybody} {
+			for _, audience := range []Audience{Admins, Public} {
 				status := statusWithoutUsers(&Section{For: audience}, succeed, requestWith(http.MethodGet, host, headers))
 				if (status == http.StatusOK) != (known || !browser) {
 					t.Errorf("host %q with %q: status %d", host, headers, status)

@@ -25,7 +25,7 @@ const (
 	Admins Audience = iota
 	Viewers
 	Users // any authenticated user
-	Everybody
+	Public
 )
 
 // guard authenticates requests, by HTTP Basic authentication (RFC 7617) or by client certificate,
@@ -69,7 +69,7 @@ type roleKey struct{}
 
 // IsAdmin reports whether a request came through the Unix socket, or from an authenticated user
 // with the admin role. It is false for the anonymous clients of a cluster without users, and on
-// routes for Everybody, which authenticate no client.
+// routes for Public, which authenticate no client.
 func IsAdmin(r *http.Request) bool { return r.Context().Value(roleKey{}) == auth.Admin }
 
 // admit implements Gate.
@@ -78,7 +78,7 @@ func (g *guard) admit(s *Section, r *http.Request, claim Claim) (Login, *Refusal
 		return Login{}, no
 	}
 	login, no := g.authorize(s, r, claim)
-	if no == nil && s.For != Everybody && !promote(r.Context()) {
+	if no == nil && s.For != Public && !promote(r.Context()) {
 		no = &Refusal{http.StatusServiceUnavailable, "too many connections"}
 	}
 	loginOf(r.Context().Value(connectionKey{})).End() // has no effect after promote
@@ -101,7 +101,7 @@ func (g *guard) authorize(s *Section, r *http.Request, claim Claim) (Login, *Ref
 			return Login{}, &Refusal{http.StatusForbidden, s.Here}
 		}
 		return Login{}, nil
-	case s.For == Everybody:
+	case s.For == Public:
 		return Login{}, nil
 	}
 	name, password, sent := basicAuth(r)

@@ -39,7 +39,7 @@ func TestWhoMayAsk(t *testing.T) {
 	t.Parallel()
 	ok := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { _, _ = io.WriteString(w, r.Header.Get("Authorization")) })
 	sections := map[string]Section{
-		"public": {Handler: ok, For: Everybody}, "mine": {Handler: ok, For: Users}, "read": {Handler: ok, For: Viewers}, "write": {Handler: ok}, "here": {Handler: ok, Here: "only here"},
+		"public": {Handler: ok, For: Public}, "mine": {Handler: ok, For: Users}, "read": {Handler: ok, For: Viewers}, "write": {Handler: ok}, "here": {Handler: ok, Here: "only here"},
 	}
 	with := users(t, map[string]auth.Role{"root": auth.Admin, "eve": auth.Viewer, "anna": auth.NoRole})
 	const near, far, farTLS = "127.0.0.1:5", "10.0.0.2:5", "10.0.0.2:443"
@@ -192,7 +192,7 @@ func TestHTTPAndHTTPSOnOnePort(t *testing.T) {
 func TestSilentConnectionsKeepNobodyOut(t *testing.T) {
 	t.Parallel()
 	ok := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "ok") })
-	c := opened(t, []Section{{Path: "/healthz", For: Everybody, Handler: ok}, {Path: "/metrics", For: Viewers, Handler: ok}})
+	c := opened(t, []Section{{Path: "/healthz", For: Public, Handler: ok}, {Path: "/metrics", For: Viewers, Handler: ok}})
 	dials := 0
 	client := &http.Client{Transport: &http.Transport{DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
 		dials++

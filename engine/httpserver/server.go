@@ -113,7 +113,7 @@ func Open(cfg Config) (*Server, error) {
 		mux.Handle(s.Path, guard.protect(&s, s.bounded()))
 	}
 	if !slices.ContainsFunc(cfg.Sections, func(s Section) bool { return s.Path == "/" && s.Router != nil }) {
-		mux.Handle("/{$}", guard.protect(&Section{For: Everybody}, index(cfg.Sections)))
+		mux.Handle("/{$}", guard.protect(&Section{For: Public}, index(cfg.Sections)))
 	}
 	c := &Server{
 		address: accepted.Addr(),

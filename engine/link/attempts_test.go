@@ -8,7 +8,7 @@ import (
 
 // However many strangers knock, and from however many addresses, few handshakes begin; nodes of the
 // cluster are not held up by them.
-func TestStrangersBeginFewHandshakes(t *testing.T) {
+func TestUnauthenticatedPeersBeginFewHandshakes(t *testing.T) {
 	for name, address := range map[string]func(i int) netip.Addr{
 		"one address": func(int) netip.Addr { return netip.MustParseAddr("192.0.2.1") },
 		"one customer's IPv6": func(i int) netip.Addr {

@@ -222,7 +222,7 @@ func (w *lane) reach() net.Conn {
 		speaks := w.id.protocol == Raft && w.id.kind == kindUrgent
 		if what := addresses[index] + reason(err); speaks && !logged[what] && w.ctx.Err() == nil && !errors.Is(err, verdictUnnamed) {
 			logged[what] = true
-			w.l.deps.Observer.Log.Info("cannot connect to another node", "box", w.id.to, "address", addresses[index], "error", err)
+			w.l.deps.Observer.Log.Info("cannot connect to another node", "node", w.id.to, "address", addresses[index], "error", err)
 		}
 		if speaks && failed >= fastAttempts && time.Since(lostAt) >= w.l.extend(idleMax) {
 			w.l.AbortPipes(w.id.to)

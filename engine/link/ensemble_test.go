@@ -63,7 +63,7 @@ func TestEnsemblesDoNotMix(t *testing.T) {
 
 // A node that knows its ensemble takes nothing from one that does not, and the other way round: that
 // one asks first.
-func TestABoxWithoutAnEnsembleAsksFirst(t *testing.T) {
+func TestANodeWithoutAnEnsembleAsksFirst(t *testing.T) {
 	l, _ := alone(t)
 	knock := func(h hello) verdict {
 		l.mu.Lock()
@@ -85,7 +85,7 @@ func TestABoxWithoutAnEnsembleAsksFirst(t *testing.T) {
 }
 
 // Whoever connects and says nothing takes no place from the nodes of the cluster.
-func TestSilentStrangersKeepNobodyOut(t *testing.T) {
+func TestSilentConnectionsBlockNoClient(t *testing.T) {
 	spaceA := &space{}
 	a := begin(t, testConfig(1), spaceA)
 	a.peers = Peers{2: {"127.0.0.1:1"}}

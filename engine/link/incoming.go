@@ -97,7 +97,7 @@ func (l *Link) serve(in *incoming) {
 	}
 	if _, werr := c.Write([]byte{byte(v)}); err != nil || werr != nil || v != verdictOK {
 		if v != verdictOK && v != verdictUnnamed && l.shouldLog(h.from, v) {
-			l.deps.Observer.Log.Warn("rejected a connection on the inter-node port", "from", c.RemoteAddr(), "box", h.from, "to", h.to, "reason", cmp.Or[error](err, v))
+			l.deps.Observer.Log.Warn("rejected a connection on the inter-node port", "from", c.RemoteAddr(), "node", h.from, "to", h.to, "reason", cmp.Or[error](err, v))
 		}
 		return
 	}
@@ -116,7 +116,7 @@ func (l *Link) serve(in *incoming) {
 	handler := l.handlers[h.protocol]
 	err = l.serveMessages(in, h, handler)
 	if !errors.Is(err, io.EOF) && l.ctx.Err() == nil {
-		l.deps.Observer.Log.Debug("connection from another node closed", "box", h.from, "error", err)
+		l.deps.Observer.Log.Debug("connection from another node closed", "node", h.from, "error", err)
 	}
 	if h.kind == kindUrgent && l.ends(in) {
 		handler.Gone(h.from)

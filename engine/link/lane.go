@@ -249,7 +249,7 @@ func (w *lane) write(c, old net.Conn) (next net.Conn) {
 			prober.slowMax = w.l.extend(idleMax)
 			suspect, silent := prober.due(c)
 			if silent {
-				w.l.deps.Observer.Log.Info("another node stopped responding to heartbeats", "box", w.id.to, "address", w.candidates()[0])
+				w.l.deps.Observer.Log.Info("another node stopped responding to heartbeats", "node", w.id.to, "address", w.candidates()[0])
 				w.l.abort(w)
 				return nil
 			}

@@ -216,7 +216,7 @@ func TestAPeerComesBack(t *testing.T) {
 
 // A node that is away for long is a line in the log for each of its addresses and each reason, and
 // not one for each attempt.
-func TestABoxThatIsAwayDoesNotFillTheLog(t *testing.T) {
+func TestANodeThatIsAwayDoesNotFillTheLog(t *testing.T) {
 	var lines atomic.Int64
 	deps := testDeps()
 	deps.Observer = observe.New(slog.New(slog.NewTextHandler(counting{&lines}, nil)))
@@ -270,7 +270,7 @@ func TestAFullQueueLosesAndSaysSo(t *testing.T) {
 }
 
 // Whoever does not belong here is told why and closed.
-func TestStrangersAreRefused(t *testing.T) {
+func TestUnauthenticatedPeersAreRefused(t *testing.T) {
 	a, _, _, _ := pair(t)
 	good := hello{protocol: Raft, kind: kindBulk, from: 2, to: 1, cluster: "test"}
 	for name, c := range map[string]struct {

@@ -10,7 +10,7 @@ import (
 )
 
 // Whoever reaches the door may ask; only peers may do more.
-func TestAStrangerMayAsk(t *testing.T) {
+func TestAnUnauthenticatedPeerMayAsk(t *testing.T) {
 	_, b, _, spaceB := pair(t)
 	cfg := testConfig(3)
 	cfg.Peers = Peers{2: {b.Listener().Address().String()}}

@@ -205,7 +205,7 @@ func (l *Link) startTLS(c net.Conn, at target) (net.Conn, error) {
 }
 
 // noteRejection checks whether err means that the given node has rejected this machine's key, and
-// remembers the result for Shunned. It returns err, with an explanation added in case of a
+// remembers the result for KeyRejected. It returns err, with an explanation added in case of a
 // rejection.
 func (l *Link) noteRejection(to uint64, err error) error {
 	cause := remoteAlert(err)
@@ -236,8 +236,8 @@ func (l *Link) supersedes(node uint64) bool {
 	return node != 0 && l.supersededBy == node
 }
 
-// Shunned reports whether all peers reject this machine's key.
-func (l *Link) Shunned() bool {
+// KeyRejected reports whether all peers reject this machine's key.
+func (l *Link) KeyRejected() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for to := range l.peers {

@@ -160,7 +160,7 @@ func TestKeysComeToARunningCluster(t *testing.T) {
 }
 
 // A node without a key, of an older build or put back to one, is heard until only keys count.
-func TestABoxWithoutAKey(t *testing.T) {
+func TestANodeWithoutAKey(t *testing.T) {
 	k := newKeyed(t, newKey(t), nil)
 	k.talk(t)
 	k.keys[2] = newKey(t).Public() // it had one before it was put back
@@ -177,7 +177,7 @@ func TestABoxWithoutAKey(t *testing.T) {
 
 // A node that was away while the others got keys and gave up talking in the clear is heard by its
 // own key, and hears them.
-func TestABoxThatWasAwayWhileKeysCame(t *testing.T) {
+func TestANodeThatWasAwayWhileKeysCame(t *testing.T) {
 	k := newKeyed(t, newKey(t), newKey(t))
 	k.talk(t)
 	k.a.SetKeys(Keys{Of: k.keys, Only: true})
@@ -200,8 +200,8 @@ func TestAKeyThatCountsNoMore(t *testing.T) {
 			k.a.SetKeys(Keys{Of: changed, Only: true})
 			down(t, k.a, 2)
 			down(t, k.b, 1)
-			eventually(t, "it knows that it is not wanted", k.b.Shunned)
-			if k.a.Shunned() {
+			eventually(t, "it knows that it is not wanted", k.b.KeyRejected)
+			if k.a.KeyRejected() {
 				t.Error("so does the one who does not want it")
 			}
 			if c, err := k.b.Open(Raft, 1); err == nil {
@@ -325,7 +325,7 @@ func TestARequestAfterTheSecretWasReplacedIsRefused(t *testing.T) {
 }
 
 // Whoever tries one secret after the other is soon not even listened to.
-func TestStrangersMayAskSeldom(t *testing.T) {
+func TestUnauthenticatedRequestsAreRateLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		secret, err := identity.NewSecret(rand.Reader)
 		if err != nil {
@@ -448,7 +448,7 @@ func (c *changing) Write(b []byte) (int, error) {
 
 // A node that is looked for where another one is now does not keep that one away: strangers may
 // begin few handshakes there.
-func TestAnotherBoxAtItsAddress(t *testing.T) {
+func TestAnotherNodeAtItsAddress(t *testing.T) {
 	k := newKeyed(t, newKey(t), newKey(t))
 	lost := newKey(t).Public()
 	k.a.SetKeys(Keys{Of: map[uint64]identity.Public{1: k.keys[1], 2: k.keys[2], 3: lost}, Only: true})
@@ -469,7 +469,7 @@ func TestAnotherBoxAtItsAddress(t *testing.T) {
 
 // What is opened once, such as a snapshot's stream, finds a node that has moved where it has come
 // from: it cannot say where it is before it has the snapshot.
-func TestAStreamToABoxThatHasMoved(t *testing.T) {
+func TestAStreamToANodeThatHasMoved(t *testing.T) {
 	k := newKeyed(t, newKey(t), newKey(t))
 	k.a.SetKeys(Keys{Of: k.keys, Only: true})
 	k.b.SetKeys(Keys{Of: k.keys, Only: true})

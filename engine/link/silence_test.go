@@ -60,7 +60,7 @@ func TestASilentPeerIsFound(t *testing.T) {
 
 // A node that is heard and hears nothing finds out by its probes, and its end of the connection
 // tells the other in the time of an election.
-func TestABoxThatHearsNothingSaysSo(t *testing.T) {
+func TestANodeThatHearsNothingSaysSo(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		gate := &gate{}
 		a, near, far := through(t, func(c net.Conn) net.Conn { return &deafened{c, gate} })
@@ -202,7 +202,7 @@ func TestALateSpeakerIsNotHeard(t *testing.T) {
 }
 
 // A node that greets and answers nothing is silent, on however many connections.
-func TestABoxThatOnlyGreetsIsSilent(t *testing.T) {
+func TestANodeThatOnlyGreetsIsSilent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		listener, err := timetest.Listen("tcp", "127.0.0.1:0")
 		if err != nil {
@@ -247,7 +247,7 @@ func TestABoxThatOnlyGreetsIsSilent(t *testing.T) {
 
 // A node whose processor needs seconds for an answer is reached at the third attempt: three such
 // nodes would otherwise keep each other busy with attempts that all fail.
-func TestABoxThatAnswersSlowly(t *testing.T) {
+func TestANodeThatAnswersSlowly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) { // no real time passes there
 		var slow sync.WaitGroup
 		defer slow.Wait()
@@ -338,7 +338,7 @@ func (f *full) Close() error {
 }
 
 // Another node that was stopped for a moment answers and greets at the same time: nothing is lost.
-func TestABoxThatPausedHasLostNothing(t *testing.T) {
+func TestANodeThatPausedHasLostNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var dialled, held atomic.Int64
 		var paused gate

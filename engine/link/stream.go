@@ -58,7 +58,7 @@ func (l *Link) stream(p Protocol, to uint64, head []byte, size int64, r io.Reade
 func (l *Link) serveStream(c net.Conn, h hello) {
 	response := byte(0)
 	if err := l.takeStream(stalling{c}, h); err != nil {
-		l.deps.Observer.Log.Warn("rejected a stream from another node", "box", h.from, "error", err)
+		l.deps.Observer.Log.Warn("rejected a stream from another node", "node", h.from, "error", err)
 		response = responseRefused
 	}
 	_, _ = stalling{c}.Write([]byte{response})

@@ -10,9 +10,9 @@ import (
 	"cairn/engine/ensemble"
 )
 
-// unauthenticated are three servers of which two lost their disks and founded an ensemble without the
+// withForeignCopy are three servers of which two lost their disks and founded an ensemble without the
 // third, which has data and is started late.
-func unauthenticated(t *testing.T) *servers {
+func withForeignCopy(t *testing.T) *servers {
 	t.Helper()
 	s := threeServers(t)
 	c := s.client()
@@ -64,10 +64,10 @@ func (s *servers) discard(id uint64) {
 }
 
 // What a stranger holds is discarded on its operator's word: it joins the others.
-func TestAStrangerIsDiscarded(t *testing.T) {
+func TestAForeignCopyIsDiscarded(t *testing.T) {
 	skipIfShort(t)
 	t.Parallel()
-	s := unauthenticated(t)
+	s := withForeignCopy(t)
 	s.discard(1)
 	s.open(1)
 	s.ready(1)
@@ -77,10 +77,10 @@ func TestAStrangerIsDiscarded(t *testing.T) {
 
 // What a stranger holds is kept on its operator's word: it goes on alone, and the others join it
 // when theirs is discarded.
-func TestAStrangerIsKept(t *testing.T) {
+func TestAForeignCopyIsKept(t *testing.T) {
 	skipIfShort(t)
 	t.Parallel()
-	s := unauthenticated(t)
+	s := withForeignCopy(t)
 	if _, err := Recover(Config{Data: s.configs[1].Data, Limits: s.configs[1].Limits}, testDeps()); err != nil {
 		t.Fatal(err)
 	}

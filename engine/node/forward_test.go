@@ -13,7 +13,7 @@ import (
 )
 
 // Whatever node is asked to change something, it is done.
-func TestAnyBoxTakesAdminRequests(t *testing.T) {
+func TestAnyNodeTakesAdminRequests(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(t *testing.T) {
 		s := threeBrokers(t)
@@ -74,7 +74,7 @@ func TestAnyBoxTakesAdminRequests(t *testing.T) {
 	})
 }
 
-func TestErrorsGoFromBoxToBox(t *testing.T) {
+func TestErrorsGoFromNodeToNode(t *testing.T) {
 	b, err := json.Marshal([]controller.TopicResult{{Topic: "a"}, {Topic: "b", Err: &controller.Error{Kind: kerr.InvalidPartitions, Message: "why"}}})
 	if err != nil {
 		t.Fatal(err)

@@ -40,7 +40,7 @@ func (s *servers) cluster(id uint64) ensemble.Cluster {
 
 // A node that was alone becomes the first of a cluster and keeps what it has; the second listens,
 // and the third makes both vote. Then any one of them may go.
-func TestBoxesJoinByThemselves(t *testing.T) {
+func TestNodesJoinByThemselves(t *testing.T) {
 	skipIfShort(t)
 	t.Parallel()
 	s := newServers(t, 0)

@@ -13,7 +13,7 @@ import (
 
 // A node that stops has others lead what it led before it closes a connection, also when it is the
 // controller's; whoever produces sees no error, and it is in sync again when it is back.
-func TestABoxThatStopsHandsOver(t *testing.T) {
+func TestANodeThatStopsHandsOver(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(t *testing.T) {
 		s, producer := threeBrokersWritten(t, 6, 60)
@@ -83,7 +83,7 @@ func TestABoxThatStopsHandsOver(t *testing.T) {
 }
 
 // Where nobody else can lead, a stop does not wait for it.
-func TestABoxThatStopsAloneDoesNotWait(t *testing.T) {
+func TestANodeThatStopsAloneDoesNotWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := threeBrokers(t)
 		stay := s.leader()

@@ -27,7 +27,7 @@ type Link interface {
 	SetEnsemble(id string)
 	SetKeys(keys link.Keys)
 	HandleJoining(j link.Joining)
-	Shunned() bool
+	KeyRejected() bool
 	Doubled() bool
 	Send(p link.Protocol, to uint64, message []byte, urgent bool)
 	Stream(p link.Protocol, to uint64, head []byte, size int64, r io.Reader) error

@@ -194,7 +194,7 @@ func TestAServerWhoseDiskWasLost(t *testing.T) {
 
 // When the majority is lost for good, one node goes on from its own disk, and the others join it
 // anew, whatever their directories hold.
-func TestRecoverFromOneBox(t *testing.T) {
+func TestRecoverFromOneNode(t *testing.T) {
 	skipIfShort(t)
 	t.Parallel()
 	s := threeServers(t)

@@ -55,7 +55,7 @@ func (s *servers) partitionsOnDisk(id uint64, topic string) (names []string) {
 
 // Replicas move from one node to another while records come: all that were acknowledged are there,
 // and the node that gave them away keeps nothing.
-func TestReplicasMoveBetweenBoxes(t *testing.T) {
+func TestReplicasMoveBetweenNodes(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(t *testing.T) {
 		s := threeBrokers(t)

@@ -50,7 +50,7 @@ func (s *servers) control(id uint64, what string) {
 
 // What was made on two nodes grows to a third that joins, group offsets included, unless somebody
 // has paused it; every node says how it stands, whichever is the controller's.
-func TestTopicsGrowAsBoxesJoin(t *testing.T) {
+func TestTopicsGrowAsNodesJoin(t *testing.T) {
 	skipIfShort(t)
 	t.Parallel()
 	s := newServers(t, 3)

@@ -178,7 +178,7 @@ func requestStarts(t *testing.T, b *trim.Trim, responses chan<- []int, wait int6
 // What a node says of the replicas that it is asked about: those that have followed are not held up
 // by one that has not, and a node that stops, or a partition that is closed, is an end of the wait
 // and no more.
-func TestWhatABoxSaysOfItsStarts(t *testing.T) {
+func TestWhatANodeSaysOfItsStarts(t *testing.T) {
 	skipIfShort(t)
 	t.Parallel()
 	s, _ := threeBrokersWritten(t, 3, 30)
@@ -230,7 +230,7 @@ func TestWhatABoxSaysOfItsStarts(t *testing.T) {
 }
 
 // A node that stops has closed its logs before it hears no more: they are there all the same.
-func TestABoxThatStopsHasFollowedNothing(t *testing.T) {
+func TestANodeThatStopsHasFollowedNothing(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(t *testing.T) {
 		s, _ := threeBrokersWritten(t, 2, 30)

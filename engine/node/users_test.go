@@ -173,7 +173,7 @@ func TestUsersAreTheClusters(t *testing.T) {
 }
 
 // On an older build's data, settings that protect count once somebody says so.
-func TestOlderDataHeedSettings(t *testing.T) {
+func TestOlderDataEnforcesSettings(t *testing.T) {
 	t.Parallel()
 	cfg := testConfig(t.TempDir())
 	cfg.EnforceSettings, cfg.Kafka.Settings["listeners"] = true, loginAnywhere

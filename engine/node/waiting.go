@@ -23,7 +23,7 @@ func (n *Node) serveBootstrapStatus(waitingFor func() string, refused func() boo
 	problem := func() error { return admin.NoCluster(waitingFor()) }
 	sections := admin.Bootstrap(waitingFor, refused, route.Unavailable)
 	for i := range sections {
-		sections[i].For = httpserver.Everybody
+		sections[i].For = httpserver.Public
 	}
 	n.serveSocket(sections, local.Deps{
 		RequiresLogin: func() bool { return true }, // commands avoid the ports, which are about to reopen

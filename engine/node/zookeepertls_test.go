@@ -128,7 +128,7 @@ func TestZooKeeperOverTLSWithoutSettings(t *testing.T) {
 }
 
 // Where clients must log in, strangers are told that a server is there, and nothing of the znodes.
-func TestZooKeeperTellsStrangersNothing(t *testing.T) {
+func TestZooKeeperTellsUnauthenticatedPeersNothing(t *testing.T) {
 	t.Parallel()
 	cfg := testConfig(t.TempDir())
 	cfg.Kafka, cfg.ZooKeeper.Login = nil, true

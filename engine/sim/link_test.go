@@ -11,7 +11,7 @@ import (
 
 	"cairn/engine/ensemble"
 	boxlink "cairn/engine/link"
-	boxdoor "cairn/platform/listen"
+	platformlisten "cairn/platform/listen"
 )
 
 // link is one process's end of the network: node.Link, with the promises of link.Link. What blocks
@@ -42,7 +42,7 @@ func (l *link) alive() bool { return l.started && !l.closed && !l.p.dead }
 func (l *link) Handle(p boxlink.Protocol, h boxlink.Handler) { l.handlers[p] = h }
 
 // Listener implements node.Link.
-func (l *link) Listener() *boxdoor.Listener { return nil }
+func (l *link) Listener() *platformlisten.Listener { return nil }
 
 // Start implements node.Link.
 func (l *link) Start() {
@@ -64,8 +64,8 @@ func (l *link) SetKeys(boxlink.Keys) {}
 // HandleJoining implements node.Link.
 func (l *link) HandleJoining(j boxlink.Joining) { l.joining = j }
 
-// Shunned implements node.Link.
-func (l *link) Shunned() bool { return false }
+// KeyRejected implements node.Link.
+func (l *link) KeyRejected() bool { return false }
 
 // Doubled implements node.Link.
 func (l *link) Doubled() bool { return false }

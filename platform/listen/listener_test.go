@@ -113,7 +113,7 @@ func TestPlacesAreBounded(t *testing.T) {
 }
 
 // Strangers push out each other, and nobody who belongs here.
-func TestStrangersTakeNoPlaceOfMembers(t *testing.T) {
+func TestUnauthenticatedPeersTakeNoSlotOfMembers(t *testing.T) {
 	places := &Slots{Max: 1, UnauthenticatedMax: 2}
 	known := make(chan bool, 8)
 	d := opened(t, Config{Slots: places}, func(g *Conn) {
@@ -245,7 +245,7 @@ func TestAbortResets(t *testing.T) {
 	}
 }
 
-func TestADoorMoves(t *testing.T) {
+func TestAListenerMoves(t *testing.T) {
 	t.Parallel()
 	d := opened(t, Config{}, echo)
 	before := dial(t, d)
@@ -280,7 +280,7 @@ func TestADoorMoves(t *testing.T) {
 }
 
 // While no interface has the new address, the door stays where it is.
-func TestADoorStaysWhileTheNetworkIsNotThere(t *testing.T) {
+func TestAListenerStaysWhileTheNetworkIsNotThere(t *testing.T) {
 	t.Parallel()
 	var mu sync.Mutex
 	looks, there := 0, false

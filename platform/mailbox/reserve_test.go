@@ -14,7 +14,7 @@ func (blockingDriver) wakeUp()             {}
 func (blockingDriver) join()               {}
 func (blockingDriver) waits() bool         { return true }
 
-func TestPutLeavesRoomForSend(t *testing.T) {
+func TestPutLeavesSpaceForSend(t *testing.T) {
 	m := New[int](blockingDriver{}, "test", 64, nil)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()

@@ -7,7 +7,7 @@ import (
 )
 
 // A flood is told by its first, tenth, hundredth … event and once a minute, whatever its rate.
-func TestSeldom(t *testing.T) {
+func TestLogLimiter(t *testing.T) {
 	var s LogLimiter
 	now := time.Hour
 	logged := []int64{}
@@ -29,7 +29,7 @@ func TestSeldom(t *testing.T) {
 }
 
 // Kinds that strangers make up take no memory without end.
-func TestSeldomIsBounded(t *testing.T) {
+func TestLogLimiterIsBounded(t *testing.T) {
 	var s LogLimiter
 	lines := 0
 	for i := range 100_000 {

@@ -74,7 +74,7 @@ func TestWhoMay(t *testing.T) {
 			}
 			for want, operations := range map[bool]string{true: c.may, false: c.not} {
 				for _, o := range strings.Fields(operations) {
-					if v := set.Judge(&who, Operation(slices.Index(operationWords, strings.ToUpper(o))), Topic, "orders"); v.Allowed() != want {
+					if v := set.Authorize(&who, Operation(slices.Index(operationWords, strings.ToUpper(o))), Topic, "orders"); v.Allowed() != want {
 						t.Errorf("%s: %s", o, v)
 					}
 				}
@@ -140,7 +140,7 @@ func TestLikeThePlainRules(t *testing.T) {
 			}
 			for o := Read; o <= AlterConfigs; o++ {
 				name := names.Draw(t, "asked")
-				if v := set.Judge(&who, o, Topic, name); v.Allowed() != naive(acls, &who, o, Topic, name) {
+				if v := set.Authorize(&who, o, Topic, name); v.Allowed() != naive(acls, &who, o, Topic, name) {
 					t.Fatalf("%s %q: %s, with %v", o, name, v, acls)
 				}
 			}
@@ -179,7 +179,7 @@ func TestAnyResource(t *testing.T) {
 				set = set.With(parse(t, text))
 			}
 			who := new(Config).Client("User:anna", here)
-			if set.JudgeAny(&who, Write, Topic) != want {
+			if set.AuthorizeAny(&who, Write, Topic) != want {
 				t.Errorf("%q: want %v", texts, want)
 			}
 		}
@@ -233,21 +233,21 @@ func many() (set Set) {
 	return set
 }
 
-func BenchmarkJudge(b *testing.B) {
+func BenchmarkAuthorize(b *testing.B) {
 	set := many()
 	who := new(Config).Client("User:sensor-2500", here)
 	for _, name := range []string{"readings", "site-2500.temperature", "others"} {
 		b.Run(name, func(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
-				set.Judge(&who, Write, Topic, name)
+				set.Authorize(&who, Write, Topic, name)
 			}
 		})
 	}
 	b.Run("any", func(b *testing.B) {
 		nobody := new(Config).Client("User:x", here)
 		for b.Loop() {
-			set.JudgeAny(&nobody, Write, Topic)
+			set.AuthorizeAny(&nobody, Write, Topic)
 		}
 	})
 }

@@ -79,9 +79,9 @@ func (v Verdict) String() string {
 	return [...]string{"no ACL allows it", "an ACL denies it", "the resource has no ACLs", "an ACL allows it", "the client is a super user"}[v]
 }
 
-// Judge authorizes an operation on the named resource (StandardAuthorizerData.findAclRule). A DENY
+// Authorize authorizes an operation on the named resource (StandardAuthorizerData.findAclRule). A DENY
 // ACL takes precedence over all ALLOW ACLs.
-func (s *Set) Judge(c *Client, o Operation, t ResourceType, name string) Verdict {
+func (s *Set) Authorize(c *Client, o Operation, t ResourceType, name string) Verdict {
 	if c.Super {
 		return AllowedAsSuper
 	}
@@ -110,7 +110,7 @@ func (s *Set) Judge(c *Client, o Operation, t ResourceType, name string) Verdict
 // the named resource.
 func (s *Set) Operations(c *Client, all int32, t ResourceType, name string) int32 {
 	for o := All; o <= TwoPhaseCommit; o++ {
-		if all&(1<<o) != 0 && !s.Judge(c, o, t, name).Allowed() {
+		if all&(1<<o) != 0 && !s.Authorize(c, o, t, name).Allowed() {
 			all &^= 1 << o
 		}
 	}
@@ -187,12 +187,12 @@ func (s *Set) prefixesOf(t ResourceType, name string) iter.Seq[ordered.Map[right
 	}
 }
 
-// JudgeAny reports whether the client may perform an operation on at least one resource of a type
+// AuthorizeAny reports whether the client may perform an operation on at least one resource of a type
 // (Authorizer.authorizeByResourceType). A negative result can require a scan of all ACLs of that
 // type.
-func (s *Set) JudgeAny(c *Client, o Operation, t ResourceType) bool {
+func (s *Set) AuthorizeAny(c *Client, o Operation, t ResourceType) bool {
 	// Like Kafka, first authorize a dummy resource name, which succeeds for a super user.
-	if s.Judge(c, o, t, "hardcode").Allowed() {
+	if s.Authorize(c, o, t, "hardcode").Allowed() {
 		return true
 	}
 	mask := uint32(1<<o | 1<<All)

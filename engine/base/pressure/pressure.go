@@ -102,10 +102,10 @@ const (
 	flushLow = 10 * time.Millisecond
 )
 
-// Judge classifies the pressure on each of the machine's resources. A resource that is missing from
+// Classify classifies the pressure on each of the machine's resources. A resource that is missing from
 // the map is under no pressure. A finding's text may describe how cairn reduces its use of the
 // resource; cairn does so at level Failing as well as at level Low.
-func (m *Machine) Judge() map[Need]Finding {
+func (m *Machine) Classify() map[Need]Finding {
 	found := map[Need]Finding{Memory: m.memory()}
 	worst := func(n Need, f Finding) {
 		if f.Level > found[n].Level {

@@ -9,7 +9,7 @@ import (
 )
 
 // Every level of every need, at its boundary and just before it, with what a person reads.
-func TestJudge(t *testing.T) {
+func TestClassify(t *testing.T) {
 	const gib = 1 << 30
 	disk := func(free uint64, flush time.Duration) Machine {
 		return Machine{Disks: []Disk{{Path: "/data", Total: 100 * gib, Free: free, Flush: flush}}}
@@ -61,7 +61,7 @@ func TestJudge(t *testing.T) {
 		"flash for less":          {flash(10, "", flashLeftLow-day), Endurance, Low, "at the current write rate (days left: 364)"},
 		"low voltage":             {Machine{UnderVoltage: true}, Voltage, Failing, "use a stronger power supply"},
 	} {
-		found := c.machine.Judge()
+		found := c.machine.Classify()
 		if f := found[c.need]; f.Level != c.level || !strings.Contains(f.Text, c.reports) || (f.Text == "") != (f.Level == Enough) {
 			t.Errorf("%s: %+v, want level %d and %q", name, f, c.level, c.reports)
 		}
@@ -77,7 +77,7 @@ func TestJudge(t *testing.T) {
 }
 
 // It is shorter at once, and less short only when five looks in a row say so.
-func TestNerve(t *testing.T) {
+func TestHysteresis(t *testing.T) {
 	n := &Hysteresis{}
 	for i, c := range []struct {
 		found   Level

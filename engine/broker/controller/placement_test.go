@@ -73,7 +73,7 @@ func TestPlacement(t *testing.T) {
 }
 
 // Of two brokers one of which has half the room of the other, it is given half as much.
-func TestReplicasGoWhereThereIsRoom(t *testing.T) {
+func TestReplicasGoWhereThereIsSpace(t *testing.T) {
 	for _, factor := range []int{1, 2} {
 		w := &work{now: catalog.Empty(catalog.Base{}), unbounded: true}
 		for id, used := range []int{0, 0, 0, 0, 5, 10} {

@@ -45,7 +45,7 @@ func silent(t *testing.T, cfg Config, partitions int32) (*cluster, *node, *silen
 // A node whose registration ended though it lived was not waited for meanwhile. Under the next one
 // it vouches for what a response to a question from then told it, and for nothing that it knew
 // before: its leader may have deleted records.
-func TestANewRegistrationVouchesForWhatItHears(t *testing.T) {
+func TestANewRegistrationReportsOnlyWhatItHasReceived(t *testing.T) {
 	for _, inSync := range []bool{false, true} {
 		c, b, l := silent(t, Config{ReportInterval: 10 * time.Millisecond}, 1)
 		r := b.replicas[Key{seglog.ID{7}, 0}]

@@ -408,7 +408,7 @@ func TestLeaveCutShort(t *testing.T) {
 
 // Where the log held more than there is room for, a classic member of a served group may join
 // again.
-func TestRejoinWithoutRoom(t *testing.T) {
+func TestRejoinWithoutSpace(t *testing.T) {
 	b := newServedBench(t, map[string]int32{"a": 3, "ab": 4})
 	old := &oldClient{rejoin: true}
 	(&servedClient{id: "young", topics: []string{"a", "ab"}}).beat(b, false)

@@ -389,7 +389,7 @@ func TestStaticMemberReturns(t *testing.T) {
 
 // Members with expressions of their own cannot fill the memory with the topics that these stand
 // for.
-func TestPatternsTakeRoom(t *testing.T) {
+func TestPatternsTakeSpace(t *testing.T) {
 	counts := map[string]int32{}
 	for n := range 1000 {
 		counts[fmt.Sprint("t", n)] = 1
@@ -442,7 +442,7 @@ func TestRebalanceTimeout(t *testing.T) {
 }
 
 // Where the log held more than there is room for, members go on; they may not read more topics.
-func TestServedWithoutRoom(t *testing.T) {
+func TestServedWithoutSpace(t *testing.T) {
 	b := newServedBench(t, map[string]int32{"a": 3})
 	c := &servedClient{id: "m", topics: []string{"a"}}
 	c.beat(b, false)

@@ -42,7 +42,7 @@ func (s *Server) setActivityChecks() {
 			address, _ := netip.ParseAddr(e.Credential) // an unknown address matches only ACLs for all hosts
 			who := principal{under: s.enforcedAuthorizer(), role: s.deps.Users.RoleOf(s.deps.Users.Called(e.User))}
 			who.Client = cmp.Or(who.under, policyAuthorizer).config.Client(acl.UserPrefix+e.User, address)
-			return who.role == auth.Admin || who.judge(&s.deps.Catalog.Current().ACLs, a.operation, a.resource, e.Example).Allowed()
+			return who.role == auth.Admin || who.authorize(&s.deps.Catalog.Current().ACLs, a.operation, a.resource, e.Example).Allowed()
 		})
 	}
 }

@@ -101,7 +101,7 @@ func (r *request) may(o acl.Operation, t acl.ResourceType, name string) bool {
 	if who == nil {
 		return true
 	}
-	v := who.judge(r.acls(), o, t, name)
+	v := who.authorize(r.acls(), o, t, name)
 	r.audit(who, v, o, t, name)
 	r.recordActivity(who, v, o, t, name)
 	return v.Allowed()
@@ -133,7 +133,7 @@ func (r *request) permits(o acl.Operation, t acl.ResourceType) func(name string)
 		return func(string) bool { return true }
 	}
 	acls := r.acls()
-	return func(name string) bool { return who.judge(acls, o, t, name).Allowed() }
+	return func(name string) bool { return who.authorize(acls, o, t, name).Allowed() }
 }
 
 func (r *request) permitsCluster(o acl.Operation) bool {
@@ -148,7 +148,7 @@ func (r *request) mayProduce() bool {
 		return true
 	}
 	// A viewer may get a producer id by default, but still cannot write to any topic by default.
-	if who.under != nil && r.acls().JudgeAny(&who.Client, acl.Write, acl.Topic) {
+	if who.under != nil && r.acls().AuthorizeAny(&who.Client, acl.Write, acl.Topic) {
 		return true
 	}
 	r.audit(who, acl.DeniedByDefault, acl.IdempotentWrite, acl.Cluster, acl.ClusterName)
@@ -217,7 +217,7 @@ func (r *request) operations(requested bool, all int32, t acl.ResourceType, name
 		all |= settingsOperations
 	}
 	for o := acl.All; o <= acl.TwoPhaseCommit; o++ {
-		if all&(1<<o) != 0 && !who.judge(acls, o, t, name).Allowed() {
+		if all&(1<<o) != 0 && !who.authorize(acls, o, t, name).Allowed() {
 			all &^= 1 << o
 		}
 	}

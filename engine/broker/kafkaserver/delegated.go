@@ -138,6 +138,6 @@ func (s *Server) Permits(p *policy.Principal) (func(acl.Operation, acl.ResourceT
 	c.delegate(p)
 	who, acls := c.principal(), &s.deps.Catalog.Current().ACLs
 	return func(o acl.Operation, t acl.ResourceType, name string) bool {
-		return p.Owner || err == nil && who.judge(acls, o, t, name).Allowed()
+		return p.Owner || err == nil && who.authorize(acls, o, t, name).Allowed()
 	}, err
 }

@@ -34,7 +34,7 @@ func (c *conn) noteUnenforced(o acl.Operation, t acl.ResourceType, name string) 
 		return
 	}
 	who, snap, u := &c.principal().Client, s.deps.Catalog.Current(), &c.login.unauthorized
-	allowed := func(op policy.Operation) bool { return snap.ACLs.Judge(who, op.Operation, op.Type, op.Name).Allowed() }
+	allowed := func(op policy.Operation) bool { return snap.ACLs.Authorize(who, op.Operation, op.Type, op.Name).Allowed() }
 	op := policy.Operation{Operation: o, Type: t, Name: name}
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -108,7 +108,7 @@ func (s *Server) missingACL(c *policy.Client) string {
 	who, acls := policyAuthorizer.config.Client(principal, address), &s.deps.Catalog.Current().ACLs
 	var missing []string
 	for _, o := range c.Unauthorized {
-		if !acls.Judge(&who, o.Operation, o.Type, o.Name).Allowed() {
+		if !acls.Authorize(&who, o.Operation, o.Type, o.Name).Allowed() {
 			missing = append(missing, fmt.Sprintf("%s on %s %s", strings.ToLower(o.Operation.String()), strings.ToLower(o.Type.String()), o.Name))
 		}
 	}

@@ -38,16 +38,16 @@ func isChange(o acl.Operation, t acl.ResourceType) bool {
 	return true
 }
 
-// judge authorizes an operation. The ACLs are ignored if there is no authorizer.
-func (who *principal) judge(acls *acl.Set, o acl.Operation, t acl.ResourceType, name string) acl.Verdict {
+// authorize decides whether the principal may perform an operation. The ACLs are ignored if there is no authorizer.
+func (who *principal) authorize(acls *acl.Set, o acl.Operation, t acl.ResourceType, name string) acl.Verdict {
 	v := acl.AllowedByDefault
 	if who.under != nil {
 		if !who.Super && (t == acl.Topic || t == acl.TransactionalID) && catalog.IsProtected(name) {
 			return acl.DeniedByDefault
 		}
-		v = acls.Judge(&who.Client, o, t, name)
+		v = acls.Authorize(&who.Client, o, t, name)
 		for i := range who.aliases {
-			if !who.Super && acls.Judge(&who.aliases[i], o, t, name) == acl.DeniedByACL {
+			if !who.Super && acls.Authorize(&who.aliases[i], o, t, name) == acl.DeniedByACL {
 				return acl.DeniedByACL
 			}
 		}
@@ -73,7 +73,7 @@ func (r *request) permitsManaging(o acl.Operation, t acl.ResourceType) func(reso
 	who, acls := c.principal(), r.acls()
 	open := c.couldBeAnonymous() && (s.deps.Users == nil || !s.deps.Users.AnyAdmin())
 	return func(resource, user string) bool {
-		switch who.judge(acls, o, t, resource) {
+		switch who.authorize(acls, o, t, resource) {
 		case acl.AllowedByACL, acl.AllowedAsSuper:
 			return true
 		case acl.AllowedByDefault:
@@ -89,7 +89,7 @@ func (r *request) mayManage(o acl.Operation, t acl.ResourceType, resource, user 
 		return true
 	}
 	who := r.conn.principal()
-	v := who.judge(r.acls(), o, t, resource)
+	v := who.authorize(r.acls(), o, t, resource)
 	if v.Allowed() {
 		v = acl.DeniedByDefault
 	}

@@ -115,7 +115,7 @@ func TestTransactionsHoldTheLastStableOffset(t *testing.T) {
 	}
 }
 
-func TestABoxThatStartsLeadsNothingInItsOldEpoch(t *testing.T) {
+func TestANodeThatStartsLeadsNothingInItsOldEpoch(t *testing.T) {
 	var s State
 	s.Open(0, 100, 4, 80)
 	if s.HighWatermark() != 80 || s.Flushed() != 80 {
@@ -261,7 +261,7 @@ func TestARefusedFirstBatchKeepsItsPlace(t *testing.T) {
 func TestARefusalEndsWhenTheLogSkipsRecords(t *testing.T) {
 	var s State
 	s.Producers.Refused(data(0, 1, 0, 0, 1), time.Minute)
-	s.StartedAnew(1) // another leader has accepted the retry, and has deleted it
+	s.OnEmptied(1) // another leader has accepted the retry, and has deleted it
 	if _, _, err := s.Producers.Check(data(1, 1, 0, 1, 1)); err != nil {
 		t.Errorf("the producer's next batch: %v", err)
 	}

@@ -242,9 +242,9 @@ func (s *State) Truncated(end int64, logEpoch int32) {
 	s.leaderHW, s.matched = s.highWatermark, false
 }
 
-// StartedAnew is called after a follower's log was emptied. The log now durably starts at the given
+// OnEmptied is called after a follower's log was emptied. The log now durably starts at the given
 // offset, which is the leader's log start offset.
-func (s *State) StartedAnew(offset int64) {
+func (s *State) OnEmptied(offset int64) {
 	s.start, s.end, s.flushed, s.highWatermark, s.logEpoch = offset, offset, offset, offset, -1
 	s.leaderHW, s.matched = offset, false
 	// The retry of a rejected batch may be among the skipped records, and would then never arrive.

@@ -17,7 +17,7 @@ import (
 
 // A new replica of a partition whose records are all gone vouches for the leader's start when it
 // would be there after a power cut, too.
-func TestAStartIsVouchedForWhenItIsDurable(t *testing.T) {
+func TestAStartIsReportedWhenItIsDurable(t *testing.T) {
 	fs := vfs.NewMem()
 	g := start(t, fs, 1, testConfig())
 	added := seglog.TopicPartition{Topic: "added"}
@@ -185,7 +185,7 @@ func TestALogThatBeginsInsideABatchOnAFullDevice(t *testing.T) {
 
 // Who is not in sync vouches for nothing before it has the leader's start on its disk, and tries
 // again where there was no room.
-func TestWhoIsNotInSyncHasTheStartBeforeItVouches(t *testing.T) {
+func TestAnOutOfSyncReplicaHasTheStartBeforeItReports(t *testing.T) {
 	for _, behind := range []bool{true, false} {
 		fs := vfs.NewMem()
 		g := start(t, fs, 1, testConfig())

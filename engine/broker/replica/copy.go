@@ -323,7 +323,7 @@ func (s *shard) resetLog(r *Replica, offset int64) error {
 	if err := o.log.TruncateFullyAndStartAt(offset); err != nil {
 		return err
 	}
-	o.state.StartedAnew(offset)
+	o.state.OnEmptied(offset)
 	o.emptiedAt = s.now.Mono
 	o.sharedStart = offset
 	return s.reload(r)
@@ -340,7 +340,7 @@ func (s *shard) startInside(r *Replica, batches []byte) error {
 	at := o.state.End()
 	info, err := o.log.StartInside(s.now, at, batches)
 	if o.log.View().StartOffset() == at { // otherwise the log is unchanged
-		o.state.StartedAnew(at)
+		o.state.OnEmptied(at)
 		o.emptiedAt = s.now.Mono
 	}
 	if errors.Is(err, seglog.ErrFailed) {

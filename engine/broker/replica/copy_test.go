@@ -58,7 +58,7 @@ func following(t *testing.T) *rig {
 
 // Nothing, in the first epoch, is something to vouch for: the leader takes a follower in by its
 // word alone.
-func TestAnEmptyFollowerVouches(t *testing.T) {
+func TestAnEmptyFollowerReportsItsDurableOffset(t *testing.T) {
 	g := start(t, vfs.NewMem(), 1, testConfig())
 	empty := seglog.TopicPartition{Topic: "empty"}
 	log, err := g.dir.Create(empty, seglog.ID{2}, testConfig().Log)

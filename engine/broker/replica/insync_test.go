@@ -13,7 +13,7 @@ import (
 // What a replica has vouched for counts in the leader epoch in which it did. So the controller
 // makes a new epoch where a replica begins anew on another disk of its node: nothing else tells the
 // leader that it is not the old one, and what the old one still says is not heard.
-func TestWhatWasVouchedForEndsWithTheLeaderEpoch(t *testing.T) {
+func TestDurableOffsetsEndWithTheLeaderEpoch(t *testing.T) {
 	g := start(t, vfs.NewMem(), 4, testConfig())
 	var proposed []partition.Member
 	g.r.shard.deps.Propose = func(_ *Replica, _, _ int32, isr []partition.Member, done func(bool)) {

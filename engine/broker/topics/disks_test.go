@@ -193,7 +193,7 @@ func TestWhatAMoveLeftBehindIsSetAside(t *testing.T) {
 
 // A replica whose disk dies while the node runs begins anew in the log directory that the catalog
 // names after a while, in a leader epoch that the old one never hears of.
-func TestAReplicaBeginsAnewWhileTheBoxRuns(t *testing.T) {
+func TestAReplicaBeginsAnewWhileTheNodeRuns(t *testing.T) {
 	for _, idle := range []bool{false, true} {
 		d := &disks{Mem: vfs.NewMem()}
 		g := d.start(t, 56, 0, func(g *rig) catalog.UUID { return g.diskID(0) })

@@ -91,7 +91,7 @@ func TestAReplicaThatFailsIsToldOf(t *testing.T) {
 
 // A log that finds no room to open, because its indexes have to be written again, can be deleted
 // all the same: that makes room.
-func TestWhatFindsNoRoomToOpenCanBeDeleted(t *testing.T) {
+func TestWhatFindsNoSpaceToOpenCanBeDeleted(t *testing.T) {
 	mem := vfs.NewMem()
 	g := started(t, mem, 64)
 	g.feed(g.topic("t", id(1), 0)...)

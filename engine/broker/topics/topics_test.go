@@ -379,7 +379,7 @@ func TestRetentionRunsByItself(t *testing.T) {
 }
 
 // Between two looks at the retention nothing runs.
-func TestAnIdleBoxDoesNotWake(t *testing.T) {
+func TestAnIdleNodeDoesNotWake(t *testing.T) {
 	g := started(t, vfs.NewMem(), 16)
 	g.feed(g.topic("t", id(1), 0)...)
 	g.write(g.leads("t", id(1)), 1)

@@ -21,7 +21,7 @@ var errCANeedsQuorum = errors.New("creating it requires a majority of the voters
 // CASection returns the route /ca.pem, which is public.
 func (a *Accounts) CASection() httpserver.Section {
 	return httpserver.Section{
-		Path: "/ca.pem", For: httpserver.Everybody, Title: "the CA certificate with which clients verify the nodes",
+		Path: "/ca.pem", For: httpserver.Public, Title: "the CA certificate with which clients verify the nodes",
 		Handler: http.HandlerFunc(a.serveCA),
 	}
 }

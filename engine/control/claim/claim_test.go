@@ -30,7 +30,7 @@ func (l *oneClient) Accept() (net.Conn, error) {
 	return c, nil
 }
 
-func TestOnlyAnUnusedNodeHeedsAClaim(t *testing.T) {
+func TestOnlyAnUnusedNodeObeysAClaim(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var silent, used atomic.Bool
 		g := New(func(_ context.Context, claimed func(string)) {

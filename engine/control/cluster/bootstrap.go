@@ -105,7 +105,7 @@ func (m *Machine) Bootstrap(ctx context.Context, f BootstrapConfig, deps Bootstr
 	if err != nil {
 		return err
 	}
-	p.Anew, p.Listen = true, f.Listen
+	p.DeleteData, p.Listen = true, f.Listen
 	return m.save(p)
 }
 

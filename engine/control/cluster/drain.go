@@ -183,7 +183,7 @@ func (m *Manager) takeDrainStep(ctx context.Context, step drainStep, f drainFact
 // drainFacts reads the current state of the cluster. The caller holds m.drain.mu.
 func (m *Manager) drainFacts(ctx context.Context) (f drainFacts, err error) {
 	// A removed node cannot read the tree once its key is revoked, but remembers the configuration.
-	if f.left = m.drain.left; f.left && (m.addresses.server(m.cfg.NodeID).ID == 0 || m.deps.Link.Shunned()) {
+	if f.left = m.drain.left; f.left && (m.addresses.server(m.cfg.NodeID).ID == 0 || m.deps.Link.KeyRejected()) {
 		return f, nil
 	}
 	if err := m.store.Sync(ctx); err != nil {

@@ -113,6 +113,6 @@ func (m *Machine) joinWithKey(ctx context.Context, key identity.Key, q Joining, 
 	if err := m.Security.Adopt(response.Security); err != nil {
 		return fmt.Errorf("join: %w", err)
 	}
-	response.Membership.Anew, response.Membership.Listen = true, q.Listen
+	response.Membership.DeleteData, response.Membership.Listen = true, q.Listen
 	return m.save(response.Membership)
 }

@@ -50,7 +50,7 @@ type Link interface {
 	SetEnsemble(id string)
 	SetKeys(link.Keys)
 	HandleJoining(link.Joining)
-	Shunned() bool
+	KeyRejected() bool
 	Doubled() bool
 }
 

@@ -81,8 +81,8 @@ func (m *Machine) Load(inUse func() (bool, error)) (State, error) {
 		}
 		return State{}, nil
 	}
-	if err == nil && s.Membership.Anew {
-		s.Membership.Anew = false
+	if err == nil && s.Membership.DeleteData {
+		s.Membership.DeleteData = false
 		var canceled bool
 		if canceled, err = m.reset(s.Membership, inUse); canceled && err == nil {
 			return State{}, nil

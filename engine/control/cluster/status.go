@@ -20,7 +20,7 @@ func (m *Manager) Status(done func(ensemble.Cluster, error)) {
 			c, err = m.standaloneStatus(), nil
 		}
 		if c.Leader == 0 && m.deps.Link != nil {
-			c.Problem = problemWithoutLeader(c.Problem, m.deps.Link.Shunned(), m.Bootstrapping())
+			c.Problem = problemWithoutLeader(c.Problem, m.deps.Link.KeyRejected(), m.Bootstrapping())
 		}
 		if m.IsClone() {
 			c.Problem = ErrClone.Error()

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestAFormingClusterReportsNoEviction(t *testing.T) {
+func TestABootstrappingClusterReportsNoEviction(t *testing.T) {
 	for rejected, formed := range map[bool]string{false: "no quorum", true: ProblemRejected} {
 		if got := problemWithoutLeader("no quorum", rejected, true); !strings.Contains(got, "still forming") || strings.Contains(got, "evicted") {
 			t.Errorf("while forming: %s", got)

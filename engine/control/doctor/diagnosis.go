@@ -498,7 +498,7 @@ func (d *diagnosis) space(f *Facts) {
 }
 
 func (d *diagnosis) machine(m *pressure.Machine) {
-	found := m.Judge()
+	found := m.Classify()
 	for _, need := range pressure.Needs {
 		switch f := found[need]; f.Level {
 		case pressure.Failing:

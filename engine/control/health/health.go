@@ -143,8 +143,8 @@ func (r *Reporter) Sections() []httpserver.Section {
 		return doctor.Report{Findings: findings}
 	}
 	return []httpserver.Section{
-		{Path: "/healthz", For: httpserver.Everybody, Title: "liveness: 200 while the node works, 503 if it must be restarted", Handler: httpjson.Probe(r.deps.Failed)},
-		{Path: "/readyz", For: httpserver.Everybody, Title: "readiness: 200 while the node can serve clients, 503 otherwise", Handler: http.HandlerFunc(r.serveReady)},
+		{Path: "/healthz", For: httpserver.Public, Title: "liveness: 200 while the node works, 503 if it must be restarted", Handler: httpjson.Probe(r.deps.Failed)},
+		{Path: "/readyz", For: httpserver.Public, Title: "readiness: 200 while the node can serve clients, 503 otherwise", Handler: http.HandlerFunc(r.serveReady)},
 		{Path: "/doctor", For: httpserver.Viewers, Title: "problems and notes for the operator, most severe first", Handler: httpjson.Get(diagnose)},
 	}
 }

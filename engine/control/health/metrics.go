@@ -16,7 +16,7 @@ import (
 func (r *Reporter) MetricsSection() httpserver.Section {
 	s := httpserver.Section{Path: "/metrics", For: httpserver.Viewers, Title: "metrics in the Prometheus text format", Handler: http.HandlerFunc(r.serveMetrics)}
 	if r.cfg.PublicMetrics {
-		s.For = httpserver.Everybody
+		s.For = httpserver.Public
 	}
 	return s
 }

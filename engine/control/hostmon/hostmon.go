@@ -117,7 +117,7 @@ func (m *Monitor) Poll() {
 		return
 	}
 	sample := m.sample(disks)
-	findings := sample.Judge()
+	findings := sample.Classify()
 	for _, resource := range pressure.Needs {
 		if f := findings[resource]; m.levels[resource].Observe(f.Level) {
 			m.logChange(resource, f)
@@ -175,7 +175,7 @@ func (m *Monitor) WriteMetrics(w io.Writer) {
 	if m.deps.Host == "" {
 		return
 	}
-	findings := sample.Judge()
+	findings := sample.Classify()
 	for _, resource := range pressure.Needs {
 		write(int(findings[resource].Level), "cairn_machine_strain", "by", string(resource))
 	}

@@ -97,7 +97,7 @@ func crashed(l *Log, cfg Config) (*Log, *Recovered, error) {
 }
 
 // A snapshot that finds no room takes that of the older one, and the log that only this one needed.
-func TestASnapshotTakesTheRoomOfTheOlderOne(t *testing.T) {
+func TestASnapshotTakesTheSpaceOfTheOlderOne(t *testing.T) {
 	smalldisk.Run(t, 4<<20, func(dir string) {
 		cfg := Config{Dir: filepath.Join(dir, "log"), SegmentBytes: 16 << 10, BallastBytes: 64 << 10}
 		l, _, err := Open(cfg, Deps{FS: vfs.OS()}, none)

@@ -111,7 +111,7 @@ type tightFile struct{ vfs.File }
 
 func (tightFile) WriteAt([]byte, int64) (int, error) { return 0, vfs.ErrNoSpace }
 
-func TestWithoutRoomForZerosTheLogGoesOn(t *testing.T) {
+func TestWithoutSpaceForZerosTheLogGoesOn(t *testing.T) {
 	dir := tempDir(t)
 	l, _, err := Open(Config{Dir: dir}, Deps{FS: tight{vfs.OS()}}, none)
 	must(t, err)

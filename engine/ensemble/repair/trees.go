@@ -14,7 +14,7 @@ import (
 //
 //  1. Every DigestEvery entries, each node records its tree's digest (Note) and sends it to the
 //     leader.
-//  2. The leader compares the digests (ReportDigest, Judge), and notifies any node that has diverged. If
+//  2. The leader compares the digests (ReportDigest, Compare), and notifies any node that has diverged. If
 //     the leader itself has diverged, it transfers leadership.
 //  3. The diverged node stops serving (Distrust), and repeatedly requests a snapshot from the
 //     leader (Wants).
@@ -97,14 +97,14 @@ func (t *Trees) ReportDigest(server, index, digest, applied uint64) {
 	t.poll.record(t.raft.Now, index, server, digest)
 }
 
-// Open reports whether the members have reported tree digests that the Judge method has yet to
+// Open reports whether the members have reported tree digests that the Compare method has yet to
 // compare.
 func (t *Trees) Open() bool { return t.poll.open }
 
-// Judge runs on the leader. It compares the reported tree digests and returns the members whose
+// Compare runs on the leader. It compares the reported tree digests and returns the members whose
 // trees have diverged. If the leader itself is among them, the list ends with the leader, which
 // must step down. The next leader finds the remaining members.
-func (t *Trees) Judge() []Finding {
+func (t *Trees) Compare() []Finding {
 	if !t.poll.open || !t.raft.Leads() || t.divergence != nil {
 		return nil
 	}

@@ -194,7 +194,7 @@ func TestEveryRequestWithAndWithoutRights(t *testing.T) {
 
 // Strangers who must log in cost no write. Who logs in has a session like others: it may own
 // ephemerals, and goes on at another connection.
-func TestStrangersWriteNothing(t *testing.T) {
+func TestUnauthenticatedPeersWriteNothing(t *testing.T) {
 	b := startWith(t, func(c *Config) { c.EnforceAuthSchemes = []string{jute.SchemeDigest} }, func(*Deps) {})
 	zxid := func() (zxid int64, sessions int) {
 		_ = b.e.View(func(t *znode.Tree, _ *ensemble.Watches) { zxid, sessions = t.Zxid(), t.SessionCount() })
@@ -226,7 +226,7 @@ func TestStrangersWriteNothing(t *testing.T) {
 }
 
 // Strangers who must log in and do not take no places from those who do.
-func TestStrangersMakeRoom(t *testing.T) {
+func TestUnauthenticatedPeersMakeSpace(t *testing.T) {
 	b := startWith(t, func(c *Config) { c.EnforceAuthSchemes = []string{jute.SchemeDigest} }, func(*Deps) {})
 	few := b.cfg.Limits
 	few.ConnectionsMax = 8

@@ -137,7 +137,7 @@ func TestDeletedAmidTheLogin(t *testing.T) {
 
 // Whoever fails to authenticate again and again, or says what no client does, does not fill the log,
 // which may lie on flash.
-func TestStrangersDoNotFillTheLog(t *testing.T) {
+func TestUnauthenticatedPeersDoNotFillTheLog(t *testing.T) {
 	var lines atomic.Int32
 	logged := func(d *Deps) {
 		o := *d.Observer

@@ -61,7 +61,7 @@ func (s *script) command(words []string, more []string) {
 	}
 	switch words[0] {
 	case "as": // who asks from now on
-		s.entry = Entry{TimeMs: s.entry.TimeMs, Auth: parseIDs(keys["ids"]), NodeID: number(keys["box"])}
+		s.entry = Entry{TimeMs: s.entry.TimeMs, Auth: parseIDs(keys["ids"]), NodeID: number(keys["node"])}
 		if len(plain) > 0 {
 			s.entry.Session = s.sessions[plain[0]]
 		}
@@ -74,21 +74,21 @@ func (s *script) command(words []string, more []string) {
 	case "time":
 		s.entry.TimeMs = int64(number(plain[0]))
 	case "session":
-		o := s.apply(Entry{Kind: KindCreateSession, TimeoutMs: 4000, NodeID: number(keys["box"])})
+		o := s.apply(Entry{Kind: KindCreateSession, TimeoutMs: 4000, NodeID: number(keys["node"])})
 		s.sessions[plain[0]] = o.Session
 	case "close":
 		s.apply(Entry{Kind: KindCloseSession, Session: s.sessions[plain[0]]})
 	case "expire":
-		s.apply(Entry{Kind: KindExpireSession, Session: s.sessions[plain[0]], NodeID: number(keys["box"])})
+		s.apply(Entry{Kind: KindExpireSession, Session: s.sessions[plain[0]], NodeID: number(keys["node"])})
 	case "move":
-		s.apply(Entry{Kind: KindMoveSession, Session: s.sessions[plain[0]], NodeID: number(keys["box"])})
+		s.apply(Entry{Kind: KindMoveSession, Session: s.sessions[plain[0]], NodeID: number(keys["node"])})
 	case "register":
-		o := s.apply(Entry{Kind: KindRegister, NodeID: number(keys["box"]), Incarnation: number(keys["inc"]), Ops: parseOps(more)})
+		o := s.apply(Entry{Kind: KindRegister, NodeID: number(keys["node"]), Incarnation: number(keys["inc"]), Ops: parseOps(more)})
 		if o.Err == jute.OK {
-			s.sessions["box"+keys["box"]] = o.Session
+			s.sessions["node"+keys["node"]] = o.Session
 		}
 	case "expirebox":
-		s.apply(Entry{Kind: KindExpireNode, NodeID: number(keys["box"]), Incarnation: number(keys["inc"])})
+		s.apply(Entry{Kind: KindExpireNode, NodeID: number(keys["node"]), Incarnation: number(keys["inc"])})
 	case "multi":
 		s.apply(Entry{Kind: KindMulti, Ops: parseOps(more)})
 	case "reap":

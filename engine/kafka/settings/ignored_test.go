@@ -120,7 +120,7 @@ func TestTLSOfListeners(t *testing.T) {
 
 // What cairn does not do is named, unless nothing was asked for. What would leave a node open is
 // grave.
-func TestUnkept(t *testing.T) {
+func TestIgnoredSettings(t *testing.T) {
 	for name, value := range map[string]string{
 		"principal.builder.class": "x.Y", "ssl.keystore.location": "/k", "ssl.client.auth": "required",
 		"sasl.enabled.mechanisms": "SCRAM-SHA-512", "security.inter.broker.protocol": "SSL", "delegation.token.secret.key": "x",

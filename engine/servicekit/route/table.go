@@ -53,7 +53,7 @@ func (a Access) section() *httpserver.Section {
 	case Viewers:
 		return &httpserver.Section{For: httpserver.Viewers}
 	case Public:
-		return &httpserver.Section{For: httpserver.Everybody}
+		return &httpserver.Section{For: httpserver.Public}
 	}
 	return &httpserver.Section{For: httpserver.Users}
 }

@@ -40,8 +40,8 @@ func Open(service.Config, *service.Env) (service.Service, error) {
 // Sections returns the HTTP routes of the web console.
 func Sections() []httpserver.Section {
 	return []httpserver.Section{
-		{Path: prefix, Title: "the web console", For: httpserver.Everybody, Handler: http.HandlerFunc(serve)},
-		{Path: strings.TrimSuffix(prefix, "/"), For: httpserver.Everybody, Handler: http.HandlerFunc(addSlash)},
+		{Path: prefix, Title: "the web console", For: httpserver.Public, Handler: http.HandlerFunc(serve)},
+		{Path: strings.TrimSuffix(prefix, "/"), For: httpserver.Public, Handler: http.HandlerFunc(addSlash)},
 	}
 }
 

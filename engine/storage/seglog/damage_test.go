@@ -111,7 +111,7 @@ func TestFlushErrorIsFinal(t *testing.T) {
 
 // Damage in what the recovery point vouches for is refused with file and position. The partition
 // can be deleted.
-func TestDamageInVouchedPart(t *testing.T) {
+func TestDamageInDurablePart(t *testing.T) {
 	mem := vfs.NewMem()
 	r := mustRig(t, mem)
 	r.cfg.SegmentBytes = 1 << 20

@@ -75,7 +75,7 @@ func TestAStartIsDurableBeforeItsSegmentsGo(t *testing.T) {
 // Retention and DeleteRecords are what makes room on a device where nothing at all is free. Then
 // there is none to say that they have, and the segments go all the same. A crash at any moment
 // leaves the rest of the log.
-func TestATrimMakesItsOwnRoom(t *testing.T) {
+func TestATrimMakesItsOwnSpace(t *testing.T) {
 	mem := vfs.NewMem()
 	mem.SetCapacity(1, 4<<20)
 	r := mustRig(t, mem)

@@ -309,7 +309,7 @@ func TestCleanedCheckpoint(t *testing.T) {
 
 // Compaction of groups' offsets goes on when the device is full. A name that finds no room does not
 // end the directory.
-func TestAReplacementFindsRoomOnAFullDevice(t *testing.T) {
+func TestAReplacementFindsSpaceOnAFullDevice(t *testing.T) {
 	for nth, injected := 1, true; injected; nth++ {
 		mem, plan := vfs.NewMem(), vfs.NewPlan()
 		mem.SetCapacity(1, 64<<20)

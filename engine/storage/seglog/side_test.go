@@ -103,7 +103,7 @@ func (f *fullForNew) Open(name string, mode vfs.Mode) (vfs.File, error) {
 
 // A follower whose device is full may have to cut its log. A file system that journals gives freed
 // blocks out late: what the ballast holds is for this, and the directory does not end.
-func TestACutFindsRoomOnAFullDevice(t *testing.T) {
+func TestACutFindsSpaceOnAFullDevice(t *testing.T) {
 	for name, cut := range map[string]func(*Log) error{
 		"inside a segment": func(l *Log) error { return l.Truncate(5) },
 		"all of a segment": func(l *Log) error { return l.Truncate(l.View().segs[1].base) },

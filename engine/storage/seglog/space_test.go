@@ -141,7 +141,7 @@ func TestAFullDeviceStillTakesWhatIsVital(t *testing.T) {
 
 // A released build has held no ballast. Where nothing at all is free, a deletion takes the room
 // from what it deletes, and a crash on the way leaves something that can be deleted again.
-func TestADeletionMakesItsOwnRoom(t *testing.T) {
+func TestADeletionMakesItsOwnSpace(t *testing.T) {
 	mem := vfs.NewMem()
 	mem.SetCapacity(1, 4<<20)
 	r := mustRig(t, mem)
@@ -197,7 +197,7 @@ func TestADeletionMakesItsOwnRoom(t *testing.T) {
 
 // After a power cut or a loss a start makes indexes anew, which needs room. On a full device the
 // ballast has it.
-func TestAStartFindsRoomOnAFullDevice(t *testing.T) {
+func TestAStartFindsSpaceOnAFullDevice(t *testing.T) {
 	for _, lost := range []string{"", "00000000000000000000.index"} {
 		for nth := 1; startWithoutSpace(t, lost, nth); nth++ {
 		}

@@ -115,7 +115,7 @@ func TestTheFileSystemGrows(t *testing.T) {
 
 // The kernel changes all descriptor blocks set aside in one transaction, with a few others
 // (ext4_flex_group_add in fs/ext4/resize.c). A transaction has at most a quarter of the journal.
-func TestTheJournalHasRoomToGrow(t *testing.T) {
+func TestTheJournalHasSpaceToGrow(t *testing.T) {
 	blocks, err := decompress()
 	if err != nil {
 		t.Fatal(err)

@@ -90,7 +90,7 @@ func TestPlaces(t *testing.T) {
 		t.Fatal(err)
 	}
 	e, err := read.Ensemble()
-	got := fmt.Sprintf("%d %v %v %s %v %s %v", e.NodeID, e.Voters, e.Learners, e.Listen, e.Peers, read.Keys[1], read.Anew)
+	got := fmt.Sprintf("%d %v %v %s %v %s %v", e.NodeID, e.Voters, e.Learners, e.Listen, e.Peers, read.Keys[1], read.DeleteData)
 	if want := "4 [1] [4] :65000 map[1:[a.lan:9601]] k true"; err != nil || got != want {
 		t.Errorf("%s, want %s: %v", got, want, err)
 	}

@@ -31,9 +31,9 @@ type Membership struct {
 	// Bootstrapping means that the cluster was just bootstrapped, so the replicated tree may not hold
 	// the join secret and the machines' keys yet.
 	Bootstrapping bool `json:"founding,omitempty"`
-	// Anew tells the node to delete the data in its data directory at the next start. It is set
+	// DeleteData tells the node to delete the data in its data directory at the next start. It is set
 	// when an unused standalone node joins a cluster.
-	Anew bool `json:"anew,omitempty"`
+	DeleteData bool `json:"anew,omitempty"`
 	// Left tells the node to delete its data, its key and this record at the next start. It is set
 	// when a drained node leaves its cluster.
 	Left bool `json:"left,omitempty"`
@@ -67,7 +67,7 @@ func Next(c quorum.Config, node uint64, address string, keys map[uint64]string) 
 		return Membership{}, err
 	}
 	c, err = c.Admit(s.ID, s.Text())
-	return Membership{Node: node, Servers: c.Lines(), Keys: keys, Anew: true}, err
+	return Membership{Node: node, Servers: c.Lines(), Keys: keys, DeleteData: true}, err
 }
 
 // ParseMembership parses the output of Marshal.

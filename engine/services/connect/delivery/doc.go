@@ -15,7 +15,7 @@
 //
 // Only one batch is in flight for each partition, because Kafka remembers only a producer's last
 // batch across a restart. Step 4 looks before it sends, because Kafka forgets a producer one day
-// after the timestamp of its last record. The rules of that step are pure (judge.go).
+// after the timestamp of its last record. The rules of that step are pure (decide.go).
 //
 // [Writer] drives these steps for one partition. A Sender is not safe for concurrent use, and its
 // goroutines end before its methods return. The package must not know where records come from.

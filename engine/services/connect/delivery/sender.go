@@ -166,7 +166,7 @@ func (s *Sender) Examine(ctx context.Context, flights []*Flight) {
 	for q := QueryEnd; q <= QueryTimestamp; q <<= 1 {
 		var undecided []*Evidence
 		for i := range evidence {
-			if _, next := judge(&evidence[i]); next == q && evidence[i].Err == nil {
+			if _, next := decide(&evidence[i]); next == q && evidence[i].Err == nil {
 				evidence[i].queried |= q
 				undecided = append(undecided, &evidence[i])
 			}
@@ -183,7 +183,7 @@ func (s *Sender) Examine(ctx context.Context, flights []*Flight) {
 }
 
 func (s *Sender) conclude(f *Flight, e *Evidence) {
-	f.verdict, _ = judge(e)
+	f.verdict, _ = decide(e)
 	f.Stage, f.end, f.examined = Ready, e.End, true
 	switch f.verdict {
 	case arrived, overtaken:

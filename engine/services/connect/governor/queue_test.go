@@ -71,7 +71,7 @@ func TestVictims(t *testing.T) {
 	}
 }
 
-func TestHeapLimitLeavesRoomForGarbage(t *testing.T) {
+func TestHeapLimitLeavesSpaceForGarbage(t *testing.T) {
 	u := heapUsage{resident: 40 * mib, needed: 20 * mib}
 	for growth, want := range map[int64]int64{10: 50, -10: 30, -30: 24} {
 		if got := u.limit(growth*mib) / mib; got != want {

@@ -69,7 +69,7 @@ func rights(state resource.State, c transform.Creator, node policy.Node, broker 
 	}
 	return func(o acl.Operation, t acl.ResourceType, name string) bool {
 		return slices.ContainsFunc(clients, func(client acl.Client) bool {
-			verdict := set.Judge(&client, o, t, name)
+			verdict := set.Authorize(&client, o, t, name)
 			return verdict.Allowed() && (verdict != acl.AllowedByDefault || o == acl.Read || roleOf(state, c) != auth.Viewer)
 		})
 	}

@@ -9,7 +9,7 @@ import (
 	"cairn/engine/api/fleet/order"
 )
 
-func TestStanding(t *testing.T) {
+func TestState(t *testing.T) {
 	for name, c := range map[string]struct {
 		sent, held, reported     int64
 		state, cause, note, want string

@@ -178,7 +178,7 @@ func (t *Translator) resolve(ctx context.Context, u use) (to *translation, _ ver
 	case missing && expected:
 		return nil, unknown, nil
 	case errors.Is(err, lookup.ErrLost):
-		v, err := t.judgeLost(ctx, u)
+		v, err := t.classifyLost(ctx, u)
 		return nil, v, err
 	case missing:
 		return nil, plain, nil
@@ -198,9 +198,9 @@ func (t *Translator) resolve(ctx context.Context, u use) (to *translation, _ ver
 	return to, 0, err
 }
 
-// judgeLost decides about an ID that a restore may have lost, together with the topic's subject. The
+// classifyLost decides about an ID that a restore may have lost, together with the topic's subject. The
 // data may be plain, but must not pass if the target would decode it with a schema of its own.
-func (t *Translator) judgeLost(ctx context.Context, u use) (verdict, error) {
+func (t *Translator) classifyLost(ctx context.Context, u use) (verdict, error) {
 	_, err := t.target.Uses(ctx, u.ID)
 	if errors.Is(err, lookup.ErrNotFound) {
 		_, _, err = t.target.ByVersion(ctx, t.rename(u.topic)+"-"+u.part, lookup.Latest)

@@ -98,12 +98,12 @@ func (s *sequence) step() {
 	case n < 50:
 		who, address := s.client()
 		t, o := pick(s, []acl.ResourceType{acl.Topic, acl.Group}), s.operation()
-		s.report("any", who.Principal, address, o, t, s.set.JudgeAny(&who, o, t))
+		s.report("any", who.Principal, address, o, t, s.set.AuthorizeAny(&who, o, t))
 	default:
 		who, address := s.client()
 		t, o := pick(s, types), s.operation()
 		name := s.name(t)
-		s.report("may", who.Principal, address, o, t, name, s.set.Judge(&who, o, t, name).Allowed())
+		s.report("may", who.Principal, address, o, t, name, s.set.Authorize(&who, o, t, name).Allowed())
 	}
 }
 

@@ -106,8 +106,8 @@ const (
 	doubtful
 )
 
-// judge returns the verdict, or undecided and the next query.
-func judge(e *Evidence) (verdict, Query) {
+// decide returns the verdict, or undecided and the next query.
+func decide(e *Evidence) (verdict, Query) {
 	p := e.Plan
 	if e.queried&QueryEnd == 0 {
 		return undecided, QueryEnd
@@ -118,7 +118,7 @@ func judge(e *Evidence) (verdict, Query) {
 	}
 	fits := p.Exclusive && !e.Recreated && e.End-p.End == count
 	if p.Producer.ID >= 0 {
-		if v, q := judgeByProducer(e, fits); v != undecided || q != 0 {
+		if v, q := decideByProducer(e, fits); v != undecided || q != 0 {
 			return v, q
 		}
 	}
@@ -133,7 +133,7 @@ func judge(e *Evidence) (verdict, Query) {
 	return doubtful, 0
 }
 
-func judgeByProducer(e *Evidence, fits bool) (verdict, Query) {
+func decideByProducer(e *Evidence, fits bool) (verdict, Query) {
 	const sequences, nearby = 1 << 31, 4
 	p := e.Plan
 	if e.queried&QueryProducer == 0 {

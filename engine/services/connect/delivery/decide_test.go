@@ -32,7 +32,7 @@ func TestVerdicts(t *testing.T) {
 		"no idempotence":                    {Evidence{Plan: &plain, End: 110, Log: Present}, doubtful},
 	} {
 		c.evidence.queried = all
-		if got, _ := judge(&c.evidence); got != c.want {
+		if got, _ := decide(&c.evidence); got != c.want {
 			t.Errorf("%s: verdict %d, want %d", name, got, c.want)
 		}
 	}
