@@ -71,9 +71,9 @@ type Config struct {
 	// join secret. Empty means the address from which this node connects to them. A new node replaces
 	// the offline member that has the same LinkAdvertise.
 	LinkAdvertise string `toml:"link-advertise"`
-	// NodeID is this node's number: its position in the Join list, starting at 1. If NodeID is 0, the
-	// node finds its position itself, as the Join entry that has an address of this machine and the
-	// port of LinkListen.
+	// NodeID is this node's number: its position in the Join list, starting at 1. If NodeID is 0,
+	// the node finds its position itself, as the Join entry that has an address of this machine and
+	// the port of LinkListen.
 	NodeID int `toml:"box"`
 	// Node is an alias of NodeID.
 	Node int `toml:"node"`
@@ -129,7 +129,8 @@ type Config struct {
 	// Connector holds a table of settings for each connector, such as [connector.cloud].
 	Connector any `toml:"connector"`
 
-	// Ignored lists the ignored settings: those that are set but have no effect. Finish fills it in.
+	// Ignored lists the ignored settings: those that are set but have no effect. Finish fills it
+	// in.
 	Ignored []IgnoredSetting `toml:"-"`
 
 	origins
@@ -320,8 +321,8 @@ func (c *Config) Finish() error {
 	return err
 }
 
-// RequiresLogin reports whether a listener requires authentication by default. The argument is the name
-// of the listener's setting, such as "kafka-listen". The result is true if all of these hold:
+// RequiresLogin reports whether a listener requires authentication by default. The argument is the
+// name of the listener's setting, such as "kafka-listen". The result is true if all of these hold:
 //
 //   - Lan is set, so the listener is open to the network.
 //   - SecretFile is set, so the machine forms its cluster automatically. Such machines are usually

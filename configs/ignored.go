@@ -1,6 +1,7 @@
 package configs
 
-// IgnoredSetting describes a setting that the user has configured but that is ignored, in whole or in part.
+// IgnoredSetting describes a setting that the user has configured but that is ignored, in whole or
+// in part.
 type IgnoredSetting struct{ Name, Why string }
 
 // findIgnored adds to c.Ignored each setting that has no effect because of another setting.

@@ -34,7 +34,8 @@ func (c *Config) ServesKafka() bool {
 }
 
 // MQTTRequiresLogin reports whether MQTT clients must authenticate even without a security policy.
-// Unlike in RequiresLogin, an explicit address makes no difference, because MQTT has no default one.
+// Unlike in RequiresLogin, an explicit address makes no difference, because MQTT has no default
+// one.
 func (c *Config) MQTTRequiresLogin() bool {
 	return c.MQTTLogin == "required" || c.MQTTLogin == "" && c.Lan && c.SecretFile != ""
 }

@@ -96,7 +96,8 @@ func cairn(in string, args ...string) result {
 	return result{strings.Join(args, " "), code, out.String(), errs.String()}
 }
 
-// do runs a command line against the node, with in as its standard input. Words are split at spaces.
+// do runs a command line against the node, with in as its standard input. Words are split at
+// spaces.
 func (s *testNode) do(in, line string) result {
 	r := s.doArgs(in, strings.Fields(line))
 	r.line = line

@@ -11,7 +11,8 @@ const (
 	LocalZooKeeperPath = "/local/zookeeper"
 )
 
-// LocalStatus helps a program on the node's machine choose between the Unix socket and the TCP ports.
+// LocalStatus helps a program on the node's machine choose between the Unix socket and the TCP
+// ports.
 type LocalStatus struct {
 	// Login means that the TCP ports require a login.
 	Login bool `json:"login"`

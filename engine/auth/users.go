@@ -60,8 +60,8 @@ type Client struct {
 // Created returns the Entry.Created of the client's user, or 0 for an external client.
 func (c Client) Created() int64 { return c.created }
 
-// External returns an external client, meaning a client that was authenticated by the operator's own
-// CA, token issuer or password list. Its name need not be a user of the cluster.
+// External returns an external client, meaning a client that was authenticated by the operator's
+// own CA, token issuer or password list. Its name need not be a user of the cluster.
 func External(name string) Client { return Client{Name: name, foreign: true} }
 
 // Called returns the Client of the named user. If the cluster stores no such user, it returns an

@@ -58,9 +58,9 @@ type Config struct {
 	// Data is the node's data directory. Logs are stored under it unless the operator sets log
 	// directories.
 	Data string
-	// Operator holds the operator's settings. If Strict is set, a setting that cairn cannot honour is
-	// an error. Strict is false for a data directory created by an older release; such settings are
-	// then only reported, because that release ignored them.
+	// Operator holds the operator's settings. If Strict is set, a setting that cairn cannot honour
+	// is an error. Strict is false for a data directory created by an older release; such settings
+	// are then only reported, because that release ignored them.
 	Operator OperatorSettings
 	Strict   bool
 	Limits   limits.Limits

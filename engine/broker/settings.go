@@ -90,8 +90,8 @@ func (k *OperatorSettings) failedAddress(err error) string {
 	return k.Listen
 }
 
-// IgnoredSettings returns the ignored settings: broker settings that were set in the configuration or with
-// Kafka's tools but have no effect in cairn.
+// IgnoredSettings returns the ignored settings: broker settings that were set in the configuration
+// or with Kafka's tools but have no effect in cairn.
 func (b *Broker) IgnoredSettings() []settings.IgnoredSetting {
 	s := b.catalog.Current()
 	own, _ := s.BrokerOverrides(b.cfg.ID)

@@ -29,8 +29,8 @@ func (n *network) writer(t *testing.T, b *node) func(count int, data string) {
 	}
 }
 
-// A node that was brought a snapshot gets what was written meanwhile out of the log, and not another
-// snapshot, and another.
+// A node that was brought a snapshot gets what was written meanwhile out of the log, and not
+// another snapshot, and another.
 func TestOneSnapshotIsEnoughWhileOthersWrite(t *testing.T) {
 	for seed := uint64(1); seed <= seedCount(4); seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {

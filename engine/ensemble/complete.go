@@ -73,9 +73,9 @@ func (w *writes) settled(waited time.Duration) bool {
 	return !w.members.Promoting() || !w.raft.Leads() && waited >= promotionMax
 }
 
-// respondToSettled sends the responses to reconfig requests that were waiting for raft's voter set to
-// change, if that change has happened or the wait has timed out. If the argument is true, it sends
-// all such responses regardless.
+// respondToSettled sends the responses to reconfig requests that were waiting for raft's voter set
+// to change, if that change has happened or the wait has timed out. If the argument is true, it
+// sends all such responses regardless.
 func (w *writes) respondToSettled(all bool) {
 	if len(w.settling) == 0 {
 		return

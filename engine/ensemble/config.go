@@ -53,8 +53,8 @@ type Config struct {
 	// Dir is the ensemble's directory, which contains the wal and snap subdirectories. It must be
 	// on a real file system.
 	Dir string
-	// NodeID is this node's server id; 0 is treated as 1. The raft id is derived from it (see package
-	// quorum).
+	// NodeID is this node's server id; 0 is treated as 1. The raft id is derived from it (see
+	// package quorum).
 	NodeID uint64
 	// Voters lists the voters of a new ensemble; empty means this node alone. It is ignored once a
 	// log exists.
@@ -158,10 +158,10 @@ type Deps struct {
 	Random io.Reader
 	// Transport sends messages to other nodes. It is nil on a standalone node.
 	Transport Transport
-	// Request sends a membership request to another server, which handles it in Ensemble.HandleRequest. It
-	// never blocks. It calls the done callback once, with an error if the server does not respond.
-	// If Request is nil, a node with an empty directory bootstraps from its configuration without
-	// contacting other servers.
+	// Request sends a membership request to another server, which handles it in
+	// Ensemble.HandleRequest. It never blocks. It calls the done callback once, with an error if
+	// the server does not respond. If Request is nil, a node with an empty directory bootstraps
+	// from its configuration without contacting other servers.
 	Request func(server uint64, request []byte, done func(response []byte, err error))
 	// Named is called with the id of the ensemble that this node's data directory belongs to. It is
 	// called during Open if the id is on disk, and whenever the id is learned or changes. Named

@@ -82,8 +82,8 @@ func (o *owner) enforceContact() {
 // disconnectEndangered closes the connections of sessions that cannot wait any longer for a quorum.
 // The argument is how long this node will have had no contact by its next step.
 //
-// A leader expires a session one timeout after partitionedMax (reaper.Config.NodeResponsive). A client
-// needs up to two thirds of its timeout to notice a lost connection, which leaves one third.
+// A leader expires a session one timeout after partitionedMax (reaper.Config.NodeResponsive). A
+// client needs up to two thirds of its timeout to notice a lost connection, which leaves one third.
 func (s *sessions) disconnectEndangered(silence time.Duration) {
 	if over := silence - s.e.cfg.partitionedMax(); over > 0 && s.e.serving.Load() {
 		s.e.mu.Lock()

@@ -265,8 +265,8 @@ func TestRestoreFindsItsSwap(t *testing.T) {
 	net.alike(t)
 }
 
-// A backup that cannot begin, since this node has lost the others, is given up; so is one that waits
-// for another's end.
+// A backup that cannot begin, since this node has lost the others, is given up; so is one that
+// waits for another's end.
 func TestBackupWithoutAMajority(t *testing.T) {
 	net := three(t, 66, limits.ZooKeeper{})
 	leader := net.leader(t)

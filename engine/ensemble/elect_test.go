@@ -12,8 +12,8 @@ import (
 	"cairn/engine/ensemble/jute"
 )
 
-// resumed is how long it takes until a write through a node is acknowledged, tried again as often as
-// it fails.
+// resumed is how long it takes until a write through a node is acknowledged, tried again as often
+// as it fails.
 func (n *network) resumed(t *testing.T, b *node, path string) time.Duration {
 	t.Helper()
 	began, acked := n.s.Clock().Now().Mono, false

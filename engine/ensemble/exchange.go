@@ -19,9 +19,9 @@ import (
 // request the snapshot or no longer needs it.
 var errUnwanted = errors.New("this node has not requested a replacement snapshot")
 
-// requestTreeTicks is the number of heartbeats after which a node with a diverged tree asks the leader
-// for a snapshot again. The request is repeated because the leader may not have a usable snapshot
-// yet.
+// requestTreeTicks is the number of heartbeats after which a node with a diverged tree asks the
+// leader for a snapshot again. The request is repeated because the leader may not have a usable
+// snapshot yet.
 const requestTreeTicks = 4
 
 // repairTree takes the next step in replacing this node's tree with the leader's, if the tree has
@@ -46,8 +46,8 @@ func (o *owner) repairTree() {
 	}
 }
 
-// onSnapshotRequest handles a snapshot request from a member whose tree has diverged. If the snapshot cannot
-// be sent now, the request is dropped, and the member retries.
+// onSnapshotRequest handles a snapshot request from a member whose tree has diverged. If the
+// snapshot cannot be sent now, the request is dropped, and the member retries.
 func (o *owner) onSnapshotRequest(nodeID uint64, f *peerFrame) {
 	if !o.raft.Ready || !o.raft.Has(nodeID) {
 		return

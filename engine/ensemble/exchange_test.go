@@ -113,9 +113,9 @@ func (n *network) same(t *testing.T, victim string) {
 	}
 }
 
-// A node whose tree differs, voter or observer, is found out by the next comparison: its clients are
-// sent away, it is brought the leader's tree while writes go on, and serves again. A restart starts
-// from the right tree, and the others never stopped.
+// A node whose tree differs, voter or observer, is found out by the next comparison: its clients
+// are sent away, it is brought the leader's tree while writes go on, and serves again. A restart
+// starts from the right tree, and the others never stopped.
 func TestANodeThatDiffersRejoins(t *testing.T) {
 	l := smallLimits()
 	l.SnapshotEntries = 300

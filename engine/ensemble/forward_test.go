@@ -162,8 +162,8 @@ func TestALostReportIsRepeated(t *testing.T) {
 	}
 }
 
-// A session moves from node to node with its password. The node that had it ends its connection, and
-// takes no more of its writes. semantics 21.
+// A session moves from node to node with its password. The node that had it ends its connection,
+// and takes no more of its writes. semantics 21.
 func TestASessionMovesBetweenNodes(t *testing.T) {
 	net := three(t, 5, limits.ZooKeeper{})
 	leader, a, b := net.followers(t)

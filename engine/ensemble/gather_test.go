@@ -218,8 +218,8 @@ func TestWritesHandedOverShareAMessage(t *testing.T) {
 	}
 }
 
-// What another node hands over has waited there: the leader appends it as it comes, though a session
-// of its own wrote lately.
+// What another node hands over has waited there: the leader appends it as it comes, though a
+// session of its own wrote lately.
 func TestAWriteThatIsHandedOverDoesNotWaitAgain(t *testing.T) {
 	net, leader, _ := company(t, 63, true)
 	follower := net.nodes[leader.cfg.NodeID%3+1]

@@ -179,8 +179,8 @@ func TestHeldWritesOutliveSlowDisks(t *testing.T) {
 	p.settled()
 }
 
-// The leader hands over to a node in the moment at which that one's first client writes: it does not
-// wait for itself.
+// The leader hands over to a node in the moment at which that one's first client writes: it does
+// not wait for itself.
 func TestAWriteMeetsTheHandOver(t *testing.T) {
 	for seed := uint64(1); seed <= seedCount(20); seed++ {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {

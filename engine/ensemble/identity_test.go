@@ -39,7 +39,8 @@ func (a *inFlight) cluster(id uint64) Cluster {
 	return <-got
 }
 
-// unauthenticated checks that a node with data of its own serves nothing, has touched nothing and says why.
+// unauthenticated checks that a node with data of its own serves nothing, has touched nothing and
+// says why.
 func (a *inFlight) unauthenticated(id uint64, path string) {
 	a.t.Helper()
 	b := a.nodes[id]
@@ -57,8 +58,8 @@ func (a *inFlight) unauthenticated(id uint64, path string) {
 	}
 }
 
-// Two of three disks are replaced, and the third node starts late: the two found a new ensemble, and
-// what the third holds is the last whole copy of the old one.
+// Two of three disks are replaced, and the third node starts late: the two found a new ensemble,
+// and what the third holds is the last whole copy of the old one.
 func TestAThirdThatComesLateKeepsItsData(t *testing.T) {
 	for _, unnamed := range []bool{false, true} {
 		t.Run(fmt.Sprint("data without an id: ", unnamed), func(t *testing.T) {

@@ -327,8 +327,8 @@ func TestAVoterThatWasSetBackDoesNotVote(t *testing.T) {
 	}
 }
 
-// An answer may come late and tell of what the node has acknowledged since it asked: that is no more
-// than it has.
+// An answer may come late and tell of what the node has acknowledged since it asked: that is no
+// more than it has.
 func TestAnAnswerThatComesLate(t *testing.T) {
 	a := newRequesting(t, 12, 1, 2, 3)
 	a.begin(1, 2, 3)

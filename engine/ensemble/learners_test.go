@@ -88,8 +88,8 @@ func TestCountsOfAnElection(t *testing.T) {
 	}
 }
 
-// A node whose build is too old for the tree is told so where it asks to join: it is given no place,
-// and says what to do.
+// A node whose build is too old for the tree is told so where it asks to join: it is given no
+// place, and says what to do.
 func TestAnOlderBuildIsRefusedWhereItAsks(t *testing.T) {
 	a := newRequesting(t, 14, 1, 2, 3)
 	rules := uint32(2)

@@ -214,9 +214,9 @@ func (o *owner) change(s quorum.Step) {
 	}
 }
 
-// HandleRequest handles another node's membership request (a membership.Request). The done callback is
-// called once, on the ensemble's goroutine or the caller's, and must not block. Its argument is the
-// encoded response, or nil if there is no response.
+// HandleRequest handles another node's membership request (a membership.Request). The done callback
+// is called once, on the ensemble's goroutine or the caller's, and must not block. Its argument is
+// the encoded response, or nil if there is no response.
 func (e *Ensemble) HandleRequest(from uint64, request []byte, done func([]byte)) {
 	var q membership.Request
 	if err := json.Unmarshal(request, &q); err != nil || q.Server != from || len(q.Disk) == 0 || len(q.Disk) > 64 {
@@ -239,7 +239,8 @@ func (o *owner) respond(q *membership.Request, reply func([]byte)) {
 	reply(response)
 }
 
-// membershipResponse builds the response to a request for the cluster's status or the requester's membership.
+// membershipResponse builds the response to a request for the cluster's status or the requester's
+// membership.
 func (o *owner) membershipResponse(q *membership.Request) []byte {
 	if q.Cluster {
 		b, err := json.Marshal(o.describeCluster())

@@ -148,8 +148,8 @@ func (e *Ensemble) start(log *raftlog.Log, r *raftlog.Recovered, disk membership
 }
 
 // initialRaftID returns this node's raft id. A new log is initialized with the configured
-// membership, unless the node must first contact the other servers (Deps.Request). In that case the log
-// stays empty and has no voters yet.
+// membership, unless the node must first contact the other servers (Deps.Request). In that case the
+// log stays empty and has no voters yet.
 func (e *Ensemble) initialRaftID(log *raftlog.Log, r *raftlog.Recovered, disk *membership.Disk) (uint64, error) {
 	id := quorum.RaftID(e.cfg.NodeID, 0)
 	if e.salvaging {

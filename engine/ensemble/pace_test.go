@@ -66,8 +66,8 @@ func TestLateVotesCount(t *testing.T) {
 	}
 }
 
-// A node that was slow is waited for; once none was for a while, a silent leader is replaced as soon
-// as ever.
+// A node that was slow is waited for; once none was for a while, a silent leader is replaced as
+// soon as ever.
 func TestTheTimeoutEnds(t *testing.T) {
 	for _, c := range []struct{ calm, least, most time.Duration }{
 		{0, 1000 * time.Millisecond, 1700 * time.Millisecond},
@@ -87,7 +87,8 @@ func TestTheTimeoutEnds(t *testing.T) {
 	}
 }
 
-// However patient, a node that is cut off sends its clients away before the others end its sessions.
+// However patient, a node that is cut off sends its clients away before the others end its
+// sessions.
 func TestThePatientSendTheirClientsAwayInTime(t *testing.T) {
 	for seed := uint64(1); seed <= seedCount(20); seed++ {
 		net := three(t, seed, limits.ZooKeeper{})

@@ -91,8 +91,8 @@ func (o *owner) noteContact(nodeID uint64) {
 	}
 }
 
-// renewSession is called for the messages which show that this leader reaches a node. Vote requests do
-// not count, or a node that can only send would keep its partitions after it has lost its lease.
+// renewSession is called for the messages which show that this leader reaches a node. Vote requests
+// do not count, or a node that can only send would keep its partitions after it has lost its lease.
 func (o *owner) renewSession(nodeID uint64) {
 	if o.raft.Ready {
 		o.sessions.adaptLease(o.elections)

@@ -116,8 +116,9 @@ func (r *reads) due() (requested []func(uint64, error), ok bool) {
 	return requested, true
 }
 
-// completeReads completes the ReadIndex calls whose index has been applied. It starts serving clients
-// before it runs the callbacks, because callers use ReadIndex to wait until the node is serving.
+// completeReads completes the ReadIndex calls whose index has been applied. It starts serving
+// clients before it runs the callbacks, because callers use ReadIndex to wait until the node is
+// serving.
 func (o *owner) completeReads() {
 	requested, ok := o.reads.due()
 	if !ok {

@@ -176,8 +176,8 @@ func (l *Link) handshake(c net.Conn, at target, h hello, secure bool) (_ net.Con
 	return c, err
 }
 
-// dialDedicated dials a separate connection for one call of Request, Stream or Open. It tries each of
-// the node's addresses once, with the timeouts connectTimeout and handshakeTimeout.
+// dialDedicated dials a separate connection for one call of Request, Stream or Open. It tries each
+// of the node's addresses once, with the timeouts connectTimeout and handshakeTimeout.
 func (l *Link) dialDedicated(id laneID) (net.Conn, error) {
 	l.mu.Lock()
 	addresses, closed := l.candidates(id.to, l.peers[id.to]), l.closed

@@ -61,8 +61,8 @@ func TestEnsemblesDoNotMix(t *testing.T) {
 	eventually(t, "the connections end", func() bool { return greetedOn(a) == 0 })
 }
 
-// A node that knows its ensemble takes nothing from one that does not, and the other way round: that
-// one asks first.
+// A node that knows its ensemble takes nothing from one that does not, and the other way round:
+// that one asks first.
 func TestANodeWithoutAnEnsembleAsksFirst(t *testing.T) {
 	l, _ := alone(t)
 	knock := func(h hello) verdict {

@@ -15,8 +15,8 @@ const (
 	// releaseTag precedes that number. It is "REL".
 	releaseTag = 0x52454c
 
-	// olderPause is how long a refused node is not dialed. Such a node redials more often than that,
-	// so the pause lasts for as long as the node runs.
+	// olderPause is how long a refused node is not dialed. Such a node redials more often than
+	// that, so the pause lasts for as long as the node runs.
 	olderPause = 5 * time.Second
 )
 

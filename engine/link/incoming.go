@@ -191,9 +191,9 @@ func (l *Link) admit(in *incoming, h hello, err error) verdict {
 }
 
 // isPublic reports whether any node may open this kind of connection, even a node that is not a
-// peer or belongs to another ensemble. Only requests (Link.Request) of the Raft protocol are public,
-// because the ensemble, which handles them, checks membership itself. Requests of the Broker
-// protocol are restricted to peers because they can create and delete topics.
+// peer or belongs to another ensemble. Only requests (Link.Request) of the Raft protocol are
+// public, because the ensemble, which handles them, checks membership itself. Requests of the
+// Broker protocol are restricted to peers because they can create and delete topics.
 func (h hello) isPublic() bool { return h.kind == kindRequest && h.protocol == Raft }
 
 // checkHello decides whether to accept a connection, given its hello (the handshake message). The

@@ -47,8 +47,9 @@ type Handler interface {
 	// Lost is called when messages to a node were or may have been lost. The urgent flag tells
 	// whether they were urgent or bulk messages.
 	Lost(to uint64, urgent bool)
-	// HandleRequest handles a request and returns the response, or nil for none. It may block briefly. A Raft
-	// request may come from a node that is not a peer, such as one that wants to join.
+	// HandleRequest handles a request and returns the response, or nil for none. It may block
+	// briefly. A Raft request may come from a node that is not a peer, such as one that wants to
+	// join.
 	HandleRequest(from uint64, request []byte) []byte
 	// Gone is called when a node's connection for urgent messages has closed, which happens
 	// immediately when that node's process dies.
@@ -57,9 +58,9 @@ type Handler interface {
 
 // Config identifies this node and its peers.
 type Config struct {
-	// NodeID is this node's id. Cluster is a name of at most 255 bytes that all nodes of the cluster
-	// share; nodes with a different name are rejected. SetEnsemble distinguishes clusters that have
-	// the same name.
+	// NodeID is this node's id. Cluster is a name of at most 255 bytes that all nodes of the
+	// cluster share; nodes with a different name are rejected. SetEnsemble distinguishes clusters
+	// that have the same name.
 	NodeID  uint64
 	Cluster string
 	// Listen is the address on which to accept connections from other nodes.
@@ -116,8 +117,8 @@ type Link struct {
 	lanes    map[laneID]*lane
 	incoming map[net.Conn]*incoming
 	lastHost map[uint64]string // the host from which each node last connected with a valid key
-	// newestSequence is the accept sequence number (listen.Conn.Sequence) of the newest incoming connection
-	// in use, for each peer, protocol and kind.
+	// newestSequence is the accept sequence number (listen.Conn.Sequence) of the newest incoming
+	// connection in use, for each peer, protocol and kind.
 	newestSequence map[laneID]uint64
 	refusals       map[refusal]time.Time // when each rejection was last logged
 	keys           Keys
@@ -179,8 +180,8 @@ func New(cfg Config, deps Deps) (*Link, error) {
 	return l, nil
 }
 
-// Listener returns the listener for connections from other nodes. The caller opens the listener and may
-// change its address. Link.Start starts it, and Link.Close closes it.
+// Listener returns the listener for connections from other nodes. The caller opens the listener and
+// may change its address. Link.Start starts it, and Link.Close closes it.
 func (l *Link) Listener() *listen.Listener { return l.listener }
 
 // Handle registers the handler for a protocol. Call it before Start.

@@ -10,9 +10,9 @@ import (
 	"cairn/platform/descriptors"
 )
 
-// RequestBytesMax is the maximum size of a request or response of Link.Request and Join. It is small
-// because nodes outside the cluster may send such requests too, and must not be able to use much
-// memory.
+// RequestBytesMax is the maximum size of a request or response of Link.Request and Join. It is
+// small because nodes outside the cluster may send such requests too, and must not be able to use
+// much memory.
 const RequestBytesMax = 64 << 10
 
 // requestTimeout limits one request and its response.
@@ -20,8 +20,8 @@ const requestTimeout = 5 * time.Second
 
 var errNoResponse = errors.New("the node sent an empty response")
 
-// Request sends a request to another node and returns the response. It can block for several seconds,
-// so call it on a separate goroutine.
+// Request sends a request to another node and returns the response. It can block for several
+// seconds, so call it on a separate goroutine.
 func (l *Link) Request(p Protocol, to uint64, request []byte) ([]byte, error) {
 	if l.supersedes(to) {
 		return nil, ErrSuperseded

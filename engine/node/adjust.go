@@ -27,8 +27,8 @@ type Adjust struct {
 	Without []string
 }
 
-// helper is satisfied by testing.TB. Config.With and Node.Components take a helper as an argument, so
-// that only tests can call them.
+// helper is satisfied by testing.TB. Config.With and Node.Components take a helper as an argument,
+// so that only tests can call them.
 type helper interface{ Helper() }
 
 // With returns a copy of the configuration that applies a simulation's adjustments.

@@ -54,9 +54,9 @@ type Config struct {
 	SchemaRegistry string
 	// HTTPLogin requires remote HTTP clients to log in even before the first user exists.
 	HTTPLogin bool
-	// EnforceSettings matters only for a data directory created by cairn's first release. That release
-	// ignored some settings, and by default they stay ignored on such a directory. EnforceSettings
-	// enforces them (see datadir.Identity.Strict).
+	// EnforceSettings matters only for a data directory created by cairn's first release. That
+	// release ignored some settings, and by default they stay ignored on such a directory.
+	// EnforceSettings enforces them (see datadir.Identity.Strict).
 	EnforceSettings bool
 	// PublicMetrics serves /metrics without a login. Otherwise /metrics requires a login once the
 	// cluster has users.

@@ -107,9 +107,9 @@ func TestALostReplicaBeginsAnew(t *testing.T) {
 	consumeAll(t, s.kafka(kgo.ConsumeTopics("t"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart())), 100)
 }
 
-// Partitions are spread over the log directories of a node. Without one of them the node starts, the
-// partitions of the others are there, and its own are offline and not made empty; when it is back
-// they are whole.
+// Partitions are spread over the log directories of a node. Without one of them the node starts,
+// the partitions of the others are there, and its own are offline and not made empty; when it is
+// back they are whole.
 //
 // Settings: log.dirs.
 func TestSeveralLogDirectories(t *testing.T) {

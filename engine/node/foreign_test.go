@@ -10,8 +10,8 @@ import (
 	"cairn/engine/ensemble"
 )
 
-// withForeignCopy are three servers of which two lost their disks and founded an ensemble without the
-// third, which has data and is started late.
+// withForeignCopy are three servers of which two lost their disks and founded an ensemble without
+// the third, which has data and is started late.
 func withForeignCopy(t *testing.T) *servers {
 	t.Helper()
 	s := threeServers(t)

@@ -87,8 +87,8 @@ type Node struct {
 	listeners    *listener.Set // of the services
 	// services is atomic because the disk guard may run before it is set.
 	services atomic.Pointer[services.Services]
-	// httpServer is nil without an HTTP port. It is atomic because HTTP handlers may run before it is
-	// set.
+	// httpServer is nil without an HTTP port. It is atomic because HTTP handlers may run before it
+	// is set.
 	httpServer atomic.Pointer[httpserver.Server]
 
 	started  atomic.Bool    // set just before the ready channel is closed
@@ -106,8 +106,8 @@ type closer struct {
 var (
 	// ErrRejoin means that the node will rejoin its ensemble. The returned error wraps the reason.
 	ErrRejoin = ensemble.ErrRejoin
-	// ErrMembershipChanged means that the node's membership has changed, for example because it has joined a
-	// cluster.
+	// ErrMembershipChanged means that the node's membership has changed, for example because it has
+	// joined a cluster.
 	ErrMembershipChanged = cluster.ErrMembershipChanged
 )
 

@@ -32,8 +32,8 @@ import (
 
 const anyPort = "127.0.0.1:0"
 
-// timeout is how long tests wait for what must come. Clusters need much of it under the race detector,
-// beside other tests on a busy machine.
+// timeout is how long tests wait for what must come. Clusters need much of it under the race
+// detector, beside other tests on a busy machine.
 const timeout = 2 * time.Minute
 
 func testConfig(dir string) Config {

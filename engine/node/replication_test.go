@@ -43,8 +43,8 @@ func threeBrokersWith(t *testing.T, settings func(id uint64) map[string]string) 
 	return s
 }
 
-// threeBrokersWritten are three with topic t, a replica of each of its partitions on every node, and
-// so many records in them.
+// threeBrokersWritten are three with topic t, a replica of each of its partitions on every node,
+// and so many records in them.
 func threeBrokersWritten(t *testing.T, partitions int32, records int) (*servers, *kgo.Client) {
 	t.Helper()
 	s := threeBrokers(t)

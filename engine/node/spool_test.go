@@ -70,8 +70,8 @@ func spoolIsEmpty(t *testing.T, n *Node) {
 	}
 }
 
-// A node serves Kafka while its users' znodes are backed up, lost and brought back, in both formats;
-// the broker's own are what they were.
+// A node serves Kafka while its users' znodes are backed up, lost and brought back, in both
+// formats; the broker's own are what they were.
 func TestBackupAndRestoreBesideKafka(t *testing.T) {
 	t.Parallel()
 	n := open(t, testConfig(t.TempDir()))
@@ -212,8 +212,8 @@ func (b *slowBody) Read([]byte) (int, error) {
 	return 0, io.EOF
 }
 
-// A backup goes into the directory of a node that does not run, if nobody uses its tree yet, and the
-// node starts with it.
+// A backup goes into the directory of a node that does not run, if nobody uses its tree yet, and
+// the node starts with it.
 func TestRestoreOffline(t *testing.T) {
 	t.Parallel()
 	b := znode.NewBackup(0x500000009, 0)

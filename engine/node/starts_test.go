@@ -37,8 +37,8 @@ func deleteRecords(t *testing.T, admin *kadm.Client, partitions int32, at int64,
 }
 
 // What was deleted is gone on every replica when the answer comes, so that no leader after this one
-// brings it back. A follower that does not follow holds the answer up; a node that is not there does
-// not, and follows when it is back.
+// brings it back. A follower that does not follow holds the answer up; a node that is not there
+// does not, and follows when it is back.
 func TestRecordsAreDeletedOnAllReplicas(t *testing.T) {
 	skipIfShort(t)
 	t.Parallel()
@@ -247,7 +247,8 @@ func TestANodeThatStopsHasFollowedNothing(t *testing.T) {
 	})
 }
 
-// A node that cannot follow is asked in peace, a request's wait ends when it says, and with the node.
+// A node that cannot follow is asked in peace, a request's wait ends when it says, and with the
+// node.
 func TestAWaitForStartsEnds(t *testing.T) {
 	skipIfShort(t)
 	t.Parallel()

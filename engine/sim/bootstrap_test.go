@@ -41,7 +41,8 @@ const (
 	bootstrapSeeds = 3
 )
 
-// newBootstrap gives the nodes keys whose order is that of their numbers, which the founders follow.
+// newBootstrap gives the nodes keys whose order is that of their numbers, which the founders
+// follow.
 func newBootstrap(w *world) *bootstrap {
 	r := w.rand()
 	random := rand.NewChaCha8([32]byte{byte(w.cfg.seed), byte(w.cfg.seed >> 8), byte(w.cfg.seed >> 16)})

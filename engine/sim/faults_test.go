@@ -98,8 +98,8 @@ func (w *world) calmDown() {
 	}
 }
 
-// expirySlack is what the rule about sessions must allow for. A node that is cut off from the leader
-// answers its clients and reports to nobody.
+// expirySlack is what the rule about sessions must allow for. A node that is cut off from the
+// leader answers its clients and reports to nobody.
 func (w *world) expirySlack() time.Duration {
 	if w.faults.partitions || w.net.loss > 0 || w.faults.w == nil {
 		return w.sessionTimeout
@@ -149,8 +149,8 @@ func (f *faults) kill() {
 	}
 }
 
-// powerCut takes the power of one node. It comes back by itself: watchPower kills it, and then it is
-// down.
+// powerCut takes the power of one node. It comes back by itself: watchPower kills it, and then it
+// is down.
 func (f *faults) powerCut() {
 	if b := f.someNode(); b != nil {
 		f.count("power", b.id)

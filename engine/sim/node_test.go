@@ -115,8 +115,8 @@ const tick = 500 * time.Millisecond
 // voterAwayMax is short, so that votes move within a run.
 const voterAwayMax = time.Second
 
-// open starts the node's process: the constructor that the binary calls, on the world's clock, disks
-// and network.
+// open starts the node's process: the constructor that the binary calls, on the world's clock,
+// disks and network.
 func (b *nodeID) open() {
 	if b.w.bootstrap != nil {
 		b.form()
@@ -304,8 +304,8 @@ func (p *process) close() {
 	w.sched.Pass()
 }
 
-// end is the end of the process: its connections end, and the node is down. told: its kernel says so
-// to the others.
+// end is the end of the process: its connections end, and the node is down. told: its kernel says
+// so to the others.
 func (b *nodeID) end(reported bool) *process {
 	p := b.proc
 	p.dead, b.proc, b.power = true, nil, nil

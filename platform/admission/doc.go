@@ -1,6 +1,6 @@
 // Package admission shares one CPU budget among the TLS handshakes and password checks of a node's
-// clients. Go's scheduler has no priorities, so without it, raft waits behind hundreds of handshakes
-// when all devices reconnect at once.
+// clients. Go's scheduler has no priorities, so without it, raft waits behind hundreds of
+// handshakes when all devices reconnect at once.
 //
 // A node has one Budget, each listener a Queue, and each connection a Login. A Login computes only
 // during a turn, and never holds a turn while it waits for its peer:

@@ -13,8 +13,8 @@
 //  4. It finds the boot disk (disk.go, boot.go).
 //  5. It takes the steps that package boot chooses (bootsteps.go). They finish an update
 //     (versions.go), a factory reset (reset.go) or a move (moves.go), unlock or encrypt the data
-//     (encrypted.go, encrypt.go), load the settings (settings.go), start the network (connect.go), and
-//     wait for the owner of a new machine (setup.go).
+//     (encrypted.go, encrypt.go), load the settings (settings.go), start the network (connect.go),
+//     and wait for the owner of a new machine (setup.go).
 //  6. It runs the node, and receives the node's sd_notify messages in place of systemd (run.go,
 //     service.go). It gives the node's HTTP API the operations that manage the machine
 //     (operations.go), and redirects port 80 to the node's HTTP port (browsers.go).
@@ -38,8 +38,8 @@
 // All output goes to the kernel log, which appears on the screen and the serial port
 // (kernellog.go). After a failure, the end of that log is written to the boot partition, where an
 // operator can read it on another computer. The status LED shows whether the machine is starting,
-// serving or broken (lights.go). A Go panic is reported after the reboot that follows it (crash.go),
-// and so is every other boot without a shutdown before it (boots.go).
+// serving or broken (lights.go). A Go panic is reported after the reboot that follows it
+// (crash.go), and so is every other boot without a shutdown before it (boots.go).
 //
 // Only the binary in the disk image includes this package (build tag appliance in cmd/cairn). The
 // subpackages settings, status, claim and bundle are also used by other programs.

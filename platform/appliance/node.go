@@ -74,8 +74,8 @@ func newLocal() *local {
 	return &local{http.Client{Transport: &http.Transport{DialContext: dial}}}
 }
 
-// request calls an HTTP endpoint of the node. It POSTs the request argument as JSON, or sends a GET if
-// that argument is nil. If the response argument is not nil, the JSON reply is decoded into it.
+// request calls an HTTP endpoint of the node. It POSTs the request argument as JSON, or sends a GET
+// if that argument is nil. If the response argument is not nil, the JSON reply is decoded into it.
 func (l *local) request(path string, request, response any) error {
 	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
 	defer cancel()

@@ -157,8 +157,8 @@ func openLink6(i net.Interface, near []netip.Prefix) (*link, error) {
 // response and the sender's address. It returns true to end the query.
 type responseHandler func(by *link, from netip.Addr, response *dns.Msg) (enough bool)
 
-// sendQuery sends an mDNS query on all the given sockets and passes each response to the take callback,
-// until ctx is done or the callback returns true. It then closes the sockets.
+// sendQuery sends an mDNS query on all the given sockets and passes each response to the take
+// callback, until ctx is done or the callback returns true. It then closes the sockets.
 func sendQuery(ctx context.Context, links []*link, name string, types []uint16, take responseHandler) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -217,9 +217,9 @@ func (s sender) send() {
 	}
 }
 
-// readResponses calls f for each response that mentions name, until the socket is closed or packetsMax
-// such responses have arrived. Port 5353 also receives the unrelated traffic of all hosts, which is
-// neither parsed nor counted.
+// readResponses calls f for each response that mentions name, until the socket is closed or
+// packetsMax such responses have arrived. Port 5353 also receives the unrelated traffic of all
+// hosts, which is neither parsed nor counted.
 func (l *link) readResponses(name string, f func(from netip.Addr, m *dns.Msg)) {
 	b := make([]byte, packetBytesMax)
 	if _, err := dns.PackDomainName(name, b, 0, nil, false); err != nil {
@@ -255,8 +255,8 @@ func lowerASCII(to, b []byte) []byte {
 	return to
 }
 
-// parseResponse parses a packet. It returns nil unless the packet is a successful response from a host on
-// the local link (RFC 6762, section 11).
+// parseResponse parses a packet. It returns nil unless the packet is a successful response from a
+// host on the local link (RFC 6762, section 11).
 func (l *link) parseResponse(b []byte, from netip.AddrPort) *dns.Msg {
 	if from.Port() != uint16(l.group.Port) || !onLink(l.near, from.Addr()) {
 		return nil

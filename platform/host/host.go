@@ -8,9 +8,11 @@
 //
 //   - It has no cgroup limits that include the ancestors, OOM kills, RssAnon, board name, disk kind
 //     or wear, I/O scheduler, network driver or queues, hardware clock or power supply.
-//   - Its disk counters lack flushes, and its mounts lack the IDs that tell which mount hides another.
+//   - Its disk counters lack flushes, and its mounts lack the IDs that tell which mount hides
+//     another.
 //   - Its temperatures lack the trip points of thermal zones.
-//   - Its package cpu reads /proc/stat twice during initialization, which every command would pay for.
+//   - Its package cpu reads /proc/stat twice during initialization, which every command would pay
+//     for.
 //   - It takes the kernel's release and architecture from uname, which ignores a Root.
 //   - It reports a container and a hypervisor as one fact, so it misses one inside the other.
 //

@@ -10,8 +10,8 @@
 // The files are treated as untrusted input: sizes and CPU work are bounded. Every error names the
 // file and the reason, and contains no secret.
 //
-// The package does not log, and no goroutine outlives a call. The owner of a Keys runs Follow on its
-// own goroutine.
+// The package does not log, and no goroutine outlives a call. The owner of a Keys runs Follow on
+// its own goroutine.
 //
 //   - source.go, format.go: reading a store and detecting its format
 //   - pem.go, jks.go, pkcs12.go, ber.go: the formats

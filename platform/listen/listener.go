@@ -6,8 +6,9 @@
 //   - runs the handshake that authenticates the client;
 //   - starts a goroutine for each connection.
 //
-// A Listener owns its listening socket and its accept goroutines. The server owns a connection from the
-// call of its serve function until that function returns. A Listener is independent of any protocol.
+// A Listener owns its listening socket and its accept goroutines. The server owns a connection from
+// the call of its serve function until that function returns. A Listener is independent of any
+// protocol.
 package listen
 
 import (
@@ -59,8 +60,8 @@ type Config struct {
 	// Logins, if not nil, is the CPU budget for the listener's logins. The context of Handshake then
 	// carries the connection's admission.Login.
 	Logins *admission.Budget
-	// QueueBursts leaves a burst of connections in the kernel's backlog, instead of evicting clients that
-	// have only just connected. It has no effect during a flood of silent peers.
+	// QueueBursts leaves a burst of connections in the kernel's backlog, instead of evicting
+	// clients that have only just connected. It has no effect during a flood of silent peers.
 	QueueBursts bool
 	// Refused is called with the reason when a limit refuses a connection. It may be nil. The
 	// refusal is logged in any case.
@@ -122,8 +123,8 @@ type Listener struct {
 // ErrClosed is returned by a Listener that has been closed.
 var ErrClosed = errors.New("the listener is closed")
 
-// New returns a Listener that is not listening yet. The Listener calls serve on a new goroutine for each
-// connection, and closes the connection when serve returns.
+// New returns a Listener that is not listening yet. The Listener calls serve on a new goroutine for
+// each connection, and closes the connection when serve returns.
 func New(cfg Config, serve func(*Conn)) *Listener {
 	if cfg.Slots == nil {
 		cfg.Slots = &Slots{}
@@ -217,8 +218,8 @@ const (
 )
 
 // awaitSpace delays the next accept while too many logins wait, or while it would evict a client that
-// has only just connected. The latter applies only while other logins wait, or as Config.QueueBursts says,
-// so silent peers cannot keep the listener idle.
+// has only just connected. The latter applies only while other logins wait, or as
+// Config.QueueBursts says, so silent peers cannot keep the listener idle.
 func (d *Listener) awaitSpace() {
 	for d.ctx.Err() == nil && (d.logins.Busy() || d.cfg.QueueBursts && !d.cfg.Slots.flooded()) && d.cfg.Slots.wouldEvictWithin(firstMessageTime) {
 		time.Sleep(spacePoll)
@@ -226,8 +227,8 @@ func (d *Listener) awaitSpace() {
 	d.logins.AwaitSpace()
 }
 
-// Admit serves a connection, which need not come from this Listener's socket. If a limit is reached, it
-// closes the connection.
+// Admit serves a connection, which need not come from this Listener's socket. If a limit is
+// reached, it closes the connection.
 func (d *Listener) Admit(c net.Conn) {
 	g := &Conn{Conn: c, raw: c, From: addressOf(c), slots: d.cfg.Slots, acceptedAt: time.Now()}
 	if tcp, ok := c.(*net.TCPConn); ok && d.cfg.Priority.Check(tcp) != nil {

@@ -69,9 +69,9 @@ func (d *Listener) MoveTo(address string) {
 	d.follow()
 }
 
-// follow starts a goroutine that rebinds the Listener, if the Listener has started and is not bound to the
-// desired address. The goroutine retries until it succeeds, and at most one runs at a time. mu must
-// be held.
+// follow starts a goroutine that rebinds the Listener, if the Listener has started and is not bound
+// to the desired address. The goroutine retries until it succeeds, and at most one runs at a time.
+// mu must be held.
 func (d *Listener) follow() {
 	if !d.started || d.moving || d.closed || d.want == d.at {
 		return

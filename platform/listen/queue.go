@@ -7,7 +7,8 @@ import (
 	"cairn/platform/admission"
 )
 
-// Queue adapts a Listener to net.Listener, for servers such as net/http that run their own accept loop.
+// Queue adapts a Listener to net.Listener, for servers such as net/http that run their own accept
+// loop.
 type Queue struct {
 	listener *Listener
 	next     chan *queuedConn

@@ -15,11 +15,11 @@ type Slots struct {
 	// Max is the maximum number of connections, and PerAddressMax the maximum from one remote
 	// address. Zero means unlimited.
 	Max, PerAddressMax int
-	// UnauthenticatedMax, if positive, is a separate limit for unauthenticated connections. When it is
-	// exceeded, the oldest unauthenticated connection is closed. With this limit set, a connection
-	// counts against Max only after Conn.Known has marked it as authenticated. Logins that wait for
-	// Config.Logins are exempt, and each listener may have as many again in progress. A low limit on
-	// open files lowers this limit.
+	// UnauthenticatedMax, if positive, is a separate limit for unauthenticated connections. When it
+	// is exceeded, the oldest unauthenticated connection is closed. With this limit set, a
+	// connection counts against Max only after Conn.Known has marked it as authenticated. Logins
+	// that wait for Config.Logins are exempt, and each listener may have as many again in progress.
+	// A low limit on open files lowers this limit.
 	UnauthenticatedMax int
 
 	// mu protects the fields below. The only external call made while it is held is the Close of an

@@ -13,8 +13,8 @@ const repeatInterval = time.Minute
 // Further kinds share one counter.
 const kindsMax = 256
 
-// LogLimiter rate-limits log lines about events that unauthenticated clients can trigger thousands of
-// times a second. The zero value is ready to use, and it is safe for concurrent use.
+// LogLimiter rate-limits log lines about events that unauthenticated clients can trigger thousands
+// of times a second. The zero value is ready to use, and it is safe for concurrent use.
 type LogLimiter struct {
 	mu    sync.Mutex // protects the fields below; no other lock is taken while it is held
 	kinds map[string]*eventCount

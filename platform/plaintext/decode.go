@@ -11,8 +11,8 @@ import (
 )
 
 // NewDecoder converts to UTF-8 from the encoding that a byte order mark selects, or else from
-// unmarked. It removes the mark. Invalid UTF-8 after a mark passes unchanged; other decoders replace
-// invalid input with U+FFFD.
+// unmarked. It removes the mark. Invalid UTF-8 after a mark passes unchanged; other decoders
+// replace invalid input with U+FFFD.
 func NewDecoder(unmarked encoding.Encoding) transform.Transformer {
 	return unicode.BOMOverride(unmarked.NewDecoder())
 }

@@ -27,7 +27,8 @@ func Columns(out io.Writer) int {
 	return columns(f)
 }
 
-// Prompt prints each prompt and reads a one-line answer to it from the terminal, with echo turned off.
+// Prompt prints each prompt and reads a one-line answer to it from the terminal, with echo turned
+// off.
 func Prompt(in *os.File, out io.Writer, prompts ...string) (replies []string, err error) {
 	restore, err := hideInput(in)
 	if err != nil {

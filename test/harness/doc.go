@@ -14,6 +14,6 @@
 // Whatever a test starts ends with that test. Logs are in the test's artifact directory, which
 // `go test -artifacts` keeps, and a failed test prints their ends.
 //
-// A function that returns no error fails the test instead, so only the test's goroutine may call it.
-// The package imports nothing of the engine: it uses cairn as an operator does.
+// A function that returns no error fails the test instead, so only the test's goroutine may call
+// it. The package imports nothing of the engine: it uses cairn as an operator does.
 package harness

@@ -38,8 +38,8 @@ func Dial(ctx context.Context, address string) (*Conn, error) {
 	return &Conn{nc: nc}, nil
 }
 
-// Request sends a request at the version that it is set to, and reads its response. After an error the
-// connection is of no use.
+// Request sends a request at the version that it is set to, and reads its response. After an error
+// the connection is of no use.
 func (w *Conn) Request(q kmsg.Request, timeout time.Duration) (kmsg.Response, error) {
 	w.correlation++
 	if err := w.nc.SetDeadline(time.Now().Add(timeout)); err != nil {

@@ -69,9 +69,9 @@ func Differ(a, b *Log) string {
 	return ""
 }
 
-// DifferCompacted says where two logs part of which each node compacts its own, as in Kafka: "" when
-// they end at one offset and the last record of each key is the same. One without a value may be
-// gone by now.
+// DifferCompacted says where two logs part of which each node compacts its own, as in Kafka: ""
+// when they end at one offset and the last record of each key is the same. One without a value may
+// be gone by now.
 func DifferCompacted(a, b *Log) string {
 	if a.End() != b.End() {
 		return fmt.Sprintf("box %d ends at %d, box %d at %d", a.NodeID, a.End(), b.NodeID, b.End())

@@ -51,7 +51,8 @@ func dialBuffered(ctx context.Context, network, address string) (net.Conn, error
 
 type tlsKey struct{}
 
-// UseTLS makes HTTPClientOf ignore the login flags, because this TLS configuration authenticates both ends.
+// UseTLS makes HTTPClientOf ignore the login flags, because this TLS configuration authenticates
+// both ends.
 func UseTLS(c *cobra.Command, config *tls.Config) {
 	c.SetContext(context.WithValue(c.Context(), tlsKey{}, config))
 }
@@ -172,7 +173,8 @@ func CallAPI(c *cobra.Command, method, path string, body, into any) error {
 	return HTTPCall(c, method, api.Prefix+path, body, into)
 }
 
-// Change returns a command body that sends a request with CallAPI, and then prints the message done.
+// Change returns a command body that sends a request with CallAPI, and then prints the message
+// done.
 func Change(method, path string, body any, done string) func(*cobra.Command, []string) error {
 	return func(c *cobra.Command, _ []string) error {
 		if err := CallAPI(c, method, path, body, nil); err != nil {

@@ -29,8 +29,8 @@ func AddYes(c *cobra.Command) *cobra.Command {
 	return c
 }
 
-// IsInteractive reports whether a command may ask a question that earlier releases did not. A script must not
-// block, even if it runs in a terminal.
+// IsInteractive reports whether a command may ask a question that earlier releases did not. A
+// script must not block, even if it runs in a terminal.
 func IsInteractive(c *cobra.Command) bool {
 	in, isFile := c.InOrStdin().(*os.File)
 	errs, _ := c.ErrOrStderr().(*os.File)

@@ -81,8 +81,8 @@ func passwordIn(file string) (string, error) {
 	return password, nil
 }
 
-// PasswordOf returns the first line of a file's content. It need not be UTF-8, because other systems
-// accept such passwords.
+// PasswordOf returns the first line of a file's content. It need not be UTF-8, because other
+// systems accept such passwords.
 func PasswordOf(file []byte) (string, error) {
 	password := FirstLine(plaintext.Decode(file))
 	return password, plaintext.CheckNUL([]byte(password))

@@ -183,8 +183,8 @@ func exclusive(a, b *api.FleetReport) bool {
 	return a.Node == b.Node || a.Quorum && b.Quorum || a.ClusterID != b.ClusterID && a.ClusterID != "" && b.ClusterID != ""
 }
 
-// alternations counts the runs of reports by two senders in the same roles. A former leader that is cut off
-// keeps its Sender, and rightly alternates with its successor.
+// alternations counts the runs of reports by two senders in the same roles. A former leader that is
+// cut off keeps its Sender, and rightly alternates with its successor.
 func (h *History) alternations(a, b *api.FleetReport) int {
 	var senders []string
 	for _, e := range h.Entries {

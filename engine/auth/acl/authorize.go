@@ -79,8 +79,8 @@ func (v Verdict) String() string {
 	return [...]string{"no ACL allows it", "an ACL denies it", "the resource has no ACLs", "an ACL allows it", "the client is a super user"}[v]
 }
 
-// Authorize authorizes an operation on the named resource (StandardAuthorizerData.findAclRule). A DENY
-// ACL takes precedence over all ALLOW ACLs.
+// Authorize authorizes an operation on the named resource (StandardAuthorizerData.findAclRule). A
+// DENY ACL takes precedence over all ALLOW ACLs.
 func (s *Set) Authorize(c *Client, o Operation, t ResourceType, name string) Verdict {
 	if c.Super {
 		return AllowedAsSuper
@@ -187,9 +187,9 @@ func (s *Set) prefixesOf(t ResourceType, name string) iter.Seq[ordered.Map[right
 	}
 }
 
-// AuthorizeAny reports whether the client may perform an operation on at least one resource of a type
-// (Authorizer.authorizeByResourceType). A negative result can require a scan of all ACLs of that
-// type.
+// AuthorizeAny reports whether the client may perform an operation on at least one resource of a
+// type (Authorizer.authorizeByResourceType). A negative result can require a scan of all ACLs of
+// that type.
 func (s *Set) AuthorizeAny(c *Client, o Operation, t ResourceType) bool {
 	// Like Kafka, first authorize a dummy resource name, which succeeds for a super user.
 	if s.Authorize(c, o, t, "hardcode").Allowed() {

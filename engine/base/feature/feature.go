@@ -15,8 +15,8 @@ import "slices"
 //
 // Names are stored in the tree: never change or reuse one.
 var (
-	// Floor is everything that release b0ad1b00 supports. That release checks these names one by one,
-	// so nodes must state all of them.
+	// Floor is everything that release b0ad1b00 supports. That release checks these names one by
+	// one, so nodes must state all of them.
 	Floor = add(entry{
 		record: append([]string{"security-policy", "share-groups", "mqtt", "schemas"}, floorNames...),
 		broker: append([]string{"cairn.events", "share.version", "cairn.mqtt", "cairn.schemas"}, brokerNames(floorNames)...),

@@ -17,7 +17,8 @@ const buildPrefix = "build="
 // Each node writes its own record when it starts, so also after a downgrade. Unknown elements are
 // ignored.
 type Record struct {
-	// Exists is false for a node that has never started, or that last ran a release without records.
+	// Exists is false for a node that has never started, or that last ran a release without
+	// records.
 	Exists   bool
 	Features Set
 	// Build is the version that wrote the record, if the record names it.

@@ -5,14 +5,15 @@ package pressure
 // cause a log line every minute.
 const recoverySamples = 5
 
-// Hysteresis applies hysteresis to the pressure level of one resource. The zero value means no pressure.
+// Hysteresis applies hysteresis to the pressure level of one resource. The zero value means no
+// pressure.
 type Hysteresis struct {
 	Level      Level
 	lowSamples int // consecutive samples below Level
 }
 
-// Observe takes a new sample and reports whether Level has changed. The level rises immediately, but
-// drops only after recoverySamples consecutive lower samples.
+// Observe takes a new sample and reports whether Level has changed. The level rises immediately,
+// but drops only after recoverySamples consecutive lower samples.
 func (n *Hysteresis) Observe(found Level) (changed bool) {
 	if found < n.Level {
 		if n.lowSamples++; n.lowSamples < recoverySamples {

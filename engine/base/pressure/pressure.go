@@ -102,8 +102,8 @@ const (
 	flushLow = 10 * time.Millisecond
 )
 
-// Classify classifies the pressure on each of the machine's resources. A resource that is missing from
-// the map is under no pressure. A finding's text may describe how cairn reduces its use of the
+// Classify classifies the pressure on each of the machine's resources. A resource that is missing
+// from the map is under no pressure. A finding's text may describe how cairn reduces its use of the
 // resource; cairn does so at level Failing as well as at level Low.
 func (m *Machine) Classify() map[Need]Finding {
 	found := map[Need]Finding{Memory: m.memory()}

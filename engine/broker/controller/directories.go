@@ -41,8 +41,8 @@ func knownDirectory(f *facts, b *catalog.Broker, topic catalog.UUID, partition i
 	return catalog.ZeroUUID
 }
 
-// withDirectories returns a copy of partition p with the missing log directories filled in, for the replicas
-// on registered brokers. It returns p itself if nothing changes.
+// withDirectories returns a copy of partition p with the missing log directories filled in, for the
+// replicas on registered brokers. It returns p itself if nothing changes.
 //
 // If a broker has reported its logs and the directory of its replica is still unknown, placed
 // chooses a directory and returns recreated=true. The replica then starts empty in that directory,

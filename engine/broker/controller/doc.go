@@ -4,9 +4,9 @@
 //
 // It has two parts:
 //
-//   - Planning is pure (planning.go and the plan_ files). From a metadata snapshot and a request, it
-//     computes the operations on the replicated tree and the response. From the snapshot alone, it
-//     computes the necessary elections (election.go).
+//   - Planning is pure (planning.go and the plan_ files). From a metadata snapshot and a request,
+//     it computes the operations on the replicated tree and the response. From the snapshot alone,
+//     it computes the necessary elections (election.go).
 //   - An event loop (owner.go) carries out the plans. Once its node leads the ensemble, it waits
 //     for a read index and writes the next controller epoch. From then on it submits the planned
 //     operations to the tree as atomic transactions (ZooKeeper's "multi").
@@ -26,8 +26,9 @@
 // (directories.go). A replica cannot join the ISR until the metadata records its log directory.
 //
 // A restarted node initially leads nothing. The controller asks it for the highest leader epoch in
-// each of its logs, and elects it only with a higher epoch, and after comparing its log with another
-// replica's (compare.go). A request completes when this node's metadata cache reflects its result.
+// each of its logs, and elects it only with a higher epoch, and after comparing its log with
+// another replica's (compare.go). A request completes when this node's metadata cache reflects its
+// result.
 //
 // The package must not access logs or sockets, and must never block.
 package controller

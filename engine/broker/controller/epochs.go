@@ -73,8 +73,9 @@ func (e epochs) directory(broker int32, topic catalog.UUID, partition int32) cat
 	return catalog.ZeroUUID
 }
 
-// beginRequest reports whether the controller must now send Brokers.HighestEpochs to broker b, and notes that
-// it does. It must ask each time the broker registers, and when a comparison of logs wants it.
+// beginRequest reports whether the controller must now send Brokers.HighestEpochs to broker b, and
+// notes that it does. It must ask each time the broker registers, and when a comparison of logs
+// wants it.
 func (e epochs) beginRequest(b *catalog.Broker, now time.Duration) bool {
 	r := e[b.ID]
 	if r == nil || r.brokerEpoch != b.Epoch {

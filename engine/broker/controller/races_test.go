@@ -112,8 +112,8 @@ func (r *rig) offline(broker int32, list map[catalog.UUID][]int32) {
 	r.settle()
 }
 
-// A replica that stays offline on a disk that works is left to its node: nothing is begun anew, time
-// and again, where it is. How long it was offline says nothing of another one there.
+// A replica that stays offline on a disk that works is left to its node: nothing is begun anew,
+// time and again, where it is. How long it was offline says nothing of another one there.
 func TestAReplicaThatStaysOffline(t *testing.T) {
 	r := started(3, []string{"create", "auto", "p=2"})
 	topic := func() *catalog.Topic { return r.catalog.Current().Topic("auto") }

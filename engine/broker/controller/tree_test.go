@@ -10,8 +10,8 @@ import (
 	"cairn/engine/kafka/catalog"
 )
 
-// memoryTree is a catalog.Tree of one node: multis are applied when deliver is called, so that tests
-// decide when.
+// memoryTree is a catalog.Tree of one node: multis are applied when deliver is called, so that
+// tests decide when.
 type memoryTree struct {
 	nodes      map[string]*memoryNode
 	children   map[string]int

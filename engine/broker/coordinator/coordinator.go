@@ -91,8 +91,9 @@ func New(cfg Config, deps Deps) *Coordinator {
 	return c
 }
 
-// Submit submits a request to its group, and takes ownership of q. It blocks while the coordinator's
-// message queue is full, so it should be called only from the goroutine of a client connection.
+// Submit submits a request to its group, and takes ownership of q. It blocks while the
+// coordinator's message queue is full, so it should be called only from the goroutine of a client
+// connection.
 //
 // The done callback is called exactly once, with the Response type that matches q, and must not
 // block. It runs on the coordinator's goroutine, or on the caller's if the request cannot be

@@ -11,7 +11,8 @@
 //     and reloads the partition. The append then counts only if it reached the log.
 //
 // When the node becomes the leader of a partition, the coordinator reads it from the start, in
-// chunks and on a separate goroutine. Until that is done, requests get COORDINATOR_LOAD_IN_PROGRESS.
+// chunks and on a separate goroutine. Until that is done, requests get
+// COORDINATOR_LOAD_IN_PROGRESS.
 //
 // The mailbox's runtime provides the event loop's goroutine. The package depends on neither sockets
 // nor the cluster metadata: package broker passes in leadership changes, topic deletions and

@@ -160,9 +160,9 @@ func (o *owner[Q, A]) request(m *message[Q, A]) {
 	}
 }
 
-// collectResponses collects the new responses from a partition's state machine. A response that depends on
-// records not yet committed to the log is put into p.held until they are. The other responses are
-// sent immediately.
+// collectResponses collects the new responses from a partition's state machine. A response that
+// depends on records not yet committed to the log is put into p.held until they are. The other
+// responses are sent immediately.
 func (o *owner[Q, A]) collectResponses(p *part[Q, A]) {
 	for _, r := range p.shard.responses() {
 		if r.after != 0 {

@@ -63,8 +63,8 @@ type Leaders interface {
 	// (Request.Behind) form a separate stream: these rules apply to each stream on its own, and
 	// neither stream waits for the other.
 	Fetch(broker int32, q Request, done func([]Response, error))
-	// ReportDurable tells a leader up to which offsets this follower has flushed its logs. It does not
-	// block, and the report may be lost.
+	// ReportDurable tells a leader up to which offsets this follower has flushed its logs. It does
+	// not block, and the report may be lost.
 	ReportDurable(broker int32, offsets []DurableOffset)
 }
 
@@ -119,8 +119,8 @@ type Response struct {
 	Release func()
 }
 
-// DurableOffset is a follower's report of its durable offset: in the given leader epoch, the follower has
-// flushed all of the leader's records below Offset.
+// DurableOffset is a follower's report of its durable offset: in the given leader epoch, the
+// follower has flushed all of the leader's records below Offset.
 type DurableOffset struct {
 	Topic     seglog.ID
 	Partition int32
@@ -171,8 +171,8 @@ func (f *Fetcher) Follow(r *replica.Replica, leader int32, inSync bool) {
 	f.inbox.Post(message{kind: msgFollow, replica: r, leader: leader, inSync: inSync})
 }
 
-// DurableChanged is called when the offset up to which a follower has flushed its log has changed. The
-// fetcher then reports the offset to the leader. It implements replica.Deps.DurableChanged.
+// DurableChanged is called when the offset up to which a follower has flushed its log has changed.
+// The fetcher then reports the offset to the leader. It implements replica.Deps.DurableChanged.
 func (f *Fetcher) DurableChanged(r *replica.Replica) {
 	f.inbox.Post(message{kind: msgDurableOffset, replica: r})
 }

@@ -15,8 +15,8 @@ type Reply struct {
 	Response Response
 }
 
-// Response is the response to a Request: *JoinResponse for *Join, and so on. Its slices may be shared
-// with the group's state and must not be modified.
+// Response is the response to a Request: *JoinResponse for *Join, and so on. Its slices may be
+// shared with the group's state and must not be modified.
 type Response interface {
 	// Failure returns the top-level error, or nil.
 	Failure() *kerr.Error

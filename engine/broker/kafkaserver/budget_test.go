@@ -56,8 +56,8 @@ func TestBudgetHoldersGoFirst(t *testing.T) {
 	})
 }
 
-// Requests that wait for their responses' memory and hold all of it with their frames do not wait for
-// each other for ever.
+// Requests that wait for their responses' memory and hold all of it with their frames do not wait
+// for each other for ever.
 func TestBulkyRequestsDoNotWaitForEachOther(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		body := metadataRequest("t")

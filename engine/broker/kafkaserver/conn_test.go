@@ -79,8 +79,8 @@ func (r *rig) holdAppends() *heldReplicas {
 	return h
 }
 
-// Behaviour 1: an ApiVersions of an unknown version is not parsed; every client can read the response
-// and goes on.
+// Behaviour 1: an ApiVersions of an unknown version is not parsed; every client can read the
+// response and goes on.
 func TestBehaviour01ApiVersionsOfTheFuture(t *testing.T) {
 	r := newRig(t)
 	c := r.dial()

@@ -33,8 +33,8 @@ type changeList struct {
 	over   bool   // the session has ended
 
 	basis fetchBasis // on which the idle partitions were read
-	// requestID identifies the in-flight request. A client that has reconnected may send the next request
-	// while the previous one still waits, or after it was abandoned.
+	// requestID identifies the in-flight request. A client that has reconnected may send the next
+	// request while the previous one still waits, or after it was abandoned.
 	requestID uint64
 	inFlight  bool // the request of that turn has not given its partitions back
 	orphaned  bool // an earlier request never will

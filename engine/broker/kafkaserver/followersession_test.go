@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// requesting is a follower's request for partitions of t from an offset, in epoch 1, that waits. In a
-// session that is there it knows that their logs begin at 0.
+// requesting is a follower's request for partitions of t from an offset, in epoch 1, that waits. In
+// a session that is there it knows that their logs begin at 0.
 func requesting(session, epoch int32, wait time.Duration, offset int64, partitions ...int32) *kmsg.FetchRequest {
 	req := waiting(offset)
 	req.SessionID, req.SessionEpoch, req.MaxWaitMillis = session, epoch, int32(wait.Milliseconds())

@@ -71,8 +71,8 @@ func (s *Server) transactionStart(ctx context.Context, producer int64, p txn.Par
 	return start, nil
 }
 
-// confirmWithCoordinators returns nil if the leaders of all partitions of __transaction_state confirm that
-// they do not know the transaction.
+// confirmWithCoordinators returns nil if the leaders of all partitions of __transaction_state
+// confirm that they do not know the transaction.
 func (s *Server) confirmWithCoordinators(ctx context.Context, producer int64, p txn.Partition) error {
 	if s.deps.Recent != nil {
 		if err := awaitCall(ctx, s.deps.Recent); err != nil {

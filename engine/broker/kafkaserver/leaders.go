@@ -41,13 +41,13 @@ type namedTopic struct {
 	needs acl.Operation
 	// refuse returns an error code if the topic does not support the request. It may be nil.
 	refuse func(*catalog.Topic) int16
-	// submit sends the operation for the i-th partition to the local replica that leads it. When the
-	// operation has completed, ask calls the done callback, on any goroutine.
+	// submit sends the operation for the i-th partition to the local replica that leads it. When
+	// the operation has completed, ask calls the done callback, on any goroutine.
 	submit func(i int, leader Replica, done func())
 }
 
-// submitToLeaders runs an operation (namedTopic.submit) on every requested partition that this node leads,
-// and sets an error code for every other requested partition. When all the operations have
+// submitToLeaders runs an operation (namedTopic.submit) on every requested partition that this node
+// leads, and sets an error code for every other requested partition. When all the operations have
 // completed, it calls the done callback once, on any goroutine.
 func (r *request) submitToLeaders(topics int, topic func(i int) namedTopic, done func()) {
 	names := named[partitionKey]{}

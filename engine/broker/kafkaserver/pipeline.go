@@ -84,9 +84,10 @@ func (l pipelineLoad) admits(cost int64) bool {
 	return l.connection+cost <= share && l.server+cost <= l.serverMax/8*7
 }
 
-// waitForBudget waits until the connection may read the next request, which is for the given API and
-// needs at least cost bytes. Reading is allowed when no request is in flight. For a pipelined API it
-// is also allowed while the in-flight requests are for the same API and within the pipeline limits.
+// waitForBudget waits until the connection may read the next request, which is for the given API
+// and needs at least cost bytes. Reading is allowed when no request is in flight. For a pipelined
+// API it is also allowed while the in-flight requests are for the same API and within the pipeline
+// limits.
 func (c *conn) waitForBudget(a *api, cost int64) error {
 	for {
 		c.mu.Lock()

@@ -10,7 +10,8 @@ const (
 	// appendAtOffset appends a batch only if the log ends at its base offset. Otherwise the append
 	// fails with OFFSET_OUT_OF_RANGE.
 	appendAtOffset privileges = 1 << iota
-	// appendVerbatim appends batches as they are, after checkRestored instead of a producer's checks.
+	// appendVerbatim appends batches as they are, after checkRestored instead of a producer's
+	// checks.
 	appendVerbatim
 	// appendFlushed makes the leader flush the records before it acknowledges them, whatever the
 	// topic's durability.

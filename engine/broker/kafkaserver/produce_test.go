@@ -121,8 +121,8 @@ func TestTimestampsUnderABadClock(t *testing.T) {
 	}
 }
 
-// A node that hears no majority may lead no more: a batch that follows none of its own is no sign of
-// loss then.
+// A node that hears no majority may lead no more: a batch that follows none of its own is no sign
+// of loss then.
 func TestOutOfOrderWhereNobodyIsHeard(t *testing.T) {
 	var serving atomic.Bool
 	r := newRig(t, func(cfg *rigConfig) { cfg.deps.Serving = serving.Load })

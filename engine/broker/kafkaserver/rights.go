@@ -38,7 +38,8 @@ func isChange(o acl.Operation, t acl.ResourceType) bool {
 	return true
 }
 
-// authorize decides whether the principal may perform an operation. The ACLs are ignored if there is no authorizer.
+// authorize decides whether the principal may perform an operation. The ACLs are ignored if there
+// is no authorizer.
 func (who *principal) authorize(acls *acl.Set, o acl.Operation, t acl.ResourceType, name string) acl.Verdict {
 	v := acl.AllowedByDefault
 	if who.under != nil {

@@ -145,10 +145,10 @@ func (s *State) Appended(end int64, now time.Duration) {
 	s.advance()
 }
 
-// SetDurableOffset stores a follower's durable offset: the follower has flushed this leader's log below that
-// offset, or with Replicated durability has written it to its page cache. Only these reports count
-// towards the high watermark; a follower's fetch offset does not. It returns true if the high
-// watermark advanced.
+// SetDurableOffset stores a follower's durable offset: the follower has flushed this leader's log
+// below that offset, or with Replicated durability has written it to its page cache. Only these
+// reports count towards the high watermark; a follower's fetch offset does not. It returns true if
+// the high watermark advanced.
 func (s *State) SetDurableOffset(m Member, epoch int32, offset int64, now time.Duration) (bool, error) {
 	if err := s.CheckEpoch(epoch); err != nil {
 		return false, err
@@ -251,8 +251,8 @@ func (s *State) OnEmptied(offset int64) {
 	s.Producers.refused = nil
 }
 
-// DurableOffset returns the offset up to which this follower reports its log as durable to the current
-// leader. ok is false until the follower's log is known to match the leader's.
+// DurableOffset returns the offset up to which this follower reports its log as durable to the
+// current leader. ok is false until the follower's log is known to match the leader's.
 func (s *State) DurableOffset() (offset int64, ok bool) { return s.Own(), s.matched && !s.leader }
 
 // Own returns the offset below which the local log counts as durable: the flushed offset or, with

@@ -11,16 +11,16 @@ import (
 )
 
 // Followers tell leaders how far they have flushed in one-way messages. A message is a sequence of
-// reports (fetcher.DurableOffset) of 40 bytes each, big-endian: topic id (16), partition (4), leader
-// epoch (4), offset (8), broker epoch (8). The sender's id is not included, because the inter-node
-// transport supplies it.
+// reports (fetcher.DurableOffset) of 40 bytes each, big-endian: topic id (16), partition (4),
+// leader epoch (4), offset (8), broker epoch (8). The sender's id is not included, because the
+// inter-node transport supplies it.
 const (
 	durableOffsetBytes = 16 + 4 + 4 + 8 + 8
 	durableOffsetsMax  = 8192
 )
 
-// ReportDurable tells a leader up to which offsets this follower has flushed its logs. It implements
-// fetcher.Leaders. Delivery is not guaranteed; the fetcher repeats its reports.
+// ReportDurable tells a leader up to which offsets this follower has flushed its logs. It
+// implements fetcher.Leaders. Delivery is not guaranteed; the fetcher repeats its reports.
 func (p *Peers) ReportDurable(to int32, offsets []fetcher.DurableOffset) {
 	for len(offsets) > 0 {
 		n := min(len(offsets), durableOffsetsMax)

@@ -32,7 +32,8 @@ type Link interface {
 
 // Handlers process what other brokers send.
 type Handlers struct {
-	// Requests maps request names to their handlers. Use the function NewHandler to create a handler.
+	// Requests maps request names to their handlers. Use the function NewHandler to create a
+	// handler.
 	Requests map[string]Handler
 	// Durable receives a follower's report of the offset up to which it has flushed a partition. It
 	// must not block.
@@ -110,8 +111,8 @@ func join(a, b any) ([]byte, error) {
 	return append(first, second[1:]...), nil
 }
 
-// NewHandler turns a function into a request handler. Q and R must be structs. f must call done once,
-// from any goroutine. An error that is not a Kafka error becomes UNKNOWN_SERVER_ERROR.
+// NewHandler turns a function into a request handler. Q and R must be structs. f must call done
+// once, from any goroutine. An error that is not a Kafka error becomes UNKNOWN_SERVER_ERROR.
 func NewHandler[Q, R any](f func(from int32, q Q, done func(R, error))) Handler {
 	return func(from int32, body []byte, done func([]byte)) {
 		respond := func(r R, err error) {
@@ -133,7 +134,8 @@ func NewHandler[Q, R any](f func(from int32, q Q, done func(R, error))) Handler 
 // replyTime is how long a handler may take to respond. It is shorter than the sender's timeout.
 const replyTime = 4 * time.Second
 
-// HandleRequest serves a request from another broker. It returns nil if the handler does not respond in time.
+// HandleRequest serves a request from another broker. It returns nil if the handler does not
+// respond in time.
 func (p *Peers) HandleRequest(from uint64, request []byte) []byte {
 	var name requestHeader
 	h := p.serving.Load()

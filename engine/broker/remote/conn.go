@@ -106,8 +106,8 @@ func (l *fetchConn) await(q fetcher.Request) ([]fetcher.Response, error) {
 // garbage, and a busy follower's heap would outgrow the garbage collector's goal.
 var frames wire.FramePool
 
-// lend sets the Release function of the responses that have batches, which point into the response's
-// buffer. It arranges for free to be called once all of those responses are released.
+// lend sets the Release function of the responses that have batches, which point into the
+// response's buffer. It arranges for free to be called once all of those responses are released.
 func lend(responses []fetcher.Response, free func()) {
 	borrowers := new(atomic.Int32)
 	release := func() {

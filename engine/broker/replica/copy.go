@@ -48,8 +48,8 @@ type FetchResponse struct {
 	Purges partition.Purges
 }
 
-// ServeFollower serves a follower's fetch on the leader, returning at most bytesMax bytes. If atLeastOne
-// is true, the first batch is returned even if it is larger (KIP-74). The error is
+// ServeFollower serves a follower's fetch on the leader, returning at most bytesMax bytes. If
+// atLeastOne is true, the first batch is returned even if it is larger (KIP-74). The error is
 // partition.ErrNotLeader, ErrFenced, ErrUnknownEpoch or ErrNoCommonEpoch, a seglog error, or v.Err.
 func (v *View) ServeFollower(p Position, bytesMax int, atLeastOne bool) (a FetchResponse, err error) {
 	if v.Err != nil {
@@ -443,8 +443,8 @@ func (s *shard) durableOffset(o *owned) (offset int64, ok bool) {
 	return offset, ok
 }
 
-// reportDurable calls the Deps.DurableChanged callback if the follower's durable offset or leader epoch
-// has changed since the last call.
+// reportDurable calls the Deps.DurableChanged callback if the follower's durable offset or leader
+// epoch has changed since the last call.
 func (s *shard) reportDurable(r *Replica) {
 	o := &r.own
 	offset, ok := s.durableOffset(o)

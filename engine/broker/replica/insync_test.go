@@ -61,8 +61,8 @@ func TestDurableOffsetsEndWithTheLeaderEpoch(t *testing.T) {
 	g.close()
 }
 
-// acks=1 is answered when this node has flushed; acks=all when every replica in sync has said so, as
-// many as must be.
+// acks=1 is answered when this node has flushed; acks=all when every replica in sync has said so,
+// as many as must be.
 func TestAcksWithFollowers(t *testing.T) {
 	cfg := testConfig()
 	cfg.InSyncMin = 2

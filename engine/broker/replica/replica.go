@@ -293,8 +293,8 @@ func (r *Replica) Copy(c *CopyRequest) {
 	r.shard.inbox.Post(message{kind: msgCopy, replica: r, copy: c})
 }
 
-// SetDurableOffset passes a follower's durable offset to this leader: in the given leader epoch, follower m
-// has flushed all records below offset.
+// SetDurableOffset passes a follower's durable offset to this leader: in the given leader epoch,
+// follower m has flushed all records below offset.
 func (r *Replica) SetDurableOffset(m partition.Member, epoch int32, offset int64) {
 	r.shard.inbox.Post(message{kind: msgDurableOffset, replica: r, member: m, epoch: epoch, offset: offset})
 }

@@ -56,7 +56,8 @@ type Deps struct {
 	// LeaderAcks is called once in each leader epoch, before uncommitted records are acknowledged. It
 	// must store the epoch for Replica.AckedIn, and then call done. It may be nil.
 	LeaderAcks func(r *Replica, epoch int32, done func())
-	// DurableChanged is called when a follower's durable offset (View.DurableOffset) has changed. It may be nil.
+	// DurableChanged is called when a follower's durable offset (View.DurableOffset) has changed.
+	// It may be nil.
 	DurableChanged func(r *Replica)
 	// Propose, which may be nil, asks the controller for a new ISR. The isr argument excludes the
 	// leader, and partitionEpoch is the epoch on which the change is based. The done callback is

@@ -53,9 +53,9 @@ type View struct {
 	PartitionEpoch int32
 	// InSync is the number of replicas in sync, this one included.
 	InSync int
-	// DurableOffset is the offset that this follower reports to its leader as durable: it has replicated
-	// and flushed all of the current leader's records below that offset. It is -1 on a leader,
-	// and on a follower whose log is not yet known to match the leader's.
+	// DurableOffset is the offset that this follower reports to its leader as durable: it has
+	// replicated and flushed all of the current leader's records below that offset. It is -1 on a
+	// leader, and on a follower whose log is not yet known to match the leader's.
 	DurableOffset int64
 	// LeadStart is the leader's log start offset, as this follower last received it in LeaderEpoch,
 	// or -1 if unknown.

@@ -22,8 +22,8 @@ import (
 	"cairn/platform/vfs"
 )
 
-// rig is one node's topics on a memory file system under a seeded scheduler, with a catalog that the
-// test feeds. Most tests have one log directory, dir.
+// rig is one node's topics on a memory file system under a seeded scheduler, with a catalog that
+// the test feeds. Most tests have one log directory, dir.
 type rig struct {
 	t       *testing.T
 	fs      *vfs.Mem

@@ -71,8 +71,8 @@ type Request struct {
 	} `json:"Starts"`
 }
 
-// Response lists the partitions whose log start offset has not reached the required offset, by their
-// index in the request.
+// Response lists the partitions whose log start offset has not reached the required offset, by
+// their index in the request.
 type Response struct {
 	Late []int `json:"Late,omitempty"`
 }

@@ -94,7 +94,8 @@ func (a *Accounts) Close() error {
 	return nil
 }
 
-// UserChange is a request to create or change a user. A client with the join secret sends it as JSON.
+// UserChange is a request to create or change a user. A client with the join secret sends it as
+// JSON.
 type UserChange struct {
 	Name     string `json:"name"`
 	Password string `json:"password,omitempty"`

@@ -18,8 +18,8 @@
 // A restore has these steps:
 //
 //  1. Check the manifest against the cluster, and fit the topics' settings (plan.go, fit.go).
-//  2. Create the marker znode, which makes the brokers refuse clients (marker.go). Delete the topics
-//     that an interrupted restore has left.
+//  2. Create the marker znode, which makes the brokers refuse clients (marker.go). Delete the
+//     topics that an interrupted restore has left.
 //  3. Restore the clients' znodes, and skip the backup's producer ids.
 //  4. Create the topics without retention and compaction (topics.go). Append the records at their
 //     original offsets (load.go, pack.go).
@@ -29,6 +29,6 @@
 //     delete the marker, in one transaction (package ownstate).
 //
 // A scheduled backup takes the same consistency point, but copies only what its series lacks
-// (increment.go, resume.go). A single topic is restored with steps 1, 4 and 5, while the cluster keeps
-// serving (onetopic.go). An import from Kafka is a restore with further checks (import.go).
+// (increment.go, resume.go). A single topic is restored with steps 1, 4 and 5, while the cluster
+// keeps serving (onetopic.go). An import from Kafka is a restore with further checks (import.go).
 package backup

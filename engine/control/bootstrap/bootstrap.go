@@ -1,6 +1,6 @@
-// Package bootstrap runs the bootstrap phase of a machine that is not in a cluster yet. It exchanges
-// status with other machines that have the same join secret, and drives the protocol of package
-// formation until the machine has joined an existing cluster or bootstrapped a new one.
+// Package bootstrap runs the bootstrap phase of a machine that is not in a cluster yet. It
+// exchanges status with other machines that have the same join secret, and drives the protocol of
+// package formation until the machine has joined an existing cluster or bootstrapped a new one.
 //
 // One goroutine owns the state and receives all input through a mailbox. When a machine promises to
 // join a proposed cluster, the promise is on disk before any other machine learns of it. The
@@ -171,9 +171,9 @@ func Open(cfg Config, deps Deps) (*Phase, error) {
 	return o.l, nil
 }
 
-// HandleStatus handles a status request from the machine at the given host. It calls the reply callback
-// once, from any goroutine, unless the phase ends first. The callback receives nil if there is no
-// response.
+// HandleStatus handles a status request from the machine at the given host. It calls the reply
+// callback once, from any goroutine, unless the phase ends first. The callback receives nil if
+// there is no response.
 func (l *Phase) HandleStatus(host string, request []byte, reply func([]byte)) {
 	var s formation.Status
 	if err := json.Unmarshal(request, &s); err != nil {

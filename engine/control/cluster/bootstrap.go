@@ -25,8 +25,8 @@ import (
 	"cairn/platform/observe"
 )
 
-// BootstrapConfig configures the bootstrap phase, in which a node without a cluster finds an existing
-// cluster or creates one together with other nodes.
+// BootstrapConfig configures the bootstrap phase, in which a node without a cluster finds an
+// existing cluster or creates one together with other nodes.
 type BootstrapConfig struct {
 	// Secret is the join secret: the shared secret with which nodes prove that they may join.
 	Secret identity.Secret

@@ -15,8 +15,8 @@ import (
 // whichever of the two connected first. The node that connected later is treated as the clone, and
 // does the following:
 //
-//  1. It marks itself as a clone in cluster.json (formation.Membership.Copy) and restarts. From then on
-//     it neither uses the duplicated key nor serves clients.
+//  1. It marks itself as a clone in cluster.json (formation.Membership.Copy) and restarts. From
+//     then on it neither uses the duplicated key nor serves clients.
 //  2. It generates a new key and joins the cluster as a new node.
 //  3. It restarts again and moves its old data aside.
 const (

@@ -90,8 +90,8 @@ type Manager struct {
 	accounts *accounts.Accounts // set by Serve
 	admitter Admitter           // set by Serve
 
-	// membershipMu serializes updateMembership. Fields of place that updateMembership never changes may be read
-	// without the lock.
+	// membershipMu serializes updateMembership. Fields of place that updateMembership never changes
+	// may be read without the lock.
 	membershipMu sync.Mutex
 	membership   formation.Membership // the content of cluster.json
 	keys         keyring

@@ -29,8 +29,8 @@ func (m *Manager) Status(done func(ensemble.Cluster, error)) {
 	})
 }
 
-// problemWithoutLeader explains why a node knows no leader. The initial members of a new cluster leave
-// the bootstrap phase one after another, and accept no key before that, which is no eviction.
+// problemWithoutLeader explains why a node knows no leader. The initial members of a new cluster
+// leave the bootstrap phase one after another, and accept no key before that, which is no eviction.
 func problemWithoutLeader(problem string, rejected, bootstrapping bool) string {
 	const stillBootstrapping = "the cluster is still forming, which normally takes a few seconds: "
 	switch {

@@ -11,8 +11,8 @@ import (
 )
 
 // StoredPeers returns what a link needs to reach this node's peers before the replicated tree is
-// open. listed is the membership in the node's settings, or nil. The result has no peers if the node
-// is standalone.
+// open. listed is the membership in the node's settings, or nil. The result has no peers if the
+// node is standalone.
 //
 // StoredPeers writes nothing and needs no lock. It skips a file that it cannot read, because the
 // node repairs or reports that file later in its start.

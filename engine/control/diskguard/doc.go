@@ -3,8 +3,8 @@
 //
 //  1. While I/O is in progress, it samples the age of the oldest unfinished operation in the data
 //     directory and in each log directory (vfs.Watch).
-//  2. Past the timeout, it reports the stall. The node keeps its roles unless package linkguard finds
-//     that the other voters are a healthy majority (network.go).
+//  2. Past the timeout, it reports the stall. The node keeps its roles unless package linkguard
+//     finds that the other voters are a healthy majority (network.go).
 //  3. The node transfers the raft leadership, disconnects its clients, and asks the controller to
 //     move its partitions, and with them its coordinators (roles.go).
 //  4. It lets its session expire, which moves its tasks. A node that still leads a partition keeps

@@ -28,8 +28,8 @@ func pathOf(segments ...string) (path string) {
 	return path
 }
 
-// remedyPages says where the causes of findings are, by the beginnings of their codes. The first match
-// counts. A finding that is not listed belongs to its subject.
+// remedyPages says where the causes of findings are, by the beginnings of their codes. The first
+// match counts. A finding that is not listed belongs to its subject.
 var remedyPages = []struct{ prefixes, page, command string }{
 	{"corruption- data- partitions-corrupt raft-log- znode-writes- records-set-aside logs-orphaned", "/scrub", "scrub --status"},
 	{"partitions-", "/topics", "status"},

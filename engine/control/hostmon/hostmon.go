@@ -2,7 +2,8 @@
 // supply and flash wear. It logs changes of resource pressure, exports metrics, and tells the node
 // when to reduce its load, and which commit interval gives its flash devices their target life.
 //
-// It uses one timer and has no goroutine between samples. The thresholds belong to package pressure.
+// It uses one timer and has no goroutine between samples. The thresholds belong to package
+// pressure.
 package hostmon
 
 import (

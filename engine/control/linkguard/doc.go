@@ -15,8 +15,8 @@
 //  5. After the handover, the other nodes keep resetting their services' connections over the
 //     faulty links, so that those clients find the new leaders.
 //
-// A node that is cut off, even in one direction, needs none of this: it loses its lease and its session.
-// The verdict is for the faults during which both ends of a link keep their leases.
+// A node that is cut off, even in one direction, needs none of this: it loses its lease and its
+// session. The verdict is for the faults during which both ends of a link keep their leases.
 //
 // Safety does not depend on any of this, because it only drops messages and resets connections.
 // The rules are pure (monitor.go). One event loop owns their state, and must never block. Each

@@ -35,8 +35,8 @@ func Users(secret identity.Secret, name, password, hash string) (*auth.Users, er
 	return users, err
 }
 
-// TemporaryTLS implements httpserver.Config.TLS with a CA that exists only in memory. It creates the keys
-// for the first client.
+// TemporaryTLS implements httpserver.Config.TLS with a CA that exists only in memory. It creates
+// the keys for the first client.
 func TemporaryTLS(names func() []string) func() *tls.Config {
 	issuer := sync.OnceValues(func() (*authority.Server, error) {
 		ca, err := authority.New("cairn node without a cluster")

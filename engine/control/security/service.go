@@ -8,8 +8,8 @@
 //   - Each node keeps a copy of the policy in security.json. The copy applies until the node has
 //     caught up, which covers the HTTP port and ZooKeeper's read-only mode without a quorum. A
 //     joining node receives its copy with its node ID (join.go).
-//   - The first releases would ignore the policy. So while a policy is active, the data directory has
-//     a format that they refuse to open.
+//   - The first releases would ignore the policy. So while a policy is active, the data directory
+//     has a format that they refuse to open.
 //   - Any host that reaches an unauthenticated port for traffic between nodes can act as a node, so
 //     that port requires the nodes' keys while a policy is active.
 //

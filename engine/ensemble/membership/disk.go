@@ -32,8 +32,8 @@ type Disk struct {
 	// Raft is the raft id. It is set together with Begun, when the node starts taking part in raft.
 	Raft  uint64 `json:"raft,omitempty"`
 	Begun bool   `json:"begun,omitempty"`
-	// EmptyPeers maps server ids to the random names (see Name) of the data directories that were empty
-	// at the same time as this directory. As far as this node knows, those are the ensemble's
+	// EmptyPeers maps server ids to the random names (see Name) of the data directories that were
+	// empty at the same time as this directory. As far as this node knows, those are the ensemble's
 	// initial members. Each name is saved before this node responds to that server.
 	EmptyPeers map[uint64]string `json:"heard,omitempty"`
 	// Ensemble is the id of the ensemble that this data directory belongs to, once it is known.
@@ -180,8 +180,8 @@ func (d *Disk) Recall(server uint64, fresh bool) (bool, error) {
 	return false, nil
 }
 
-// addEmptyPeer saves the name of a server's empty data directory in d.EmptyPeers, and reports whether the map
-// changed.
+// addEmptyPeer saves the name of a server's empty data directory in d.EmptyPeers, and reports
+// whether the map changed.
 func (d *Disk) addEmptyPeer(server uint64, disk string) bool {
 	if d.EmptyPeers[server] == disk || disk == "" || len(d.EmptyPeers) >= quorum.ServersMax {
 		return false

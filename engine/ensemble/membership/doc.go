@@ -5,8 +5,8 @@
 //
 // The ensemble's raft loop passes incoming messages and the current time to Members, always from
 // the same goroutine. Members returns an Action for the loop to carry out: propose an entry, change
-// raft's membership, start raft, or stop. Requests to other nodes are sent through Deps.Request, and
-// their responses are passed to Members.HandleResponse.
+// raft's membership, start raft, or stop. Requests to other nodes are sent through Deps.Request,
+// and their responses are passed to Members.HandleResponse.
 //
 // The package maintains one file, member.json (see Disk and FORMAT.md). It must not depend on the
 // raft library, the log's format or the messages between nodes.

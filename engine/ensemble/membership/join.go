@@ -104,8 +104,8 @@ func (m *Members) Poll() Action {
 	return Action{}
 }
 
-// EncodedRequest returns this node's encoded request to another server. If cluster is true, it asks for
-// the state of the whole ensemble; otherwise it asks for this node's membership status.
+// EncodedRequest returns this node's encoded request to another server. If cluster is true, it asks
+// for the state of the whole ensemble; otherwise it asks for this node's membership status.
 func (m *Members) EncodedRequest(cluster bool) []byte { return encode(m.newRequest(cluster)) }
 
 func (m *Members) newRequest(cluster bool) Request {

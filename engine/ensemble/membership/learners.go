@@ -78,8 +78,8 @@ type Build struct {
 // stays valid. Reports expire because a silent member may come back with a different build.
 const buildReportIntervals = 4
 
-// ReportBuild stores the build that a member has reported, and returns true if it differs from the previous
-// report.
+// ReportBuild stores the build that a member has reported, and returns true if it differs from the
+// previous report.
 func (m *Members) ReportBuild(server uint64, rules uint32, name string) bool {
 	old, ok := m.builds[server]
 	if m.builds == nil {

@@ -52,9 +52,9 @@ type Config struct {
 type Deps struct {
 	Log    *slog.Logger
 	Random io.Reader
-	// Request sends a request to another server. The caller passes the response to Members.HandleResponse
-	// with the same purpose. If Request is nil, a node with an empty directory bootstraps from its
-	// configuration without contacting other servers.
+	// Request sends a request to another server. The caller passes the response to
+	// Members.HandleResponse with the same purpose. If Request is nil, a node with an empty
+	// directory bootstraps from its configuration without contacting other servers.
 	Request func(server uint64, purpose Purpose, request []byte)
 	// Named is called with the id of the ensemble that this node's data directory belongs to,
 	// whenever the id is learned or changes.

@@ -16,8 +16,8 @@ type Tree struct {
 	Isolated bool
 }
 
-// HandleRequest returns the encoded response to another server's membership request, and the action that
-// the request requires.
+// HandleRequest returns the encoded response to another server's membership request, and the action
+// that the request requires.
 func (m *Members) HandleRequest(q *Request, t Tree) ([]byte, Action) {
 	a, act := m.status(q, t)
 	a.Disk, a.Ensemble, a.End = m.disk.Name, m.disk.Ensemble, m.identity.Ends[q.Ensemble]

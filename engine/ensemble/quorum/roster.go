@@ -17,8 +17,8 @@ type Roster struct {
 	// bits (see RaftID).
 	Given   uint32   `json:"given"`
 	Members []Member `json:"members"`
-	// Founders and BootstrapLearners are the raft ids of the initial voters and learners. Every node
-	// that starts with an empty log starts from this membership.
+	// Founders and BootstrapLearners are the raft ids of the initial voters and learners. Every
+	// node that starts with an empty log starts from this membership.
 	Founders          []uint64 `json:"founders"`
 	BootstrapLearners []uint64 `json:"founding_learners,omitempty"`
 	// Changed reports whether the configuration was modified since bootstrap.

@@ -40,8 +40,9 @@ func into(s *string) func(SnapshotMeta, io.Reader) error {
 	}
 }
 
-// A snapshot of another node takes the place of the log, and what the log held beyond the snapshot's
-// index under another term is gone, whether the power goes before the log is told or after.
+// A snapshot of another node takes the place of the log, and what the log held beyond the
+// snapshot's index under another term is gone, whether the power goes before the log is told or
+// after.
 func TestAReceivedSnapshotTakesThePlaceOfTheLog(t *testing.T) {
 	meta := SnapshotMeta{SnapshotID{Index: 3, Term: 5}, ConfState{Voters: []uint64{1, 2, 3}}}
 	file := sent(t, meta, "the tree")

@@ -26,8 +26,8 @@ type Config struct {
 	// reports of active client sessions are being lost. It must exceed the interval between
 	// reports.
 	NodeSilence time.Duration
-	// NodeResponsive is how long a partitioned node may keep responding to its clients' pings. During
-	// that time the clients believe that their sessions are alive.
+	// NodeResponsive is how long a partitioned node may keep responding to its clients' pings.
+	// During that time the clients believe that their sessions are alive.
 	NodeResponsive time.Duration
 	// SelfID is this node's id, or 0 for none. Unlike the other nodes' sessions (see NodeLease),
 	// this node's own session never expires while the process runs.

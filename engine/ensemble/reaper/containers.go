@@ -8,9 +8,9 @@ import (
 	"cairn/platform/clock"
 )
 
-// containerScan scans the tree for expired container and TTL znodes, like ZooKeeper's ContainerManager. A
-// full scan starts every check interval and proceeds in steps. Each step examines a few thousand
-// znodes and proposes a batch of deletions, within the rate limit.
+// containerScan scans the tree for expired container and TTL znodes, like ZooKeeper's
+// ContainerManager. A full scan starts every check interval and proceeds in steps. Each step
+// examines a few thousand znodes and proposes a batch of deletions, within the rate limit.
 type containerScan struct {
 	next   time.Duration // time of the next step
 	round  time.Duration // start time of the current full scan, or 0 between scans

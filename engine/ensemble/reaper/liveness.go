@@ -21,8 +21,8 @@ func newLiveness(cfg Config, now time.Duration) liveness {
 // last returns the time of the last message from a node.
 func (v *liveness) last(nodeID uint64) time.Duration { return max(v.lastContact[nodeID], v.began) }
 
-// noteContact notes that a message arrived from a node. It returns true if the node had been silent for so
-// long that its reports of active sessions must have been lost.
+// noteContact notes that a message arrived from a node. It returns true if the node had been silent
+// for so long that its reports of active sessions must have been lost.
 func (v *liveness) noteContact(nodeID uint64, now time.Duration) (back bool) {
 	back = now-v.last(nodeID) > v.silence
 	v.lastContact[nodeID] = now

@@ -84,8 +84,8 @@ func (k *Reaper) Touch(now clock.Now, id int64) bool {
 }
 
 // Renew is called for each response of a node, and postpones the expiry of that node's own session
-// (Config.NodeLease). As long as a node's messages arrive, its reports of active client sessions are
-// assumed to arrive too.
+// (Config.NodeLease). As long as a node's messages arrive, its reports of active client sessions
+// are assumed to arrive too.
 func (k *Reaper) Renew(now clock.Now, nodeID uint64) {
 	if k.leading {
 		k.leases.renew(nodeID, now.Mono+k.cfg.NodeLease, false)

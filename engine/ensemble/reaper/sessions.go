@@ -131,9 +131,9 @@ func (s *sessions) expired(propose []*znode.Entry, most int, now time.Duration) 
 	return propose
 }
 
-// noteContact is called for each message from a node. If the node had been unreachable, the timeouts of
-// all its clients' sessions restart, because the node may have been serving those clients until
-// now.
+// noteContact is called for each message from a node. If the node had been unreachable, the
+// timeouts of all its clients' sessions restart, because the node may have been serving those
+// clients until now.
 func (s *sessions) noteContact(nodeID uint64, now time.Duration) {
 	if !s.liveness.noteContact(nodeID, now) {
 		return

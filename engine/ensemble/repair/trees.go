@@ -14,8 +14,8 @@ import (
 //
 //  1. Every DigestEvery entries, each node records its tree's digest (Note) and sends it to the
 //     leader.
-//  2. The leader compares the digests (ReportDigest, Compare), and notifies any node that has diverged. If
-//     the leader itself has diverged, it transfers leadership.
+//  2. The leader compares the digests (ReportDigest, Compare), and notifies any node that has
+//     diverged. If the leader itself has diverged, it transfers leadership.
 //  3. The diverged node stops serving (Distrust), and repeatedly requests a snapshot from the
 //     leader (Wants).
 //  4. The node applies its own later log entries to the received snapshot, and replaces its tree
@@ -119,9 +119,9 @@ func (t *Trees) Compare() []Finding {
 // digests that other members reported.
 func (t *Trees) ChangeRole() { t.poll = poll{} }
 
-// AcceptsDivergence reports whether to act on a message that says that this node's tree has diverged. The
-// message must come from the leader, and must still apply: this node's tree may have been replaced
-// since the message was sent.
+// AcceptsDivergence reports whether to act on a message that says that this node's tree has
+// diverged. The message must come from the leader, and must still apply: this node's tree may have
+// been replaced since the message was sent.
 func (t *Trees) AcceptsDivergence(server, index, right uint64) bool {
 	return server == t.raft.Leader() && t.divergence == nil && t.Differs(index, right)
 }

@@ -16,8 +16,8 @@ import (
 )
 
 // Subtree is a subtree of /cairn that is included in backups. /cairn holds cairn's internal znodes,
-// and most of them are not backed up. The children of a Subtree hold data that users created through
-// APIs other than ZooKeeper's, such as Kafka ACLs.
+// and most of them are not backed up. The children of a Subtree hold data that users created
+// through APIs other than ZooKeeper's, such as Kafka ACLs.
 type Subtree struct {
 	Path string
 	// Users is true for the subtree that holds user accounts. Accounts are backed up only on

@@ -14,7 +14,8 @@ import (
 	"cairn/platform/listen"
 )
 
-// requested is a request about a node, what a client without rights to it is answered, and one with.
+// requested is a request about a node, what a client without rights to it is answered, and one
+// with.
 type requested struct {
 	body          func(path string) []byte
 	without, with jute.Code
@@ -79,8 +80,8 @@ var everything = map[jute.OpCode]requested{
 	jute.OpSASL:         {func(string) []byte { return (&jute.SASLToken{Token: []byte{}}).Append(nil) }, jute.OK, jute.OK},
 }
 
-// reported is all that a client hears when it asks something: the answer, the events, and whether the
-// connection ends. Zxids, which tell the time, are left out.
+// reported is all that a client hears when it asks something: the answer, the events, and whether
+// the connection ends. Zxids, which tell the time, are left out.
 func (c *client) reported(op jute.OpCode, body []byte) (text string, code jute.Code) {
 	c.t.Helper()
 	var both []byte // at once: the connection may end with the first answer

@@ -28,9 +28,9 @@ const (
 	// KindCloseSession closes the session in Entry.Session and deletes its ephemerals. An unknown
 	// session is not an error.
 	KindCloseSession Kind = 4
-	// KindMoveSession attaches Entry.Session to the server whose id is in Entry.NodeID. It also sets
-	// the session's timeout, unless Entry.TimeoutMs is 0. Later writes through other servers fail
-	// with SessionMoved.
+	// KindMoveSession attaches Entry.Session to the server whose id is in Entry.NodeID. It also
+	// sets the session's timeout, unless Entry.TimeoutMs is 0. Later writes through other servers
+	// fail with SessionMoved.
 	KindMoveSession Kind = 5
 	// KindExpireSession closes Entry.Session if it is still attached to the server whose id is in
 	// Entry.NodeID. A session that has moved since the expiry was proposed is evidently alive, and
@@ -50,8 +50,8 @@ const (
 	// BadVersion.
 	KindRegister Kind = 8
 	// KindExpireNode closes the own session (see KindRegister) of the server whose id is in
-	// Entry.NodeID, because that server has gone silent. It does nothing if the server has restarted
-	// and registered again since, which Entry.Incarnation reveals.
+	// Entry.NodeID, because that server has gone silent. It does nothing if the server has
+	// restarted and registered again since, which Entry.Incarnation reveals.
 	KindExpireNode Kind = 9
 	// KindSetRules raises the version of the tree's apply semantics (see RulesVersion) to
 	// Entry.Rules. The version is never lowered.
@@ -134,8 +134,8 @@ type Entry struct {
 	// KindExpireSession it is the session to expire, and for KindCreateSession the session to
 	// upgrade.
 	Session int64
-	// NodeID is the id of the server that the session is attached to, or that sent the request. If it
-	// is 0, the check for a moved session is skipped.
+	// NodeID is the id of the server that the session is attached to, or that sent the request. If
+	// it is 0, the check for a moved session is skipped.
 	NodeID uint64
 	// Auth holds the connection's ids: its IP address, its authenticated identities, and
 	// ("super","") for the superuser.

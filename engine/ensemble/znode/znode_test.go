@@ -417,8 +417,8 @@ func TestDeleteOfAnAliasedPath(t *testing.T) {
 	}
 }
 
-// semantics 20: a client that takes its session to another node says anew how long it may be silent,
-// and was promised so. The leader, who expires it, must know.
+// semantics 20: a client that takes its session to another node says anew how long it may be
+// silent, and was promised so. The leader, who expires it, must know.
 func TestMovedSessionHasTheTimeoutThatWasAskedFor(t *testing.T) {
 	tree := New()
 	o := tree.Apply(&Entry{Kind: KindCreateSession, TimeoutMs: 4000, NodeID: 1})

@@ -1,6 +1,6 @@
 // Package charset resolves the names of character encodings, so that `cairn produce --encoding` and
-// the file connector accept the same ones. It is separate from plaintext because it links the tables
-// of all encodings. It is pure.
+// the file connector accept the same ones. It is separate from plaintext because it links the
+// tables of all encodings. It is pure.
 package charset
 
 import (

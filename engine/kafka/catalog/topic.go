@@ -14,8 +14,8 @@ type Topic struct {
 	// AutoReplication is set if the topic has no explicit replication factor. The controller then
 	// adds replicas as nodes join, up to three.
 	AutoReplication bool
-	// ManuallyAssigned is set if the replicas of any partition were assigned manually. Automatic rebalancing
-	// leaves such a topic alone.
+	// ManuallyAssigned is set if the replicas of any partition were assigned manually. Automatic
+	// rebalancing leaves such a topic alone.
 	ManuallyAssigned bool
 	// Deleting is set if the topic is marked for deletion. Brokers then delete its replicas, and
 	// clients are told that it does not exist.

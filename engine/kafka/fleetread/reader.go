@@ -117,7 +117,8 @@ func fail(topics []*topic, err error) {
 	}
 }
 
-// catchUp reads topics to their ends. It terminates, because each lacks at most fleet.EntriesMax offsets.
+// catchUp reads topics to their ends. It terminates, because each lacks at most fleet.EntriesMax
+// offsets.
 func catchUp(ctx context.Context, leader kmsg.Requestor, topics []*topic) error {
 	err := listEnds(ctx, leader, topics)
 	for behind, advanced := slices.Clone(topics), true; err == nil; advanced, err = fetch(ctx, leader, behind) {

@@ -1,7 +1,7 @@
 // Package settings is the registry of Kafka's topic, broker and group settings: their names, types,
-// defaults, validators and synonyms, and the effect of each in cairn. The broker uses it to validate
-// configuration changes and to serve DescribeConfigs. Other packages read the typed views Topic and
-// Broker.
+// defaults, validators and synonyms, and the effect of each in cairn. The broker uses it to
+// validate configuration changes and to serve DescribeConfigs. Other packages read the typed views
+// Topic and Broker.
 //
 // A setting takes its value from the first of these sources that has one:
 //

@@ -15,8 +15,8 @@ type IgnoredSetting struct {
 	Fatal bool
 }
 
-// IgnoredOf returns the ignored settings among values, sorted by name. A setting that equals Kafka's
-// default is not reported. Listener settings are checked by ListenersOf instead.
+// IgnoredOf returns the ignored settings among values, sorted by name. A setting that equals
+// Kafka's default is not reported. Listener settings are checked by ListenersOf instead.
 func IgnoredOf(values map[string]string) (list []IgnoredSetting) {
 	listeners, err := ListenersOf(values)
 	anyListener := func(how func(Listener) bool) bool { return err == nil && slices.ContainsFunc(listeners, how) }

@@ -41,9 +41,9 @@ func Decoded[Q any](f func(request Q) (any, error)) func(json.RawMessage) (any, 
 	}
 }
 
-// Query sends a query to another node, and decodes its response. The request may have about 60 KB as JSON.
-// The error wraps errors.ErrUnsupported if that node's release does not know the query, and otherwise
-// ErrUnreachable.
+// Query sends a query to another node, and decodes its response. The request may have about 60 KB
+// as JSON. The error wraps errors.ErrUnsupported if that node's release does not know the query,
+// and otherwise ErrUnreachable.
 func (h *Host) Query(ctx context.Context, node int32, name string, request, response any) error {
 	err := h.query(ctx, node, name, request, response)
 	if err == nil || errors.Is(err, errors.ErrUnsupported) {
@@ -62,8 +62,8 @@ type Response[T any] struct {
 	Err   error
 }
 
-// QueryOthers sends a query to the nodes concurrently, and returns their responses in that order. It
-// omits this node.
+// QueryOthers sends a query to the nodes concurrently, and returns their responses in that order.
+// It omits this node.
 func QueryOthers[T any](ctx context.Context, h *Host, nodes []int32, name string, request any) []Response[T] {
 	others := slices.DeleteFunc(slices.Clone(nodes), func(node int32) bool { return node == h.cfg.NodeID })
 	return QueryEach(others, func(node int32) (value T, _ error) {

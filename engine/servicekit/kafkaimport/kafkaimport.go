@@ -1,5 +1,6 @@
 // Package kafkaimport reads a running Kafka cluster as a client, and writes it as a full backup for
-// POST /api/v1/restore/import. It runs in the command line's process, and must never change the source.
+// POST /api/v1/restore/import. It runs in the command line's process, and must never change the
+// source.
 //
 //  1. Plan reads the topics (topics.go), the groups' offsets (groups.go), the ACLs and quotas
 //     (rights.go), and from ZooKeeper the passwords and other applications' znodes (zookeeper.go).

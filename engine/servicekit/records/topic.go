@@ -117,8 +117,8 @@ func (t *Topic) broker(id int32) kmsg.Requestor {
 	})
 }
 
-// noResponse returns the error for a request without a response. It is BrokerNotAvailable if a retry
-// can succeed.
+// noResponse returns the error for a request without a response. It is BrokerNotAvailable if a
+// retry can succeed.
 func noResponse(broker int32, err error) error {
 	if err == nil || refused(err) {
 		return err

@@ -1,6 +1,7 @@
 // Package audit has the rules and the formats of audit trails: one RFC 6962 Merkle tree over the
-// committed records of a partition, and its signed checkpoints. Package auditor runs these rules. This
-// package is pure. docs/reference/audit.md specifies leaves and checkpoints, which must never change.
+// committed records of a partition, and its signed checkpoints. Package auditor runs these rules.
+// This package is pure. docs/reference/audit.md specifies leaves and checkpoints, which must never
+// change.
 //
 // # Subtrees
 //
@@ -26,8 +27,8 @@
 //	/cairn/secret/audit/heads/TOPIC-PARTITION      a State as JSON, with its last, small subtrees
 //	/cairn/secret/audit/subtrees/TOPIC-PARTITION   the other subtrees, which change less often
 //
-// A subtree is its level (1 byte), its offset (a uvarint) and its hash (32 bytes). The two znodes of
-// a partition change in one transaction, which checks the version of the head. A checkpoint is not
-// published before that transaction has committed, so an origin has two histories only if the znodes
-// are rolled back, as by a cold restore.
+// A subtree is its level (1 byte), its offset (a uvarint) and its hash (32 bytes). The two znodes
+// of a partition change in one transaction, which checks the version of the head. A checkpoint is
+// not published before that transaction has committed, so an origin has two histories only if the
+// znodes are rolled back, as by a cold restore.
 package audit

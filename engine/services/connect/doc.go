@@ -1,6 +1,7 @@
 // Package connect is the connector runtime. It stores the connectors' definitions in the replicated
-// tree, places their tasks on nodes, runs and restarts them, and reports their status. The connector
-// types implement the contract in package task, and package stored has the layout of the znodes.
+// tree, places their tasks on nodes, runs and restarts them, and reports their status. The
+// connector types implement the contract in package task, and package stored has the layout of the
+// znodes.
 //
 // There is no coordinator. While the cluster has connectors, each node runs one worker goroutine
 // (worker.go:reconcile), which repeats these steps whenever the tree changes:
@@ -17,8 +18,8 @@
 // A runner then raises the version of its task's state znode, and each commit checks that version
 // (state.go). So a former owner cannot write, even if it does not know that it was replaced.
 //
-// The runtime keeps each task's account (package ledger). Incidents are stored with the task's commits
-// (incidents.go), and a goroutine beside each task watches its backlog (stall.go).
+// The runtime keeps each task's account (package ledger). Incidents are stored with the task's
+// commits (incidents.go), and a goroutine beside each task watches its backlog (stall.go).
 //
 // The other status of a task exists only in the memory of its node. Other nodes ask for it over the
 // link (peer.go), so that an idle connector writes nothing. Without connectors, the package has no

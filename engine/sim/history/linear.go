@@ -26,8 +26,8 @@ type state struct {
 	// order, and a read reflects all writes up to its own zxid.
 	zxid int64
 	// used counts, for each class of unacknowledged writes, how many have taken effect. A class is
-	// a sequence of such writes that the model applies in a fixed order (see group.classifyUnknown and
-	// group.chain).
+	// a sequence of such writes that the model applies in a fixed order (see group.classifyUnknown
+	// and group.chain).
 	used []int
 }
 
@@ -162,11 +162,11 @@ func (x *index) witness(o *Op) *Op {
 	return nil
 }
 
-// classifyUnknown assigns a write whose outcome is unknown to a class of interchangeable writes, so that
-// the search for a linearization need not try every subset of them. Writes share a class if they
-// are identical apart from values that no read returned. Within a class, the model applies writes
-// in the order of invocation or not at all. This loses no valid linearization, because an earlier
-// write of the class can always stand in for a later one.
+// classifyUnknown assigns a write whose outcome is unknown to a class of interchangeable writes, so
+// that the search for a linearization need not try every subset of them. Writes share a class if
+// they are identical apart from values that no read returned. Within a class, the model applies
+// writes in the order of invocation or not at all. This loses no valid linearization, because an
+// earlier write of the class can always stand in for a later one.
 func (g *group) classifyUnknown(x *index, c *call) {
 	key := ""
 	for _, p := range c.parts {

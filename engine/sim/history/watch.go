@@ -43,8 +43,8 @@ type watching struct {
 	seen         int64
 }
 
-// checkResponse checks that every watch event that had to precede o's response has arrived. It then starts
-// tracking the watch that o sets, if any.
+// checkResponse checks that every watch event that had to precede o's response has arrived. It then
+// starts tracking the watch that o sets, if any.
 func (w *watching) checkResponse(o *Op) []Violation {
 	r := &o.Result
 	var violations []Violation

@@ -8,8 +8,8 @@ type Backlog struct {
 	// Lost is the number of unsent records that are deleted, and that Resume has not yet returned.
 	// Shortly after DeleteRecords it may be an upper bound.
 	Lost int64
-	// AvailableBytes is how much more the fullest node can write before unsent records are deleted or
-	// writes are refused, or -1 if that is unknown.
+	// AvailableBytes is how much more the fullest node can write before unsent records are deleted
+	// or writes are refused, or -1 if that is unknown.
 	AvailableBytes int64
 	// Topics has the selected topics and the deleted topics with a loss, sorted by name.
 	Topics []TopicBacklog

@@ -17,8 +17,8 @@ type Query struct {
 type Report struct {
 	// Partitions has an element for each of the query's positions.
 	Partitions []Unsent `json:"Partitions,omitempty"`
-	// AvailableBytes is how much more the broker can write before its disk budget reaches unsent records.
-	// It is -1 if the broker has no held partition, or if the query has positions.
+	// AvailableBytes is how much more the broker can write before its disk budget reaches unsent
+	// records. It is -1 if the broker has no held partition, or if the query has positions.
 	AvailableBytes int64 `json:"RoomBytes"`
 }
 

@@ -68,8 +68,8 @@ type logReader struct {
 	buf      []byte
 }
 
-// readLog returns a table of the records from an offset on. It ends at the offset to, after capacity
-// entries, after about bytesMax bytes, or at a transaction that is not decided yet.
+// readLog returns a table of the records from an offset on. It ends at the offset to, after
+// capacity entries, after about bytesMax bytes, or at a transaction that is not decided yet.
 func (x *Index) readLog(log Log, from, to int64, capacity int, bytesMax int64) (*table, error) {
 	r := &logReader{x: x, log: log, table: &table{from: from, to: from}, to: to, capacity: capacity}
 	for r.table.to < to && r.table.logBytes < bytesMax {

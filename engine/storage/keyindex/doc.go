@@ -1,6 +1,6 @@
 // Package keyindex finds the records of a key in a partition, and checks the conditions of appends
-// (cairn.key.index, cairn.append=conditional). The index is derived from the log. Any part of it may
-// be lost at any time, and is then built again.
+// (cairn.key.index, cairn.append=conditional). The index is derived from the log. Any part of it
+// may be lost at any time, and is then built again.
 //
 // An Index covers consecutive ranges of offsets, oldest first:
 //
@@ -10,8 +10,8 @@
 //
 // The leader of a conditional topic adds each batch as it assigns the batch's offsets. All other
 // entries are read from the log (catchup.go): when a query or an append needs them, or when there
-// are enough for a run. So a follower keeps no table, and a new leader reads at most one run's worth
-// of records.
+// are enough for a run. So a follower keeps no table, and a new leader reads at most one run's
+// worth of records.
 //
 // A conditional append takes these steps:
 //

@@ -117,8 +117,8 @@ func TestACutFindsSpaceOnAFullDevice(t *testing.T) {
 	}
 }
 
-// cutWithoutSpace cuts a log where the nth step finds no room: one that makes a file, or another. It
-// reports whether there was such a step.
+// cutWithoutSpace cuts a log where the nth step finds no room: one that makes a file, or another.
+// It reports whether there was such a step.
 func cutWithoutSpace(t *testing.T, name string, cut func(*Log) error, isNew bool, nth int) bool {
 	t.Helper()
 	mem, plan := vfs.NewMem(), vfs.NewPlan()

@@ -204,7 +204,8 @@ func TestAStartFindsSpaceOnAFullDevice(t *testing.T) {
 	}
 }
 
-// startWithoutSpace opens a log where the nth write finds no room. It reports whether there was one.
+// startWithoutSpace opens a log where the nth write finds no room. It reports whether there was
+// one.
 func startWithoutSpace(t *testing.T, lost string, nth int) bool {
 	t.Helper()
 	mem, plan := vfs.NewMem(), vfs.NewPlan()

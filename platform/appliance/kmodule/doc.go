@@ -1,6 +1,6 @@
 // Package kmodule reads the index of the kernel modules in an appliance's initramfs. The index maps
-// a device's modalias to its modules, and gives their load order. The package also reads the modules'
-// options from a kernel command line.
+// a device's modalias to its modules, and gives their load order. The package also reads the
+// modules' options from a kernel command line.
 //
 // The image builder writes the index with this package too, so that writer and reader agree. The
 // package loads no modules itself, starts no goroutine, and imports only the standard library.

@@ -2,8 +2,8 @@
 // point leaves exactly one disk from which the node starts.
 //
 // The decisions are pure functions of what the disks hold: [Choose] and [Wanted] select a target,
-// [Order.Target] resumes a move, and [Locate] finds the data at boot. The steps do their I/O through
-// a [Host]. The package starts no goroutine, and must not mount anything.
+// [Order.Target] resumes a move, and [Locate] finds the data at boot. The steps do their I/O
+// through a [Host]. The package starts no goroutine, and must not mount anything.
 //
 // # Steps of a move
 //
@@ -22,8 +22,8 @@
 // # The forward record
 //
 // The record replaces the first sector of the ext4 superblock, at byte 1024 of the data partition.
-// The commit thus also makes the stale file system unmountable for older versions, which do not know
-// the record. It survives `cairn-image flash --keep-data`, which rewrites the META partition.
+// The commit thus also makes the stale file system unmountable for older versions, which do not
+// know the record. It survives `cairn-image flash --keep-data`, which rewrites the META partition.
 //
 // e2fsck would restore the superblock from a backup, and the node would then start from stale data.
 // After the commit, the record is therefore copied to byte 0 of the partition, which ext4 and its
@@ -39,8 +39,8 @@
 // A data partition's ID is the UUID of its file system, or the Self of its record. Partition GUIDs
 // would not do, because they change when a disk is enlarged.
 //
-// An encrypted partition has its ID in its LUKS2 header. Host.CopyData gives the target the same keys,
-// and step 6 destroys those on the source.
+// An encrypted partition has its ID in its LUKS2 header. Host.CopyData gives the target the same
+// keys, and step 6 destroys those on the source.
 //
 // The package assumes that a disk writes a sector atomically, and that Sync makes writes durable.
 package move

@@ -13,8 +13,8 @@
 // cable removes no addresses: they stay until their lease expires, and another interface in the
 // same network takes over the traffic (failover.go).
 //
-// With several networks, traffic avoids a gateway that does not respond (gateway.go, routes.go) and a
-// dead path behind one (detour.go). Responses leave where their requests arrived (replies.go). An
+// With several networks, traffic avoids a gateway that does not respond (gateway.go, routes.go) and
+// a dead path behind one (detour.go). Responses leave where their requests arrived (replies.go). An
 // uplink-only interface accepts no connections (filter.go), and a silent one is reset (stall.go).
 //
 // The goroutine that calls Run owns a Network's state. The goroutines that read sockets pass what

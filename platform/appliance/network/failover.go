@@ -47,10 +47,10 @@ type placement struct {
 	link    string
 }
 
-// chooseLinks decides through which link peers should reach each IPv4 address. Normally that is the link
-// that has the address. If that link has no carrier, place picks the first link in the same network
-// that has carrier. A link-local address never moves, because it is only unique on the link where
-// it was claimed.
+// chooseLinks decides through which link peers should reach each IPv4 address. Normally that is the
+// link that has the address. If that link has no carrier, place picks the first link in the same
+// network that has carrier. A link-local address never moves, because it is only unique on the link
+// where it was claimed.
 func chooseLinks(links []found) (all []placement) {
 	for _, owner := range links {
 		for _, p := range owner.Addresses {

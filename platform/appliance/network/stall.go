@@ -99,8 +99,8 @@ func (n *Network) recoverStalls(now time.Duration) {
 	}
 }
 
-// receives reports whether a neighbour has recently responded on the link, which shows that sending works.
-// If none has, it probes those that it knows.
+// receives reports whether a neighbour has recently responded on the link, which shows that sending
+// works. If none has, it probes those that it knows.
 func (p *port) receives(neighbours []netlink.Neigh) (received bool) {
 	var witnesses []netip.Addr
 	machines := map[string]bool{}

@@ -58,8 +58,8 @@ type Loader interface {
 	// path that StagingPath returns.
 	Set(files []File, s Slot, to State) []Step
 
-	// StagingPath returns the path to which a slot's new version is written before it becomes bootable. A
-	// path that ends in a slash is a directory.
+	// StagingPath returns the path to which a slot's new version is written before it becomes
+	// bootable. A path that ends in a slash is a directory.
 	StagingPath(s Slot) string
 
 	// Once reports whether booting a new version on trial requires setting a one-shot flag in the

@@ -9,7 +9,7 @@
 //     so that each JVM is warmed up only once.
 //   - A trial applies a row's load to a new topic on one system, and reads the records back.
 //
-// One trial runs at a time, and the systems of a row take turns. The command ends only the processes
-// that it started. It is a separate Go module because librdkafka needs cgo, and because cairn must
-// not depend on NATS.
+// One trial runs at a time, and the systems of a row take turns. The command ends only the
+// processes that it started. It is a separate Go module because librdkafka needs cgo, and because
+// cairn must not depend on NATS.
 package main

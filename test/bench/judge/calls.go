@@ -26,8 +26,8 @@ var (
 	sendfileCall = regexp.MustCompile(`(?m)^\d+ +(?:sendfile\(|<\.\.\. sendfile resumed>).*= (\d+)$`)
 )
 
-// measureCalls runs the node under strace: how many flush calls there are for a produce request with
-// 64 in flight, and how much of what is fetched leaves by sendfile. Nothing is timed here.
+// measureCalls runs the node under strace: how many flush calls there are for a produce request
+// with 64 in flight, and how much of what is fetched leaves by sendfile. Nothing is timed here.
 func measureCalls(b *bench) ([]row, error) {
 	if _, err := exec.LookPath("strace"); err != nil {
 		return []row{{name: "system calls", durable: "-", note: "not measured: no strace on this machine"}}, nil
@@ -164,7 +164,8 @@ func (b *bench) ownFlushes(s shape) (measure.Figures, error) {
 	return figures, nil
 }
 
-// counters sums the flush counters of the node over all their labels. ok is false if there are none.
+// counters sums the flush counters of the node over all their labels. ok is false if there are
+// none.
 func counters(cairn *box.Node) (sum float64, ok bool) {
 	page, err := cairn.Get("/metrics")
 	if err != nil {

@@ -27,10 +27,10 @@ const (
 	idleWindows                   = 5
 )
 
-// idleSteps are how many partitions there are, on one node and on three with a replica on each. What
-// more of them cost is told from the first step: a node without any has not done yet what a node does
-// once (its threads, its connections to followers). The short form leaves out the last: 40,000
-// directories of partitions take longer to delete than all the rest.
+// idleSteps are how many partitions there are, on one node and on three with a replica on each.
+// What more of them cost is told from the first step: a node without any has not done yet what a
+// node does once (its threads, its connections to followers). The short form leaves out the last:
+// 40,000 directories of partitions take longer to delete than all the rest.
 var idleSteps = []int{1, 1000, 10000}
 
 // idled is what nodes cost at one of the steps.

@@ -11,8 +11,8 @@ import (
 // keysCostMost is how much more processor time three nodes may take that talk under TLS.
 const keysCostMost = 1.25
 
-// measureKeys: three nodes that talk under TLS, each by its key, beside three that talk in the clear.
-// The replicas go over these connections, and so do the ensemble's messages.
+// measureKeys: three nodes that talk under TLS, each by its key, beside three that talk in the
+// clear. The replicas go over these connections, and so do the ensemble's messages.
 func measureKeys(b *bench) ([]row, error) {
 	dir, err := b.clear("keys")
 	if err != nil {

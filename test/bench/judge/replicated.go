@@ -32,8 +32,8 @@ func (l replicatedLoad) String() string {
 }
 
 // measureReplicated: three nodes on this machine and its disk, three replicas of every partition,
-// acks=all, beside one node with one replica. Both are up all the time, and one is loaded at a time.
-// The processor time is that of all nodes.
+// acks=all, beside one node with one replica. Both are up all the time, and one is loaded at a
+// time. The processor time is that of all nodes.
 func measureReplicated(b *bench) ([]row, error) {
 	dir, err := b.clear("replicated")
 	if err != nil {

@@ -16,7 +16,8 @@ type flows struct {
 	// arguments has the types with which a type parameter is instantiated.
 	arguments map[*types.TypeParam][]types.Type
 	calls     []*ast.CallExpr
-	// methods has the declared methods by name, because a call of an interface may reach any of them.
+	// methods has the declared methods by name, because a call of an interface may reach any of
+	// them.
 	methods map[string][]*types.Func
 }
 

@@ -2,8 +2,8 @@
 // strangers, quotas against clients that want too much, and all of it while nodes end and start.
 //
 // Each part starts nodes of its own on loopback. What disturbs is a process of its own, with the
-// least priority: on other machines it would not take this one's processors. How long another client
-// waits is measured with it and without, turn by turn in the same run.
+// least priority: on other machines it would not take this one's processors. How long another
+// client waits is measured with it and without, turn by turn in the same run.
 //
 //   - node.go: nodes with users and listeners
 //   - turns.go: how long a client waits

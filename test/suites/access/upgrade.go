@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// upgrade stops all nodes of the first release, and starts them with this build. That release had no
-// users, and its data must then support them without another restart.
+// upgrade stops all nodes of the first release, and starts them with this build. That release had
+// no users, and its data must then support them without another restart.
 func (s *suite) upgrade(ctx context.Context, dir string) error {
 	c, err := newCluster(s.old, dir, 3, accountSettings...)
 	if err != nil {

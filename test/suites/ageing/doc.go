@@ -1,8 +1,8 @@
-// Package ageing compresses years of client churn into minutes: real nodes with --memory 64MiB, each
-// in a control group of 128 MB, serve short-lived producers, single-use transactional ids, aborted
-// transactions and throwaway groups, and are killed with SIGKILL throughout. A long-lived producer,
-// a rarely active transactional producer and a consumer group run beside them, and must see no
-// fatal error, no loss and no duplicate.
+// Package ageing compresses years of client churn into minutes: real nodes with --memory 64MiB,
+// each in a control group of 128 MB, serve short-lived producers, single-use transactional ids,
+// aborted transactions and throwaway groups, and are killed with SIGKILL throughout. A long-lived
+// producer, a rarely active transactional producer and a consumer group run beside them, and must
+// see no fatal error, no loss and no duplicate.
 //
 // The suite needs root for the control groups, and is behind the build tag ageing:
 //

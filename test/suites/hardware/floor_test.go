@@ -13,8 +13,9 @@ func init() {
 	ownPreparations["TestReleaseBelowTheFloor"] = releaseImage("5dc0186c", "below-floor.img")
 }
 
-// A cluster of the release 5dc0186c refuses this build: the first machine fails its trial before its
-// node opens the data, and rolls back. The other machine is not updated, and the cluster serves.
+// A cluster of the release 5dc0186c refuses this build: the first machine fails its trial before
+// its node opens the data, and rolls back. The other machine is not updated, and the cluster
+// serves.
 func TestReleaseBelowTheFloor(t *testing.T) {
 	t.Parallel()
 	s, file := newShop(t, 2), bundled(t, built("cairn-amd64.img"))

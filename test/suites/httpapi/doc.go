@@ -1,4 +1,5 @@
-// Package httpapi tests the HTTP API and the command line on real nodes, as the manual describes them:
+// Package httpapi tests the HTTP API and the command line on real nodes, as the manual describes
+// them:
 //
 //   - Schemathesis generates requests from the OpenAPI document.
 //   - The shell examples of http-kafka.md, command-line.md and files.md in docs/use run as printed.

@@ -6,10 +6,10 @@
 //	test/suites/kubernetes/run -skip TestKubernetes   # the other tests
 //
 // The first two run a real control plane, and the kubelet in a virtual machine, because the kubelet
-// changes sysctls and cgroups. TestProcesses follows the same scenario (scenario_test.go) with plain
-// processes that get their settings and Services from the rendered chart, which is much faster. All
-// log the events during a long write stall (timeline_test.go). To boot Kubernetes only once for many
-// runs:
+// changes sysctls and cgroups. TestProcesses follows the same scenario (scenario_test.go) with
+// plain processes that get their settings and Services from the rendered chart, which is much
+// faster. All log the events during a long write stall (timeline_test.go). To boot Kubernetes only
+// once for many runs:
 //
 //	TEST_CLUSTER=/tmp/cluster test/suites/kubernetes/run -run TestHold -timeout 0 &
 //	TEST_CLUSTER=/tmp/cluster test/suites/kubernetes/run

@@ -88,8 +88,8 @@ func firstWords() ([]byte, error) {
 	return b[:n], err
 }
 
-// unauthenticated compares how long clients wait while a machine on the LAN tries to get in, and while
-// none does.
+// unauthenticated compares how long clients wait while a machine on the LAN tries to get in, and
+// while none does.
 func (s *suite) unauthenticated(ctx context.Context, dir string) (err error) {
 	l, err := newSite(s.cairn, dir)
 	if err != nil {

@@ -20,8 +20,8 @@ import (
 type suite struct {
 	dir  string // for the machines
 	root string // of a system that is copied for each machine
-	// Directories of packages: of this commit, of the previous release, and of this commit with a format
-	// of data that nobody else knows.
+	// Directories of packages: of this commit, of the previous release, and of this commit with a
+	// format of data that nobody else knows.
 	packages, old, raised string
 	tooOld                string // packages of the release before the previous one
 	round                 string // binary of test/round

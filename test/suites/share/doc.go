@@ -4,6 +4,6 @@
 //
 //	go test -tags share ./test/suites/share -v -share.seeds 100 -share.kills 30
 //
-// It installs Java, Kafka's jars and confluent-kafka for Python if they are missing. The memory limit
-// needs root. franz-go's own share tests are part of test/suites/conformance.
+// It installs Java, Kafka's jars and confluent-kafka for Python if they are missing. The memory
+// limit needs root. franz-go's own share tests are part of test/suites/conformance.
 package share

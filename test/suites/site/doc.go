@@ -1,5 +1,5 @@
-// Package site runs a whole site under a seeded schedule of faults. After each fault, package ledger
-// checks that no record was lost, repeated or stuck without a finding.
+// Package site runs a whole site under a seeded schedule of faults. After each fault, package
+// ledger checks that no record was lost, repeated or stuck without a finding.
 //
 // Three secured nodes, each on a loop device, collect MQTT readings, a rotating file and RELP, run
 // transforms, store audited conditional events, and feed an uplink and a webhook. They also run
@@ -39,11 +39,11 @@
 //     directory. Allowed: as for a kill.
 //   - full-one: Another program fills the disk of the bulk topic's leader. Allowed: as for a kill.
 //
-// The steps from hang to descriptors run on a second site, which must keep serving during the fault.
-// The last three run on a third site, which must serve within 30 s, while doctor on a healthy node
-// names the faulty one. Findings must count exactly the dropped records and at least the repeated
-// ones, and a fault must explain each finding. Power cuts keep what has reached the device; only
-// engine/sim tears writes.
+// The steps from hang to descriptors run on a second site, which must keep serving during the
+// fault. The last three run on a third site, which must serve within 30 s, while doctor on a
+// healthy node names the faulty one. Findings must count exactly the dropped records and at least
+// the repeated ones, and a fault must explain each finding. Power cuts keep what has reached the
+// device; only engine/sim tears writes.
 //
 // With -site.notify, each fault that needs a person lasts until its notification has arrived, which
 // may take two minutes from the finding. The site recovers from kill-all, flip, storm and memory by

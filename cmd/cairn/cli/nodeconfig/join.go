@@ -115,8 +115,8 @@ func (p *joinMatcher) isPod(host string) bool {
 	return p.pod != "" && strings.EqualFold(label, p.pod)
 }
 
-// position returns the node's number, which is its position in the --join list. If the number cannot
-// be determined yet, the result named missing describes what the node is waiting for.
+// position returns the node's number, which is its position in the --join list. If the number
+// cannot be determined yet, the result named missing describes what the node is waiting for.
 //
 // A node that has run before keeps the number stored in its data directory, even if its address has
 // changed or host names do not resolve yet. place fails if such a node's address now matches

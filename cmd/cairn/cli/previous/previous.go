@@ -1,8 +1,9 @@
-// Package previous sends the requests for which a node of release 6 has no route in /api/v1. A command
-// meets such nodes during a rolling upgrade, and falls back to this package if LacksRoute says so.
+// Package previous sends the requests for which a node of release 6 has no route in /api/v1. A
+// command meets such nodes during a rolling upgrade, and falls back to this package if LacksRoute
+// says so.
 //
-// The package has no state and starts no goroutine. No other package of the command line may call an
-// undocumented route of a node.
+// The package has no state and starts no goroutine. No other package of the command line may call
+// an undocumented route of a node.
 package previous
 
 import (

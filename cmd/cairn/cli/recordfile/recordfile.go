@@ -105,8 +105,8 @@ type File struct {
 	repeats         *repeats
 }
 
-// Open verifies the encoding of a file, and detects its layout. The name serves only as a hint of the
-// format. Open does not validate every record: call Each for that.
+// Open verifies the encoding of a file, and detects its layout. The name serves only as a hint of
+// the format. Open does not validate every record: call Each for that.
 func Open(name string, source io.ReaderAt, size int64, o Options) (*File, error) {
 	t, err := openText(source, size, o.Encoding)
 	if err != nil {

@@ -102,8 +102,8 @@ func passphraseOf(c *cobra.Command, prompts ...string) (string, error) {
 	return strings.TrimSpace(replies[0]), nil
 }
 
-// adminHTTPClientOf returns a client for a route that always requires an admin. Unless the flags name a
-// node or a user, it uses the Unix socket, even if the node's ports require no login.
+// adminHTTPClientOf returns a client for a route that always requires an admin. Unless the flags
+// name a node or a user, it uses the Unix socket, even if the node's ports require no login.
 func adminHTTPClientOf(c *cobra.Command) (*cli.HTTPClient, error) {
 	user, _ := c.Flags().GetString("user")
 	if own, _ := c.Flags().GetString("cert"); user != "" || own != "" {
@@ -121,8 +121,8 @@ const (
 		"or create an admin with `cairn user create NAME --role admin` and pass --user"
 )
 
-// sendStream sends a request without a time limit. The body is nil, or a backup. It returns the body
-// of a successful response, which the caller must close.
+// sendStream sends a request without a time limit. The body is nil, or a backup. It returns the
+// body of a successful response, which the caller must close.
 func sendStream(ctx context.Context, at *cli.HTTPClient, method, path string, body io.Reader) (io.ReadCloser, error) {
 	header := http.Header{"Content-Type": {"application/json"}}
 	if body != nil {

@@ -109,8 +109,8 @@ func reachableAddress(listener net.Addr, own []netip.Addr) string {
 	return localAddress(listener)
 }
 
-// remoteHTTPClient returns the banner's line that tells users of other machines where the web console
-// is, or "" if they cannot reach it.
+// remoteHTTPClient returns the banner's line that tells users of other machines where the web
+// console is, or "" if they cannot reach it.
 func remoteHTTPClient(listener net.Addr, own []netip.Addr) string {
 	a, ok := listener.(*net.TCPAddr)
 	if !ok || a.IP.IsLoopback() {

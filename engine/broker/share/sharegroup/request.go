@@ -54,8 +54,8 @@ type Store struct {
 	// request only asks whether the group exists.
 	Owner uint64 `json:"Owner"`
 	// Sequence numbers the owner's writes from 1, so that a delayed write cannot undo a later one.
-	// With 0, the request is a load: the response has the stored state, or the request's if there was
-	// none.
+	// With 0, the request is a load: the response has the stored state, or the request's if there
+	// was none.
 	Sequence uint64 `json:"Sequence"`
 	// Background is set for a load that no member has caused. It fails with FENCED_STATE_EPOCH if
 	// there is no state, or the state is from a later leader epoch.
@@ -105,8 +105,8 @@ type Response struct {
 	Full bool `json:"Full"`
 	// Created is set if a load has stored the first state of a share-partition.
 	Created bool `json:"Created"`
-	// Counted is set if the coordinator has counted Store.Losses; a leader of release b0ad1b00 would
-	// otherwise count them too. Lost is set if some of them were new.
+	// Counted is set if the coordinator has counted Store.Losses; a leader of release b0ad1b00
+	// would otherwise count them too. Lost is set if some of them were new.
 	Counted bool `json:"Counted"`
 	Lost    bool `json:"Lost"`
 	// Watching is set if a Review has found waiting records, which can become a Problem.

@@ -76,8 +76,8 @@ func (s *site) state(m *testMachine) Status {
 	return st
 }
 
-// receive has a machine take what another one says, and write down what follows. It may crash before
-// it has.
+// receive has a machine take what another one says, and write down what follows. It may crash
+// before it has.
 func (s *site) receive(m, from *testMachine, reported Status) {
 	if !m.up || m.side != from.side {
 		return

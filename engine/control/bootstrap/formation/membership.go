@@ -12,8 +12,8 @@ import (
 	"cairn/engine/ensemble/quorum"
 )
 
-// Membership is a node's membership record, stored as cluster.json in the data directory: its node id,
-// and the addresses and keys of its peers. It is used if neither --join nor a zoo.cfg lists the
+// Membership is a node's membership record, stored as cluster.json in the data directory: its node
+// id, and the addresses and keys of its peers. It is used if neither --join nor a zoo.cfg lists the
 // nodes. Once the node has loaded the replicated tree, the tree takes precedence.
 type Membership struct {
 	Node uint64 `json:"node"`
@@ -28,11 +28,11 @@ type Membership struct {
 	// the same key, and connected to the cluster first. This machine then contacts no peer until it
 	// has joined again with a new key.
 	Copy bool `json:"copy,omitempty"`
-	// Bootstrapping means that the cluster was just bootstrapped, so the replicated tree may not hold
-	// the join secret and the machines' keys yet.
+	// Bootstrapping means that the cluster was just bootstrapped, so the replicated tree may not
+	// hold the join secret and the machines' keys yet.
 	Bootstrapping bool `json:"founding,omitempty"`
-	// DeleteData tells the node to delete the data in its data directory at the next start. It is set
-	// when an unused standalone node joins a cluster.
+	// DeleteData tells the node to delete the data in its data directory at the next start. It is
+	// set when an unused standalone node joins a cluster.
 	DeleteData bool `json:"anew,omitempty"`
 	// Left tells the node to delete its data, its key and this record at the next start. It is set
 	// when a drained node leaves its cluster.

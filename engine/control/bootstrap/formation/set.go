@@ -66,8 +66,8 @@ func (s *Set) check() error {
 	return nil
 }
 
-// Membership returns the membership record (cluster.json) that the machine with the given key has in the
-// cluster formed from this set.
+// Membership returns the membership record (cluster.json) that the machine with the given key has
+// in the cluster formed from this set.
 func (s *Set) Membership(key string) (Membership, error) {
 	p := Membership{Keys: map[uint64]string{}, Bootstrapping: true}
 	var c quorum.Config

@@ -1,5 +1,5 @@
-// Package clientconfig writes ready settings for Kafka, ZooKeeper and MQTT client libraries, for the
-// HTTP API and for `cairn client-config`. The package is pure.
+// Package clientconfig writes ready settings for Kafka, ZooKeeper and MQTT client libraries, for
+// the HTTP API and for `cairn client-config`. The package is pure.
 package clientconfig
 
 import (

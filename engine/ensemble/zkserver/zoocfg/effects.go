@@ -6,7 +6,8 @@ import (
 	"strings"
 )
 
-// IgnoredSetting is an ignored setting: a configured key that has no effect in cairn, with the reason.
+// IgnoredSetting is an ignored setting: a configured key that has no effect in cairn, with the
+// reason.
 type IgnoredSetting struct {
 	Name, Why string
 	// Fatal means that the setting protects data or restricts access. The server refuses to start
@@ -21,7 +22,8 @@ type ignored struct {
 	// same is the value of the key that describes what cairn does anyway. If the key has this
 	// value, ignoring it changes nothing, so no warning is reported. "*" matches any value.
 	same string
-	// fatal means that the server refuses to start rather than ignore the key (IgnoredSetting.Fatal).
+	// fatal means that the server refuses to start rather than ignore the key
+	// (IgnoredSetting.Fatal).
 	fatal bool
 }
 

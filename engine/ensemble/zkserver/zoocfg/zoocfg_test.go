@@ -87,7 +87,8 @@ func TestScripts(t *testing.T) {
 	}
 }
 
-// ignoredNames are the names of keys, grave ones with an exclamation mark, and the reasons' first words.
+// ignoredNames are the names of keys, grave ones with an exclamation mark, and the reasons' first
+// words.
 func ignoredNames(list []IgnoredSetting) string {
 	var texts []string
 	for _, u := range list {

@@ -36,7 +36,8 @@ type Query uint8
 
 // The queries, in the order in which they are sent.
 const (
-	// QueryEnd sets Evidence.End and Recreated. It needs the permission Describe, which Write implies.
+	// QueryEnd sets Evidence.End and Recreated. It needs the permission Describe, which Write
+	// implies.
 	QueryEnd Query = 1 << iota
 	// QueryProducer sets Evidence.Known and LastSequence. It needs Read.
 	QueryProducer

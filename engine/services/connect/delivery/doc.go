@@ -1,6 +1,6 @@
-// Package delivery writes records to Kafka exactly once and in order, without transactions. It is an
-// idempotent producer (KIP-98) that stores its identity, so that to the target a restart looks like
-// a retry:
+// Package delivery writes records to Kafka exactly once and in order, without transactions. It is
+// an idempotent producer (KIP-98) that stores its identity, so that to the target a restart looks
+// like a retry:
 //
 //  1. Build one batch for each target partition ([Encoder]).
 //  2. Give it a producer ID and a sequence number ([Sender.Plan]). Store that [Plan] durably,

@@ -206,7 +206,8 @@ func (g *Governor) mark(now time.Duration) {
 
 // Status describes the memory of a node.
 type Status struct {
-	// LimitBytes is the nearest limit, or 0 if it is unknown. AvailableBytes is what further tasks may take.
+	// LimitBytes is the nearest limit, or 0 if it is unknown. AvailableBytes is what further tasks
+	// may take.
 	LimitBytes, AvailableBytes int64
 	// Waiting counts the tasks that wait now, and Stops the tasks that were ever stopped.
 	Waiting int

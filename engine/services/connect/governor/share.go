@@ -32,7 +32,8 @@ func (l *Lease) Share() int {
 	return int(min(max(g.spare/g.busy(now), shareMin), Ample))
 }
 
-// Available returns the memory that the node's tasks can still take: at the last sample, or now if fresh.
+// Available returns the memory that the node's tasks can still take: at the last sample, or now if
+// fresh.
 func (l *Lease) Available(fresh bool) int64 {
 	switch {
 	case l == nil:

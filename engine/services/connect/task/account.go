@@ -48,7 +48,8 @@ type Incident struct {
 	// Text gives the cause, the topic or file, and what to do. The runtime puts the count in front, as
 	// in "12 records were dropped: TEXT". Viewers read it, so it must not quote a record.
 	Text string
-	// Location, unless empty, follows that count, as in "12 records may be missing from the backups".
+	// Location, unless empty, follows that count, as in "12 records may be missing from the
+	// backups".
 	Location string
 	// Key, unless empty, lets Ledger.Withdraw find the incident.
 	Key string

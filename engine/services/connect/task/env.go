@@ -26,7 +26,8 @@ var (
 	// ErrFenced means that another task owns the state now, or that the connector was deleted. Run
 	// must return without sending anything more.
 	ErrFenced = errors.New("another node has taken over this task")
-	// ErrStateTooLarge means that a change exceeds a limit of engine/base/limits. Nothing was written.
+	// ErrStateTooLarge means that a change exceeds a limit of engine/base/limits. Nothing was
+	// written.
 	ErrStateTooLarge = errors.New("the task's state is too large")
 )
 

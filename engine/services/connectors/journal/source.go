@@ -183,7 +183,8 @@ func (s *source) reportGap(ctx context.Context, at, next cursor) error {
 // may be mounted late.
 const absentMax = 128
 
-// makeSpace reports whether a boot can have a mark. Before a new one, it deletes those of deleted boots.
+// makeSpace reports whether a boot can have a mark. Before a new one, it deletes those of deleted
+// boots.
 func (s *source) makeSpace(ctx context.Context, boot string) (bool, error) {
 	if _, known := s.marks[boot]; known || len(s.marks) <= absentMax {
 		return true, nil

@@ -85,8 +85,8 @@ func retainedID(topic string) echoID {
 	return echoID{hash: hashOf(&mqttclient.Message{Topic: topic}), retained: true}
 }
 
-// makeSpace removes expired expectations, and reports whether the given one fits. If it does not, the
-// echo is delivered, and goes no further. The caller holds the mutex.
+// makeSpace removes expired expectations, and reports whether the given one fits. If it does not,
+// the echo is delivered, and goes no further. The caller holds the mutex.
 func (e *echoes) makeSpace(id echoID, now time.Duration) bool {
 	if e.expected == nil {
 		e.expected = map[echoID]expectation{}

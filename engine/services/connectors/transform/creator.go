@@ -48,7 +48,8 @@ func denied(setting, format string, args ...any) error {
 
 // Creator is the principal as which a transform runs. The zero value has full access.
 type Creator struct {
-	// User is the name of a cluster user. ID is auth.User.ID, or "" to accept any user of that name.
+	// User is the name of a cluster user. ID is auth.User.ID, or "" to accept any user of that
+	// name.
 	User, ID string
 	// Address, Certified and Proxied are those of the request that has defined the transform.
 	Address            netip.Addr

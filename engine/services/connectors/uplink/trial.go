@@ -27,7 +27,8 @@ type trial struct {
 	classifier peer.Classifier
 	// verdict is applied once the target has been asked whether the batch has arrived after all.
 	verdict peer.Verdict
-	// noResponse counts the requests in a row without a response, and cause is the last one's error.
+	// noResponse counts the requests in a row without a response, and cause is the last one's
+	// error.
 	noResponse int
 	cause      error
 	// splitEnd is the end offset of the batch that was split.

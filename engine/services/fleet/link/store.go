@@ -19,7 +19,8 @@ const (
 	StatusTimeout = 2 * time.Second
 )
 
-// NewStore returns the table of the cluster's settings. A restored cluster reports as the same site.
+// NewStore returns the table of the cluster's settings. A restored cluster reports as the same
+// site.
 func NewStore(env *service.Env) *table.Settings {
 	s := table.SingleSettings(env, Path, Type())
 	s.Loss = "ends the reports, and deletes the site's copy of its login"

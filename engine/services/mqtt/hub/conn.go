@@ -15,7 +15,8 @@ type Conn struct {
 	rights Rights
 	node   int32
 	since  state.Time
-	// opened and lastInput are the log's end before the connection's record, and after its latest input.
+	// opened and lastInput are the log's end before the connection's record, and after its latest
+	// input.
 	opened, lastInput int64
 	// returned means that the client ID already had a session.
 	returned bool

@@ -17,8 +17,8 @@ import (
 // coverMB bounds what a node may write where its log directory was.
 const coverMB = 1024
 
-// Disks are the nodes' own small file systems: ext4 in a file each, mounted where the node keeps its
-// data. They outlive the program, as their files are kept with the state.
+// Disks are the nodes' own small file systems: ext4 in a file each, mounted where the node keeps
+// its data. They outlive the program, as their files are kept with the state.
 type Disks struct {
 	dir     string
 	mounted []string
@@ -100,7 +100,8 @@ func (d *Disks) Fill(nodeID int) error {
 func (d *Disks) Free(nodeID int) error { return os.Remove(ballast(nodeDir(d.dir, nodeID))) }
 
 // cover mounts an empty file system over a directory, as a process sees it: `ip netns exec` has
-// given each node mounts of its own. The process's open files stay as they are, as behind umount -l.
+// given each node mounts of its own. The process's open files stay as they are, as behind umount
+// -l.
 func cover(pid int, dir string, readOnly bool) error {
 	options := fmt.Sprintf("size=%dm,mode=755", coverMB)
 	if readOnly {

@@ -388,8 +388,8 @@ func (s *Suite) judge(ctx context.Context) error {
 	return nil
 }
 
-// compare reads a partition's log from every node, and compares them with each other and the ledger.
-// Until the deadline they may differ.
+// compare reads a partition's log from every node, and compares them with each other and the
+// ledger. Until the deadline they may differ.
 func (s *Suite) compare(ctx context.Context, p records.Partition, deadline time.Time) {
 	where := records.Place{Topic: p.Topic, Partition: p.Partition}
 	for {

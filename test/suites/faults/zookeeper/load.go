@@ -268,8 +268,8 @@ func (l *Load) create(ctx context.Context, s *Session, a *Account) {
 }
 
 // probe reads behind a sync, through one node, again and again, without waiting for the answers:
-// what was acknowledged before the question must be in the answer, also when the node was stopped or
-// cut off between the two.
+// what was acknowledged before the question must be in the answer, also when the node was stopped
+// or cut off between the two.
 func (l *Load) probe(ctx context.Context, s *Session, nodeID int, random *rand.Rand) {
 	space := make(chan struct{}, probesMax)
 	var requested sync.WaitGroup

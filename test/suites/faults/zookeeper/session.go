@@ -29,9 +29,9 @@ type Hooks struct {
 }
 
 // Session is a ZooKeeper client that does what the Java client does, and more quickly: pings in a
-// third of its timeout, a connection that was silent for two thirds is given up, and another node is
-// asked at once. What is measured are the servers. It keeps its session over all connections, and
-// makes a new one when that has expired.
+// third of its timeout, a connection that was silent for two thirds is given up, and another node
+// is asked at once. What is measured are the servers. It keeps its session over all connections,
+// and makes a new one when that has expired.
 type Session struct {
 	cluster   *boxes.Cluster
 	requested time.Duration

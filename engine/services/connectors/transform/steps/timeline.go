@@ -95,8 +95,9 @@ func (g tumbling) near(l *timeline, t int64) bool {
 	return skipped <= g.size && (t-l.latest <= g.grace+max(jitter, 3*l.pace) || !l.paced() && skipped <= 0)
 }
 
-// timelineOf returns the index of the timeline that a time continues, or -1 for a new timeline, or that
-// the time is late. stamp is the record's timestamp if the time is from a field, and else timeMax.
+// timelineOf returns the index of the timeline that a time continues, or -1 for a new timeline, or
+// that the time is late. stamp is the record's timestamp if the time is from a field, and else
+// timeMax.
 func (g tumbling) timelineOf(s *series, t, stamp int64) (index int, late bool) {
 	_, open := s.search(g.window(t).Start)
 	closed := !open && s.hasClosed(t)

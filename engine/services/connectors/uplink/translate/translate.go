@@ -198,8 +198,8 @@ func (t *Translator) resolve(ctx context.Context, u use) (to *translation, _ ver
 	return to, 0, err
 }
 
-// classifyLost decides about an ID that a restore may have lost, together with the topic's subject. The
-// data may be plain, but must not pass if the target would decode it with a schema of its own.
+// classifyLost decides about an ID that a restore may have lost, together with the topic's subject.
+// The data may be plain, but must not pass if the target would decode it with a schema of its own.
 func (t *Translator) classifyLost(ctx context.Context, u use) (verdict, error) {
 	_, err := t.target.Uses(ctx, u.ID)
 	if errors.Is(err, lookup.ErrNotFound) {
