@@ -34,7 +34,9 @@ func (c *conn) noteUnenforced(o acl.Operation, t acl.ResourceType, name string) 
 		return
 	}
 	who, snap, u := &c.principal().Client, s.deps.Catalog.Current(), &c.login.unauthorized
-	allowed := func(op policy.Operation) bool { return snap.ACLs.Authorize(who, op.Operation, op.Type, op.Name).Allowed() }
+	allowed := func(op policy.Operation) bool {
+		return snap.ACLs.Authorize(who, op.Operation, op.Type, op.Name).Allowed()
+	}
 	op := policy.Operation{Operation: o, Type: t, Name: name}
 	u.mu.Lock()
 	defer u.mu.Unlock()
