@@ -89,7 +89,7 @@ func TestReleaseWithOldLoader(t *testing.T) {
 		}
 	}
 	v.serves()
-	wantText(t, fmt.Sprint(<-outcome), "rolled back to version 1fd5b15")
+	wantText(t, fmt.Sprint(<-outcome), "went back to version 1fd5b15")
 	v.use("-find", "before")
 	v.use("-find", "trial")
 	v.use("-keep", "back")
