@@ -195,13 +195,6 @@ func sortByGrade(found []Finding) {
 	})
 }
 
-// Members returns only the findings about the cluster's membership.
-func Members(c ensemble.Cluster) []Finding {
-	d := &diagnosis{}
-	d.members(c)
-	return d.found
-}
-
 // diagnosis collects findings. Its methods are called in order of urgency.
 type diagnosis struct {
 	node    int32

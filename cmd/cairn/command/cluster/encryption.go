@@ -157,12 +157,9 @@ func rotateAuditKey(c *cobra.Command, out cli.Printer) error {
 	return err
 }
 
-// mayHaveUnlockKeys takes the results of fetchEncryption. An earlier release lacks the route.
+// mayHaveUnlockKeys takes the results of fetchEncryption.
 func mayHaveUnlockKeys(e api.ClusterEncryption, err error) bool {
-	if err != nil {
-		return !errors.Is(err, cli.ErrOlderRelease)
-	}
-	return slices.ContainsFunc(e.Nodes, func(n api.NodeEncryption) bool { return n.Cipher != "" })
+	return err != nil || slices.ContainsFunc(e.Nodes, func(n api.NodeEncryption) bool { return n.Cipher != "" })
 }
 
 // awaitRevocation returns an error unless all nodes confirm that they share no unlock key with a node.

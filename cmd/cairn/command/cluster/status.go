@@ -36,7 +36,7 @@ func clusterStatus() *cobra.Command {
 				if err := cli.HTTPCallWithin(3*time.Second, c, http.MethodGet, "/rebalance", nil, &moves); err == nil {
 					state.Rebalance = &moves
 				}
-				_ = cli.HTTPCallWithin(5*time.Second, c, http.MethodGet, "/cluster/nodes", nil, &state.Nodes) // older versions lack this endpoint
+				_ = cli.HTTPCallWithin(5*time.Second, c, http.MethodGet, "/cluster/nodes", nil, &state.Nodes) // the table then has fewer details
 			}
 			if err := printCluster(cli.NewPrinter(c), state); err != nil {
 				return err

@@ -8,7 +8,6 @@ import (
 
 	"cairn/cmd/cairn/cli"
 	"cairn/engine/control/doctor"
-	"cairn/engine/ensemble"
 	"cairn/platform/plaintext"
 
 	"github.com/spf13/cobra"
@@ -22,8 +21,6 @@ const (
 	// `cairn doctor` has no HTTP address, and finds no node of the selected cluster on this
 	// machine. Grade: bad.
 	codeHTTPUnknown doctor.Code = "http-address-unknown"
-	// The node has an older release that cannot report more. Grade: note.
-	codeReleaseTooOld doctor.Code = "release-too-old"
 	// `cairn doctor` cannot connect to the `--bootstrap` address. Grade: bad.
 	codeKafkaUnreachable doctor.Code = "kafka-unreachable"
 	// Passed: `cairn doctor` can connect to the `--bootstrap` address. Grade: ok.
@@ -100,7 +97,8 @@ func examine(ctx context.Context, at *cli.HTTPClient) []doctor.Finding {
 	err := at.Get(ctx, "/doctor", &got)
 	switch {
 	case errors.Is(err, cli.ErrUnknownPath):
-		return examineOlder(ctx, at)
+		text := fmt.Sprintf("%s is not a cairn node: %v", at.At, err)
+		return []doctor.Finding{{Grade: doctor.Bad, Code: codeHTTPUnreachable, Subject: "address/" + at.At, Text: text}}
 	case errors.Is(err, cli.ErrAccessDenied):
 		return []doctor.Finding{{Grade: doctor.Bad, Code: codeAccessDenied, Subject: "address/" + at.At, Text: fmt.Sprintf("%s: %v", at.At, err)}}
 	case err != nil:
@@ -108,27 +106,6 @@ func examine(ctx context.Context, at *cli.HTTPClient) []doctor.Finding {
 			"cannot reach a node at %s: %v; %s, or set another address with --address or --http", at.At, err, cli.StartAdvice(at.At))}}
 	}
 	return got.Findings
-}
-
-// examineOlder diagnoses a node whose version has no /doctor endpoint, as can happen during a
-// rolling upgrade.
-func examineOlder(ctx context.Context, at *cli.HTTPClient) []doctor.Finding {
-	var ready struct {
-		OK    bool   `json:"ok"`
-		Error string `json:"error"`
-	}
-	if err := at.Get(ctx, "/readyz", &ready); err != nil {
-		return []doctor.Finding{{Grade: doctor.Bad, Code: codeHTTPUnreachable, Subject: "address/" + at.At,
-			Text: fmt.Sprintf("%s is not a cairn node: %v", at.At, err)}}
-	}
-	var c ensemble.Cluster
-	if !ready.OK {
-		c.Problem = ready.Error
-	} else if err := at.Get(ctx, "/cluster", &c); err != nil {
-		c = ensemble.Cluster{Leader: 1} // a standalone node of that version has no /cluster
-	}
-	return append(doctor.Members(c), doctor.Finding{Grade: doctor.Note, Code: codeReleaseTooOld, Subject: "address/" + at.At,
-		Text: "the node at " + at.At + " runs an older version of cairn that cannot report more: upgrade it"})
 }
 
 // reachKafka checks whether Kafka is reachable from this machine at the --bootstrap address.

@@ -68,7 +68,7 @@ func printSecurity(out cli.Printer, got security.Status) error {
 		case "offline":
 			notes = append(notes, fmt.Sprintf("Node %d is offline, so its client listeners are unknown.", n.ID))
 		case "silent":
-			notes = append(notes, fmt.Sprintf("Node %d did not report its settings, so only its Kafka listeners are known. It may run an older release.", n.ID))
+			notes = append(notes, fmt.Sprintf("Node %d did not report its settings, so only its Kafka listeners are known.", n.ID))
 		}
 	}
 	if err := out.Table([]string{"NODE", "LISTENER", "ADDRESS", "AUTHENTICATION", "TLS", "ACLS"}, rows); err != nil {
