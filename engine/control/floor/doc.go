@@ -1,6 +1,6 @@
 // Package floor keeps this release from sharing a cluster with a release older than the previous
 // one. Other packages may therefore assume that every running peer has the features of that
-// release. The package judges only running nodes, never stored records, so data of any release
+// release. The package checks only running nodes, never stored records, so data of any release
 // opens after all nodes have stopped.
 //
 // An older node is refused at these points:
@@ -12,7 +12,7 @@
 //     older peer that step 1 has missed still ends the start.
 //  3. Once the node has served, it only refuses and logs older peers. Otherwise one outdated
 //     machine could keep an upgraded cluster from starting.
-//  4. A machine that wants to join cannot be queried yet, so [CheckBuild] judges its version.
+//  4. A machine that wants to join cannot be queried yet, so [CheckBuild] checks its version.
 //
 // The only goroutines are those of CheckPeers, which end before it returns.
 package floor
