@@ -27,6 +27,10 @@ const (
 	UTF16BE = "utf-16be"
 )
 
+// SwappedLineFeed is a line feed of UTF-16 that was read in the wrong byte order. Unicode assigns
+// no character to it.
+const SwappedLineFeed = '\u0a00'
+
 // Charset is a named encoding.
 type Charset struct {
 	// Name is one of the constants, or the lower-case name of a code page.

@@ -66,7 +66,7 @@ func checkDecoded(decoded io.Reader, c charset.Charset) error {
 		case char == '\n':
 			line++
 		case char == 0 && c.Name != charset.UTF8:
-			return errorAt(line, "the text has a NUL byte; for UTF-16 without a byte order mark, use --encoding utf-16le or utf-16be, or keep the NUL bytes with --encoding utf-8")
+			return errorAt(line, "the text has a NUL byte; for UTF-16 without a byte order mark, use --encoding utf-16le as on Windows or utf-16be, or keep the NUL bytes with --encoding utf-8")
 		case char == utf8.RuneError && size == 1:
 			return errorAt(line, "the text is not valid UTF-8; save the file as UTF-8, or name its encoding, as in --encoding windows-1252")
 		case char == utf8.RuneError && c.IsCodePage():
@@ -79,6 +79,10 @@ func checkDecoded(decoded io.Reader, c charset.Charset) error {
 // bytes, because valid UTF-16 can contain that character too.
 func checkUTF16(raw io.Reader, bigEndian bool) error {
 	r := bufio.NewReader(raw)
+	otherOrder := charset.UTF16BE
+	if bigEndian {
+		otherOrder = charset.UTF16LE
+	}
 	line := 1
 	wantLow := false
 	for unit := make([]byte, 2); ; {
@@ -94,6 +98,9 @@ func checkUTF16(raw io.Reader, bigEndian bool) error {
 		}
 		if err != nil || wantLow != (high&0xfc == 0xdc) {
 			return errorAt(line, "the file is not valid UTF-16: a character is incomplete")
+		}
+		if rune(high)<<8|rune(low) == charset.SwappedLineFeed {
+			return errorAt(line, "the file has the other byte order of UTF-16; use --encoding %s", otherOrder)
 		}
 		wantLow = high&0xfc == 0xd8
 		if high == 0 && low == '\n' {

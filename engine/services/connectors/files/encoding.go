@@ -49,6 +49,31 @@ func formatOf(start []byte, c charset.Charset) (f format) {
 	return f
 }
 
+// noteUnits makes a log remember the units of its current file.
+func (r *follower) noteUnits(f *file) {
+	log := r.families[string(f.Origin)]
+	if log != nil && f.current() && f.Offset > 0 && log.Units != f.Units {
+		log.Units = f.Units
+		r.set(log.key(), log)
+	}
+}
+
+// charsetOf returns the encoding of a file that has no byte order mark. A program writes no new
+// mark after its log was truncated, so such a file continues in the UTF-16 of its log. Every line
+// end of UTF-16 has a NUL byte, so a start without one means that the program has changed its
+// encoding.
+func (r *follower) charsetOf(f *file, start []byte) charset.Charset {
+	log := r.families[string(f.Origin)]
+	followsMark := r.charset.Name == charset.Auto || r.charset.Name == charset.UTF16
+	if log == nil || log.Units == plainBytes || !followsMark || bytes.IndexByte(start, 0) < 0 {
+		return r.charset
+	}
+	if log.Units == bigEndian {
+		return charset.Charset{Name: charset.UTF16BE}
+	}
+	return charset.Charset{Name: charset.UTF16LE}
+}
+
 func (u units) width() int { return min(int(u), 1) + 1 }
 
 // whole rounds a size down to whole units.
@@ -105,6 +130,17 @@ func newDecoder(f format, c charset.Charset) decoder {
 }
 
 func (d decoder) isCodePage() bool { return d.from != nil && d.Units == plainBytes }
+
+// misreads reports whether an entry's text shows that the file has another encoding.
+func (d decoder) misreads(text []byte, c charset.Charset) bool {
+	switch {
+	case d.Units != plainBytes:
+		return bytes.ContainsRune(text, charset.SwappedLineFeed)
+	case d.isCodePage():
+		return bytes.Contains(text, []byte(string(utf8.RuneError)))
+	}
+	return c.Name == charset.Auto && len(text) > 0 && 3*bytes.Count(text, []byte{0}) >= len(text)
+}
 
 // lineEnd returns the position after the first line, or -1.
 func (d decoder) lineEnd(b []byte) int {

@@ -35,6 +35,8 @@ type family struct {
 	// ByContent: in the state of an older release, and beyond limits.LogRotatedFilesMax.
 	Seen     int64      `json:"seen"`
 	Finished []finished `json:"finished,omitempty"`
+	// Units are those of the log's current file, or of the last one that had any text.
+	Units units `json:"encoding,omitempty"`
 }
 
 // finished is a file that was read to its end, and may still get a late write.

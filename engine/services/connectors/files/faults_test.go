@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"cairn/engine/format/charset"
 	"cairn/engine/services/connect/task"
 	"cairn/engine/services/connect/task/tasktest"
 )
@@ -293,6 +294,40 @@ func TestEncodings(t *testing.T) {
 			r.stop()
 		}
 		r.want(c[2], "ok")
+	}
+}
+
+func TestATruncatedLogKeepsItsUTF16(t *testing.T) {
+	r := newRig(t, map[string]string{"paths": "app.log"})
+	r.append("app.log", "\xfe\xff\x00a\x00b\x00c\x00\n")
+	r.want("abc")
+	r.truncate("app.log", 0)
+	r.poll(time.Second)
+	r.stop()
+	r.append("app.log", "\x00\xe9\x00\n")
+	r.want("abc", "é")
+	r.truncate("app.log", 0)
+	r.poll(time.Second)
+	r.append("app.log", "in UTF-8\n")
+	r.want("abc", "é", "in UTF-8")
+}
+
+func TestUTF16ThatIsNotDecodedIsReported(t *testing.T) {
+	for _, c := range []struct {
+		encoding, text string
+		misread        bool
+	}{
+		{"auto", "n\x00a\x00m\x00e\x00\n\x00", true},
+		{"auto", "a stray\x00 byte\n", false},
+		{"binary", "n\x00a\x00m\x00e\x00\n\x00", false},
+		{"utf-16", "\x00n\x00a\x00\n\x00m\x00\n", true},
+		{"utf-16be", "\x00n\x00a\x00\n\x00m\x00\n", false},
+	} {
+		named, _ := charset.Lookup(c.encoding)
+		d := newDecoder(formatOf([]byte(c.text), named), named)
+		if got := d.misreads(d.text([]byte(c.text)), named); got != c.misread {
+			t.Errorf("%q as %s: misread is %t", c.text, c.encoding, got)
+		}
 	}
 }
 

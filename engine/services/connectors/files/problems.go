@@ -50,7 +50,7 @@ const (
 	// again. Grade: bad.
 	codeReadAgain task.Code = "file-read-again"
 	// Entries had bytes that are invalid in the connector's `encoding`, which were replaced with
-	// U+FFFD. Grade: bad.
+	// U+FFFD, or look like UTF-16 that was not decoded. Grade: bad.
 	codeUndecodable task.Code = "file-invalid-encoding"
 )
 

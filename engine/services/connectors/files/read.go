@@ -1,14 +1,12 @@
 package files
 
 import (
-	"bytes"
 	"cmp"
 	"maps"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
-	"unicode/utf8"
 
 	"cairn/engine/base/limits"
 	"cairn/engine/kafka/batch"
@@ -114,7 +112,7 @@ func (r *follower) gather(now time.Duration, wall time.Time) *gathered {
 func (r *follower) noteUndecodable(g *gathered) {
 	if g.undecodable > 0 {
 		r.incident(task.Incident{Code: codeUndecodable, Effect: task.Altered, Records: g.undecodable,
-			Text: string(g.undecodableIn) + " has bytes that are not valid in the connector's encoding; check the setting encoding"})
+			Text: string(g.undecodableIn) + " is not in the connector's encoding; set encoding to that of the file, such as utf-16le, or to binary"})
 	}
 }
 
@@ -182,7 +180,7 @@ func (r *follower) load(f *file, from progress, n int) (*chunk, error) {
 		return &chunk{id: f.ID, from: from}, err
 	}
 	if from.Offset == 0 {
-		from.format = formatOf(data, r.charset)
+		from.format = formatOf(data, r.charsetOf(f, data))
 	} else if from.Offset <= markBytes {
 		from.CR = from.CR || from.Units.onlyCR(data)
 	}
@@ -206,7 +204,7 @@ func (r *follower) split(g *gathered, f *file, c *chunk, how ending, limited boo
 		}
 		isLast := c.end.size+e.size == d.Units.whole(len(c.data)-c.lead)
 		e.more = e.more || (how == paused && len(e.text) > 0 && isLast)
-		if d.isCodePage() && bytes.Contains(e.text, []byte(string(utf8.RuneError))) {
+		if d.misreads(e.text, r.charset) {
 			g.undecodable++
 			g.undecodableIn = f.Name
 		}

@@ -59,6 +59,7 @@ func (r *follower) close() {
 //     was never seen, as after two rotations during a downtime (adopt.go).
 func (r *follower) scan(now time.Duration) {
 	for _, f := range r.files {
+		r.noteUnits(f)
 		if f.content == nil && f.Offset == 0 { // nothing tells it from another file that reuses its inode
 			r.forget(f)
 		}
