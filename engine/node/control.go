@@ -104,6 +104,9 @@ func (n *Node) openReports() error {
 	if n.link != nil {
 		deps.Request, unique = n.raft.Request, n.key.Public().String()
 		n.disks.Attach(diskguard.Member{Ensemble: n.ensemble, Broker: n.broker, Request: n.raft.RequestAsync, Registrations: n.serviceRegistrations})
+		if n.floor != nil {
+			deps.Facts = append(deps.Facts, n.floor.Facts)
+		}
 		links := n.openLinkGuard()
 		deps.CheckLinks, deps.Metrics, deps.Facts = links.CheckReady, append(deps.Metrics, links.WriteMetrics), append(deps.Facts, links.Facts)
 	}

@@ -108,10 +108,14 @@ func (n *Node) loadMembership() (err error) {
 
 // machine returns the data directory and dependencies that package cluster needs to join a cluster.
 func (n *Node) machine() *cluster.Machine {
-	return &cluster.Machine{
+	m := &cluster.Machine{
 		Dir: n.cfg.Data, Files: n.files, EnsembleDir: ensembleDir, DataNames: []string{broker.TopicsDir, spoolDir, datadir.File, clustertime.FileName, clustertime.ProgressName, floor.FileName},
 		Version: n.cfg.Version, Security: n.securitySettings(), FS: n.deps.FS, Random: n.deps.Random, Dial: n.deps.Dial, Log: n.deps.Observer.Log,
 	}
+	if n.deps.Link == nil {
+		m.CheckPeers = floor.CheckPeers
+	}
+	return m
 }
 
 func (n *Node) openSyncer() error {

@@ -7,6 +7,7 @@ import (
 
 	"cairn/engine/control/bind"
 	"cairn/engine/control/claim"
+	"cairn/engine/control/clustertime"
 	"cairn/engine/control/floor"
 	"cairn/engine/control/linkguard"
 	"cairn/engine/control/transport"
@@ -39,7 +40,9 @@ type Link interface {
 // checkPeers fails if a running node of the cluster is too old for this release. It must run before
 // the first write to the data directory.
 func (n *Node) checkPeers() error {
-	if n.deps.Link != nil || floor.HasJoined(n.deps.FS, n.cfg.Data) {
+	// Older releases leave the floor's file in place after a downgrade.
+	joined := floor.HasJoined(n.deps.FS, n.cfg.Data) && !clustertime.SavedByOlderRelease(n.deps.FS, n.cfg.Data)
+	if n.deps.Link != nil || joined {
 		return nil
 	}
 	if n.cfg.Ensemble == nil && n.cfg.zooCfg() != nil {

@@ -36,9 +36,9 @@ type joinRequest struct {
 	Port  int             `json:"port"`
 	Build string          `json:"build"`
 	// Advertise is the node's link-advertise. Without it, the node's address is the source address
-	// of the request, with Port. Older releases ignore it.
+	// of the request, with Port.
 	Advertise string `json:"advertise,omitempty"`
-	// Security is from Applicant.Describe. Older releases omit it.
+	// Security is from Applicant.Describe.
 	Security json.RawMessage `json:"security,omitempty"`
 }
 

@@ -8,6 +8,8 @@ import (
 	"path"
 	"slices"
 
+	"cairn/engine/control/bootstrap/formation"
+	"cairn/engine/control/floor"
 	"cairn/engine/ensemble"
 	"cairn/engine/ensemble/spool"
 	"cairn/engine/ensemble/znode"
@@ -107,12 +109,30 @@ func (m *Machine) joinWithKey(ctx context.Context, key identity.Key, q Joining, 
 	if response.Error != "" {
 		return fmt.Errorf("join: %s refused the request: %s", q.Address, response.Error)
 	}
-	if _, err := response.Membership.Ensemble(); err != nil {
+	e, err := response.Membership.Ensemble()
+	if err != nil {
 		return fmt.Errorf("join: invalid response from %s: %w", q.Address, err)
+	}
+	if err := m.checkReleases(e, key, keysOf(response.Membership)); err != nil {
+		return fmt.Errorf("join: %w", err)
 	}
 	if err := m.Security.Adopt(response.Security); err != nil {
 		return fmt.Errorf("join: %w", err)
 	}
 	response.Membership.DeleteData, response.Membership.Listen = true, q.Listen
 	return m.save(response.Membership)
+}
+
+// checkReleases returns a Refusal if the cluster that has admitted this machine is too old for it.
+// A node responds to that query only after the admission.
+func (m *Machine) checkReleases(e *formation.Ensemble, key identity.Key, keys link.Keys) error {
+	if m.CheckPeers == nil {
+		return nil
+	}
+	cfg := link.Config{NodeID: e.NodeID, Cluster: e.Cluster, Peers: e.Peers, Key: &key}
+	err := m.CheckPeers(floor.Check{Link: cfg, Keys: keys, Dial: m.Dial})
+	if errors.As(err, new(*floor.OlderError)) {
+		return Refusal(fmt.Sprintf("%v; then join again, or free this machine's ID with `cairn cluster remove %d` on that cluster", err, e.NodeID))
+	}
+	return err
 }

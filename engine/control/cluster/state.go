@@ -10,6 +10,7 @@ import (
 	"path"
 
 	"cairn/engine/control/bootstrap/formation"
+	"cairn/engine/control/floor"
 	"cairn/engine/storage/smallfile"
 	"cairn/platform/identity"
 	"cairn/platform/vfs"
@@ -48,6 +49,8 @@ type Machine struct {
 	Version string
 	// Security takes part in joining a cluster.
 	Security Applicant
+	// CheckPeers is floor.CheckPeers, or nil if the nodes have no real link.
+	CheckPeers func(floor.Check) error
 
 	FS     vfs.FS
 	Random io.Reader

@@ -65,6 +65,14 @@ func newFile(cfg Config, deps Deps) *file {
 	return &file{fs: deps.FS, dir: cfg.Data, logDir: cfg.LogDir, log: deps.Log, plausible: deps.Plausible, built: cfg.Built}
 }
 
+// SavedByOlderRelease reports whether a release before b0ad1b00 was the last to save the time in a
+// data directory.
+func SavedByOlderRelease(fs vfs.FS, data string) bool {
+	var s stored
+	err := (&file{fs: fs, dir: data}).decode(FileName, &s)
+	return err == nil && s.History.Trust == 0
+}
+
 // load returns the saved state. Without one, the time since the raft log was last written is downtime.
 func (f *file) load(now clock.Now) agreement.Saved {
 	var p progress

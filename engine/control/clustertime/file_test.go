@@ -132,6 +132,16 @@ func TestANewNodeDoesNotStartIn2090(t *testing.T) {
 	r.want(1, behind, "note time-guessed cluster")
 }
 
+func TestSavedByOlderRelease(t *testing.T) {
+	for line, want := range map[string]bool{`{"time":1,"dated":true}`: true, `{"time":1,"history":{"version":1,"trust":4}}`: false} {
+		fs := vfs.NewMem()
+		writeLine(t, fs, "/"+FileName, line)
+		if got := SavedByOlderRelease(fs, "/"); got != want {
+			t.Errorf("%s: %t", line, got)
+		}
+	}
+}
+
 func FuzzDecode(f *testing.F) {
 	f.Add(`{"time":1,"dated":true,"steps":[{"from":0,"end":1,"by":1}]}`)
 	f.Add(`{"time":1,"history":{"version":1,"trust":4,"steps":[{"end":1,"by":-1,"before":4}]}}`)

@@ -168,6 +168,9 @@ const (
 	// The machine is at or near thermal throttling. It is bad while the machine is throttled.
 	// Grade: note or bad.
 	codeTemperatureHigh Code = "temperature-high"
+	// A running node is refused, because its release is too old to share a cluster with this one.
+	// Grade: bad.
+	codeReleaseTooOld Code = "release-too-old"
 	// A setting of some topics has no effect. Grade: note.
 	codeTopicSettingIgnored Code = "topic-setting-ignored"
 	// Topics have `cairn.durability=replicated`, so a power cut can lose acknowledged records.

@@ -118,6 +118,8 @@ type Facts struct {
 	Stalls  []Stall
 	Partial bool
 	Network Network
+	// Older has the nodes whose release is too old.
+	Older OlderNodes
 }
 
 // LongTransaction is how long a transaction may be open before it is reported.
@@ -138,6 +140,7 @@ func Diagnose(f *Facts) []Finding {
 		return d.found
 	}
 	d.network(f.Network)
+	d.olderNodes(f.Older, f.Cluster)
 	d.members(f.Cluster)
 	d.corruption(f.Scrubs)
 	d.incidents(f.Incidents)

@@ -10,9 +10,10 @@
 //     put back, and an image on trial rolls back.
 //  2. The link asks [Guard] about each process of a peer before it accepts a message from it. An
 //     older peer that step 1 has missed still ends the start.
-//  3. Once the node has served, it only refuses and logs older peers. Otherwise one outdated
+//  3. Once the node has served, it only refuses and reports older peers. Otherwise one outdated
 //     machine could keep an upgraded cluster from starting.
-//  4. A machine that wants to join cannot be queried yet, so [CheckBuild] checks its version.
+//  4. A machine that wants to join cannot be queried yet, so [CheckBuild] checks its version. A
+//     machine that joins runs [CheckPeers] once it is admitted, before it saves its membership.
 //
 // The only goroutines are those of CheckPeers, which end before it returns.
 package floor

@@ -3,9 +3,13 @@ package floor
 import (
 	"errors"
 	"log/slog"
+	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
+	"cairn/engine/control/doctor"
 	"cairn/platform/vfs"
 )
 
@@ -31,6 +35,27 @@ func TestJoiningVersions(t *testing.T) {
 			t.Errorf("%s: got %v, want a refusal: %t", version, err, refused)
 		}
 	}
+}
+
+func TestDoctorNamesARefusedNodeWhileItRuns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := NewGuard(vfs.NewMem(), "/", slog.New(slog.DiscardHandler))
+		reported := func() bool {
+			var facts doctor.Facts
+			g.Facts()(&facts)
+			return slices.ContainsFunc(doctor.Diagnose(&facts), func(f doctor.Finding) bool {
+				return f.Code == "release-too-old" && f.Subject == "node/3"
+			})
+		}
+		g.Refuse(3)
+		if !reported() {
+			t.Error("the refused node is not reported")
+		}
+		time.Sleep(refusalLife)
+		if reported() {
+			t.Error("the node is still reported after it has stopped")
+		}
+	})
 }
 
 func TestAnOlderPeerStopsOnlyANodeThatHasNeverJoined(t *testing.T) {

@@ -3,9 +3,11 @@ package floor
 import (
 	"log/slog"
 	"path"
+	"slices"
 	"sync"
 	"time"
 
+	"cairn/engine/control/doctor"
 	"cairn/platform/vfs"
 )
 
@@ -19,6 +21,9 @@ const (
 
 	// logPause is the minimum interval between two log lines about one node.
 	logPause = 10 * time.Minute
+	// refusalLife is how long a refusal shows that an older node runs. Such a node redials every
+	// few seconds.
+	refusalLife = time.Minute
 )
 
 // HasJoined reports whether the node with this data directory has served in a cluster with this
@@ -36,15 +41,16 @@ type Guard struct {
 	dir string
 	log *slog.Logger
 
-	mu       sync.Mutex // protects the fields below
-	joined   bool
-	failure  error                // the first refusal before the node has joined
-	loggedAt map[uint64]time.Time // by peer
+	mu        sync.Mutex // protects the fields below
+	joined    bool
+	failure   error                // the first refusal before the node has joined
+	loggedAt  map[uint64]time.Time // by peer
+	refusedAt map[uint64]time.Time // by peer
 }
 
 // NewGuard returns the guard of the node with the given data directory.
 func NewGuard(fs vfs.FS, dir string, log *slog.Logger) *Guard {
-	return &Guard{fs: fs, dir: dir, log: log, joined: HasJoined(fs, dir), loggedAt: map[uint64]time.Time{}}
+	return &Guard{fs: fs, dir: dir, log: log, joined: HasJoined(fs, dir), loggedAt: map[uint64]time.Time{}, refusedAt: map[uint64]time.Time{}}
 }
 
 // Refuse implements link.Floor.
@@ -54,6 +60,7 @@ func (g *Guard) Refuse(node uint64) {
 	if !g.joined && g.failure == nil {
 		g.failure = &OlderError{Node: node}
 	}
+	g.refusedAt[node] = time.Now()
 	if at, logged := g.loggedAt[node]; logged && time.Since(at) < logPause {
 		return
 	}
@@ -69,6 +76,20 @@ func (g *Guard) Failed() error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.failure
+}
+
+// Facts implements health.FactSource.
+func (g *Guard) Facts() func(*doctor.Facts) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	var running []uint64
+	for node, at := range g.refusedAt {
+		if time.Since(at) < refusalLife {
+			running = append(running, node)
+		}
+	}
+	slices.Sort(running)
+	return func(f *doctor.Facts) { f.Older = doctor.OlderNodes{IDs: running, Floor: Commit} }
 }
 
 // MarkJoined records that the node serves. The link has then accepted a quorum of its peers.
