@@ -75,7 +75,7 @@ type Config struct {
 	// the node finds its position itself, as the Join entry that has an address of this machine and
 	// the port of LinkListen.
 	NodeID int `toml:"box"`
-	// Node is an alias of NodeID.
+	// Node receives the key node, and is copied to NodeID. The key box is its name in older files.
 	Node int `toml:"node"`
 	// SecretFile is the path of a file with the cluster's join secret, as printed by `cairn cluster
 	// secret`. A machine without a cluster then looks for a cluster with that secret, on the LAN

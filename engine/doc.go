@@ -35,7 +35,7 @@
 //
 // # Where a change belongs
 //
-//	a Kafka API            broker/kafkaserver, in a file named with the API key
+//	a Kafka API            broker/kafkaserver: a file named with the API key, and a row in a table
 //	a Kafka setting        kafka/settings
 //	a ZooKeeper operation  in ensemble: jute encodes it, zkserver handles it, znode applies it
 //	a route of /api/v1     services/httpapi, or the folder of its feature; shared bodies go to api
@@ -44,7 +44,8 @@
 //	a new feature          a folder in services, and a line in services/list.go
 //	a finding of doctor    control/doctor, or the folder of its feature
 //	a command              /cmd/cairn/command
-//	a setting of a node    /configs, and its flag in /cmd/cairn/command/server
+//	a setting of a node    /configs; in /cmd/cairn, command/server has its flag, and cli/nodeconfig
+//	                       passes it to node.Config
 //	a resource limit       base/limits
 //	a file format          storage, with a FORMAT.md; a gate in base/feature covers rolling upgrades
 //

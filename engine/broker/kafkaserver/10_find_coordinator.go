@@ -14,8 +14,7 @@ import (
 // A group's coordinator is the leader of partition abs(hash(group id)) mod n of __consumer_offsets.
 // Transactional ids map to __transaction_state in the same way. Each topic is created on the first
 // request that needs it. Until the partition has a leader, the response is
-// COORDINATOR_NOT_AVAILABLE and clients retry. Transactional producers get the same error while any
-// node runs a release without transactions. Share group keys and unknown key types get
+// COORDINATOR_NOT_AVAILABLE and clients retry. Share group keys and unknown key types get
 // INVALID_REQUEST.
 
 // Key types (FindCoordinatorRequest.CoordinatorType).
@@ -26,7 +25,6 @@ const (
 
 var (
 	textCoordinatorMissing = "The coordinator is not available."
-	textNoTransactions     = "Transactions are unavailable because a node runs an older cairn that does not support them."
 	textCoordinatorType    = "The coordinator type is not supported."
 	textGroupDenied        = "Group authorization failed."
 	textTransactionDenied  = "Transactional Id authorization failed."
@@ -70,9 +68,6 @@ func (s *Server) findCoordinator(r *request, nodes []node, snap *catalog.Snapsho
 	case kind == transactionCoordinator && !r.may(acl.Describe, acl.TransactionalID, key):
 		out.ErrorCode, out.ErrorMessage = kerr.TransactionalIDAuthorizationFailed.Code, &textTransactionDenied
 		return out
-	case kind == transactionCoordinator && !s.transactionsEnabled(r, snap, key):
-		out.ErrorCode, out.ErrorMessage = kerr.CoordinatorNotAvailable.Code, &textNoTransactions
-		return out
 	case kind == transactionCoordinator:
 		internal = catalog.TransactionStateTopic
 	default:
@@ -108,14 +103,4 @@ func (s *Server) createInternal(topic string) {
 	if err := s.deps.AutoCreator.AutoCreate(topic); err != nil && s.unknownErrors.first(err.Error()) {
 		s.log.Error("cannot create an internal topic", "topic", topic, "err", err)
 	}
-}
-
-// transactionsEnabled reports whether all nodes run a release that supports transactions. If not,
-// it logs that the producer with the given transactional id has to wait.
-func (s *Server) transactionsEnabled(r *request, snap *catalog.Snapshot, id string) bool {
-	if snap.Level(catalog.Transactions) > 0 {
-		return true
-	}
-	s.logTransactionsUnavailable(r, id)
-	return false
 }

@@ -21,15 +21,11 @@ func (s *Server) handle22InitProducerID(r *request) {
 	resp := kmsg.NewPtrInitProducerIDResponse()
 	resp.ProducerID, resp.ProducerEpoch = -1, -1
 	if id := req.TransactionalID; id != nil {
-		switch {
-		case !r.may(acl.Write, acl.TransactionalID, *id):
-			resp.ErrorCode = kerr.TransactionalIDAuthorizationFailed.Code
-		case !s.transactionsEnabled(r, s.deps.Catalog.Current(), *id):
-			resp.ErrorCode = kerr.CoordinatorNotAvailable.Code
-		default:
+		if r.may(acl.Write, acl.TransactionalID, *id) {
 			s.initTransactional(r, req, resp)
 			return
 		}
+		resp.ErrorCode = kerr.TransactionalIDAuthorizationFailed.Code
 		r.respond(resp)
 		return
 	}

@@ -18,8 +18,7 @@ import (
 // member generates its own id and may subscribe by regular expression, which matches only topics
 // that it may describe.
 //
-// The response is UNSUPPORTED_VERSION while any node runs a release without such groups, or if
-// group.coordinator.rebalance.protocols disables them.
+// The response is UNSUPPORTED_VERSION if group.coordinator.rebalance.protocols disables them.
 
 func handle68ConsumerGroupHeartbeat(s *Server, r *request) {
 	req := r.body.(*kmsg.ConsumerGroupHeartbeatRequest)
@@ -83,7 +82,7 @@ func handle68ConsumerGroupHeartbeat(s *Server, r *request) {
 
 func servesGroups(now *catalog.Snapshot) bool {
 	wanted := strings.Split(now.Settings.Text("group.coordinator.rebalance.protocols"), ",")
-	return now.Level(catalog.ServedGroups) != 0 && slices.ContainsFunc(wanted, func(p string) bool { return strings.TrimSpace(p) == "consumer" })
+	return slices.ContainsFunc(wanted, func(p string) bool { return strings.TrimSpace(p) == "consumer" })
 }
 
 // heartbeatAssignment groups a sorted list of partitions by topic.

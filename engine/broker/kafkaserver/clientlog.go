@@ -63,16 +63,6 @@ func (s *Server) logRejected(c *conn, what string, reason error) {
 	}
 }
 
-// logTransactionsUnavailable logs a transactional producer that must wait because some node does
-// not support transactions.
-func (s *Server) logTransactionsUnavailable(r *request, id string) {
-	if times, due := s.logLimit.Due("transactions", s.deps.Clock.Now().Mono); due {
-		s.log.Warn("a transactional producer must wait because a node runs an older cairn that does not support transactions; upgrade that node",
-			"transactional_id", *shown(id), "client", r.conn.net.RemoteAddr(), "client_id", *shown(r.clientID),
-			"software", shownOr(r.conn.software.Load()), "times", times)
-	}
-}
-
 // peekClientID extracts the client id of a rejected request for the log, from the bytes that are
 // already buffered (RequestHeader, version 1 and later).
 func (c *conn) peekClientID() {

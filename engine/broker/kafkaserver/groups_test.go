@@ -99,10 +99,6 @@ func TestFindCoordinator(t *testing.T) {
 	if got := resp.Coordinators[0]; got.ErrorCode != kerr.CoordinatorNotAvailable.Code || !slices.Contains(g.topicsMade(), catalog.TransactionStateTopic) {
 		t.Errorf("the first transaction: %+v, created %v", got, g.topicsMade())
 	}
-	g.broker(7, "older", 1)
-	if got := query(c, 4, req, kmsg.NewPtrFindCoordinatorResponse()).Coordinators[0]; got.ErrorMessage == nil || *got.ErrorMessage != textNoTransactions {
-		t.Errorf("beside a node that has no transactions: %+v", got)
-	}
 	req.CoordinatorType = 9
 	if got := query(c, 6, req, kmsg.NewPtrFindCoordinatorResponse()).Coordinators[0]; got.ErrorCode != kerr.InvalidRequest.Code {
 		t.Errorf("type 9: %+v", got)

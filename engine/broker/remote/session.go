@@ -153,15 +153,15 @@ func (s *session) decode(q fetcher.Request, frame []byte) ([]fetcher.Response, e
 		for j := range t.Partitions {
 			k := fetcher.Key{Topic: t.TopicID, Partition: t.Partitions[j].Partition}
 			if p, ok := s.acknowledged[k]; ok {
-				responses = append(responses, respondOf(p, &t.Partitions[j]))
+				responses = append(responses, responseOf(p, &t.Partitions[j]))
 			}
 		}
 	}
 	return responses, nil
 }
 
-// respondOf converts one partition of a Fetch response.
-func respondOf(p fetcher.Part, r *kmsg.FetchResponseTopicPartition) fetcher.Response {
+// responseOf converts one partition of a Fetch response.
+func responseOf(p fetcher.Part, r *kmsg.FetchResponseTopicPartition) fetcher.Response {
 	a := fetcher.Response{Part: p, Batches: r.RecordBatches}
 	a.HighWatermark, a.LogStart = r.HighWatermark, r.LogStartOffset
 	r.UnknownTags.Each(func(tag uint32, value []byte) {

@@ -51,17 +51,11 @@ func (j Joiner) Adopt(terms json.RawMessage) error {
 }
 
 // Admit decides whether a node with the described settings may join, and returns what the node must
-// pass to Joiner.Adopt. An older release sends no description.
+// pass to Joiner.Adopt.
 func (s *Service) Admit(ctx context.Context, description json.RawMessage) (json.RawMessage, error) {
 	current, err := s.read(ctx)
 	if err != nil {
 		return nil, err
-	}
-	if len(description) == 0 {
-		if current.policy.Active() {
-			return nil, cluster.Refusal("the cluster has a security policy, which the joining node's older release would ignore: upgrade that node first")
-		}
-		return nil, nil
 	}
 	var joiner policy.Node
 	if err := json.Unmarshal(description, &joiner); err != nil {

@@ -63,7 +63,7 @@ func (c Config) Validate() error {
 	case c.NodeLease < time.Millisecond:
 		return fmt.Errorf("node lease is %v, but must be at least 1 ms", c.NodeLease)
 	case c.NodeSilence < time.Millisecond || c.NodeResponsive < 0:
-		return fmt.Errorf("BoxSilence (%v) must be at least 1 ms, and BoxAnswers (%v) must not be negative", c.NodeSilence, c.NodeResponsive)
+		return fmt.Errorf("NodeSilence (%v) must be at least 1 ms, and NodeResponsive (%v) must not be negative", c.NodeSilence, c.NodeResponsive)
 	case c.ProposalsMax < 1:
 		return fmt.Errorf("the limit on expiry proposals per step (ProposalsMax) is %d, but must be at least 1", c.ProposalsMax)
 	}

@@ -38,7 +38,7 @@ func printBanner(out io.Writer, cfg *configs.Config, n *node.Node) {
 	}
 	onImage := machine != nil // such a machine has no shell and no browser
 	if a := at["http"]; a != nil && onImage {
-		b.WriteString(remoteHTTPClient(a, own))
+		b.WriteString(remoteConsoleLine(a, own))
 	} else if a != nil {
 		fmt.Fprintf(&b, "  %-10s http://%s/ui/\n", "Console", localAddress(a))
 		if remote := reachableAddress(a, own); remote != localAddress(a) {
@@ -109,9 +109,9 @@ func reachableAddress(listener net.Addr, own []netip.Addr) string {
 	return localAddress(listener)
 }
 
-// remoteHTTPClient returns the banner's line that tells users of other machines where the web
+// remoteConsoleLine returns the banner's line that tells users of other machines where the web
 // console is, or "" if they cannot reach it.
-func remoteHTTPClient(listener net.Addr, own []netip.Addr) string {
+func remoteConsoleLine(listener net.Addr, own []netip.Addr) string {
 	a, ok := listener.(*net.TCPAddr)
 	if !ok || a.IP.IsLoopback() {
 		return ""

@@ -37,9 +37,6 @@ func (s *State) recordLags(r *Round) {
 	slowest := max(own, s.history.unconfirmed())
 	for _, p := range s.last { // a machine may run clients while its node is offline
 		slowest = max(slowest, s.origin-p.Clock)
-		if p.History == nil { // an older release keeps its own time
-			slowest = max(slowest, s.origin-p.Time)
-		}
 	}
 	if lag := &s.lags.ProducerLag; slowest > minute {
 		if now-lag.Until > lagMemory || slowest > lag.By+peerNoise {
