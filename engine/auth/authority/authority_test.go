@@ -7,6 +7,7 @@ import (
 	"encoding/base64"
 	"encoding/pem"
 	"net"
+	"slices"
 	"testing"
 	"time"
 )
@@ -167,6 +168,30 @@ func TestServersAreKnownByEveryName(t *testing.T) {
 type here struct{ net.Conn }
 
 func (here) LocalAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(192, 0, 2, 99), Port: 9093} }
+
+type viaLoopback struct{ net.Conn }
+
+func (viaLoopback) LocalAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)} }
+
+func TestAFurtherAddressChangesOnlyTheCertificateOfALocalProxy(t *testing.T) {
+	a, _ := New("cairn")
+	for _, c := range []struct {
+		hello   tls.ClientHelloInfo
+		changes bool
+	}{
+		{tls.ClientHelloInfo{Conn: here{}}, false},
+		{tls.ClientHelloInfo{Conn: here{}, SupportedProtos: []string{"h2"}}, false},
+		{tls.ClientHelloInfo{Conn: viaLoopback{}, SupportedProtos: []string{"h2"}}, false},
+		{tls.ClientHelloInfo{Conn: viaLoopback{}}, true},
+	} {
+		s, _ := a.Server(func() []string { return []string{"node-1"} })
+		before := s.namesFor(&c.hello)
+		s.OwnAddresses = func() []string { return []string{"203.0.113.1", "2001:db8::1"} }
+		if after := s.namesFor(&c.hello); slices.Equal(before, after) == c.changes {
+			t.Errorf("at %v with %v: the names were %v, and are %v", c.hello.Conn.LocalAddr(), c.hello.SupportedProtos, before, after)
+		}
+	}
+}
 
 func TestABrowserKeepsItsCertificate(t *testing.T) {
 	a, _ := New("cairn")

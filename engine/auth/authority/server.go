@@ -19,6 +19,10 @@ import (
 
 // Server issues the certificates that one node presents to clients. It is safe for concurrent use.
 type Server struct {
+	// OwnAddresses, if not nil, returns the machine's current IP addresses. Set it before the first
+	// handshake.
+	OwnAddresses func() []string
+
 	authority *Authority
 	key       *ecdsa.PrivateKey
 	names     func() []string
@@ -27,8 +31,8 @@ type Server struct {
 	made map[string]*tls.Certificate
 }
 
-// Server returns the issuer of a node's certificates. The names function must return the node's current
-// addresses and host names, the most commonly used first.
+// Server returns the issuer of a node's certificates. The names function must return the node's
+// host names and advertised addresses, the most commonly used first.
 //
 // A browser's exception holds for one certificate, so the same CA and names always give the same one.
 // The private key is derived from the CA's, which every node has anyway.
@@ -53,7 +57,7 @@ const (
 )
 
 // Certificate returns the server certificate for a handshake. The certificate lists the node's
-// current addresses, the local address of the connection, and the name that the client requested by
+// names, the local address of the connection, and the name that the client requested by
 // SNI. Including any requested name is safe, because clients trust the cluster CA only to assert
 // that a node belongs to the cluster.
 func (s *Server) Certificate(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
@@ -78,10 +82,10 @@ func (s *Server) Certificate(hello *tls.ClientHelloInfo) (*tls.Certificate, erro
 	return c, nil
 }
 
-// namesFor gives a browser no name that it cannot have asked for, so that its certificate outlasts a new
-// DHCP lease or a temporary IPv6 address.
+// namesFor leaves out what the client cannot have dialled, so that a browser's exception outlasts a
+// further address of the machine.
 func (s *Server) namesFor(hello *tls.ClientHelloInfo) []string {
-	browser, overIPv4 := slices.Contains(hello.SupportedProtos, "h2"), false
+	browser := slices.Contains(hello.SupportedProtos, "h2")
 	var names []string
 	if hello.ServerName != "" && len(hello.ServerName) <= 253 {
 		names = append(names, strings.ToLower(hello.ServerName))
@@ -89,22 +93,37 @@ func (s *Server) namesFor(hello *tls.ClientHelloInfo) []string {
 	if browser && names != nil {
 		return names
 	}
-	if hello.Conn != nil {
-		if a, ok := hello.Conn.LocalAddr().(*net.TCPAddr); ok {
-			names = append(names, a.AddrPort().Addr().Unmap().WithZone("").String())
-			overIPv4 = a.IP.To4() != nil
-		}
+	local := localAddress(hello)
+	if local.IsValid() {
+		names = append(names, local.String())
 	}
-	for _, name := range s.names() {
-		if a, _ := netip.ParseAddr(name); browser && overIPv4 && a.Is6() && !a.IsLoopback() {
+	further := s.names()
+	// A proxy on this machine may have accepted the connection at any of the machine's addresses.
+	mayBeProxied := !local.IsValid() || local.IsLoopback()
+	if mayBeProxied && !browser && s.OwnAddresses != nil {
+		further = slices.Concat(further, s.OwnAddresses())
+	}
+	for _, name := range further {
+		a, _ := netip.ParseAddr(name)
+		if browser && local.Is4() && a.Is6() && !a.IsLoopback() {
 			continue
 		}
-		if name = certifiable(name); len(names) < namesMax && name != "" && !slices.Contains(names, name) {
+		name = certifiable(name)
+		if len(names) < namesMax && name != "" && !slices.Contains(names, name) {
 			names = append(names, name)
 		}
 	}
 	slices.Sort(names)
 	return slices.Compact(names)
+}
+
+// localAddress returns the address at which a TCP connection has arrived, or the zero Addr.
+func localAddress(hello *tls.ClientHelloInfo) netip.Addr {
+	if hello.Conn == nil {
+		return netip.Addr{}
+	}
+	a, _ := hello.Conn.LocalAddr().(*net.TCPAddr)
+	return a.AddrPort().Addr().Unmap().WithZone("")
 }
 
 // certifiable returns a host in the form that a certificate needs. It returns "" for a wildcard

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"net/netip"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -42,9 +43,10 @@ type CA struct {
 	loaded    chan struct{}          // closed when current is first set
 	requested sync.Once
 
-	mu      sync.Mutex // protects names and namesAt
-	names   []string
-	namesAt time.Time
+	mu        sync.Mutex // protects the fields below
+	names     []string
+	addresses []string
+	namesAt   time.Time
 }
 
 // issuer is the CA together with the source of this node's certificates.
@@ -105,6 +107,7 @@ func (c *CA) apply(b ensemble.Batch) {
 			c.deps.Log.Error("cannot load the cluster's CA, so no certificates can be issued", "error", err)
 			continue
 		}
+		s.OwnAddresses = c.ownAddresses
 		c.install(&issuer{authority: a, server: s, version: change.Stat.Version, replaced: make(chan struct{})})
 	}
 }
@@ -176,17 +179,38 @@ func (c *CA) create(ctx context.Context) error {
 	return err
 }
 
-// nodeNames returns the host names and addresses by which clients may reach this node.
+// nodeNames returns the host names and the advertised addresses by which clients may reach this
+// node.
 func (c *CA) nodeNames() []string {
+	names, _ := c.cachedNames()
+	return names
+}
+
+func (c *CA) ownAddresses() []string {
+	_, addresses := c.cachedNames()
+	return addresses
+}
+
+func (c *CA) cachedNames() (names, addresses []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.names == nil || time.Since(c.namesAt) > namesTTL {
-		// The advertised hosts come first, because a certificate holds a limited number of names.
-		names := slices.Clone(c.cfg.AdvertisedHosts)
-		if c.deps.EnsembleHosts != nil {
-			names = append(names, c.deps.EnsembleHosts()...)
-		}
-		c.names, c.namesAt = append(names, discovery.OwnNames()...), time.Now()
+	if c.names != nil && time.Since(c.namesAt) <= namesTTL {
+		return c.names, c.addresses
 	}
-	return c.names
+	// The advertised hosts come first, because a certificate holds a limited number of names.
+	names = slices.Clone(c.cfg.AdvertisedHosts)
+	if c.deps.EnsembleHosts != nil {
+		names = append(names, c.deps.EnsembleHosts()...)
+	}
+	for _, name := range discovery.OwnNames() {
+		if a, err := netip.ParseAddr(name); err == nil && !a.IsLoopback() {
+			addresses = append(addresses, name)
+		} else {
+			names = append(names, name)
+		}
+	}
+	c.names = names
+	c.addresses = addresses
+	c.namesAt = time.Now()
+	return names, addresses
 }
