@@ -38,6 +38,10 @@ find . -type f | while read -r name; do
 	mv "/$name.new" "/$name" # a running process keeps using the old file
 done
 getent passwd cairn >/dev/null || useradd --system --user-group --home-dir /var/lib/cairn --no-create-home --shell /usr/sbin/nologin cairn
+if ! $upgrade && [ "$(stat -c '%U %G %a' /etc/cairn/cairn.toml)" = 'root root 644' ]; then # it may hold passwords
+	chgrp cairn /etc/cairn/cairn.toml
+	chmod 640 /etc/cairn/cairn.toml
+fi
 if has_systemctl && ! systemd; then
 	$upgrade || systemctl enable cairn.service
 	echo "cairn is installed. systemd is not running, so the service was not started."

@@ -45,6 +45,8 @@ func (s *suite) install(ctx context.Context) error {
 		"systemctl is-enabled cairn.service",
 		"cairn doctor",
 		"cairn start --check --config /etc/cairn/cairn.toml",
+		"setpriv --reuid=cairn --regid=cairn --clear-groups cat /etc/cairn/cairn.toml",
+		"bash -c ! setpriv --reuid=nobody --regid=nogroup --clear-groups cat /etc/cairn/cairn.toml",
 		"systemd-analyze verify --man=no cairn.service",
 		"bash -c . /usr/share/bash-completion/completions/cairn",
 		// With a user the ports ask for a login. Root and the group cairn have the unix socket.
