@@ -32,7 +32,7 @@ func TestSetupRunsOnlyOnce(t *testing.T) {
 	state := func() string {
 		return expect(t, "", "user list", cli.ExitOK, "").out + fmt.Sprint(expect(t, "", "security status --json", cli.ExitOK, "policy").rows(t)[0]["policy"])
 	}
-	for _, change := range []string{"user create anna --role admin", "user role admin viewer", "user delete admin", "security disable", "user delete anna"} {
+	for _, change := range []string{"user create anna --role admin", "user role admin viewer", "user delete admin", "security disable"} {
 		expect(t, password, change, cli.ExitOK, "")
 		before := state()
 		if expect(t, password, setup, cli.ExitOK, `"changed":false`); state() != before {

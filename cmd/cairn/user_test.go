@@ -124,7 +124,8 @@ func TestWhatIsMissingIsNamed(t *testing.T) {
 		{"user role anna admin", cli.ExitOK, ""},
 		{"zk ls /" + zoo + as + " --ca " + ca, cli.ExitOK, "zookeeper"},
 		{"zk ls /" + zoo + as, cli.ExitFailed, "an admin can always log in with --ca"},
-		{"user delete anna", cli.ExitOK, ""},
+		{"user delete anna", cli.ExitFailed, "last admin"},
+		{"user certificate anna --renew --to " + own + ".new", cli.ExitOK, ""},
 		{"zk ls /" + zoo + " --ca " + ca + " --cert " + own, cli.ExitUnready, "`cairn user certificate NAME`"},
 	} {
 		if got := cairn("", strings.Fields(step.line)...); got.code != step.code || !strings.Contains(got.out+got.errs, step.reports) {

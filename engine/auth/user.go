@@ -183,6 +183,26 @@ func CheckName(name string) error {
 	return nil
 }
 
+// CheckNewName is like CheckName, and also refuses the names that have a special meaning in ACLs.
+// Users who already have such a name keep it.
+func CheckNewName(name string) error {
+	switch name {
+	case "super":
+		return errors.New("the user name super is reserved, because it matches every sasl ACL of a znode")
+	case "*", "ANONYMOUS":
+		return fmt.Errorf("the user name %s is reserved, because it has a special meaning in ACLs", name)
+	}
+	return CheckName(name)
+}
+
+// checkReserved refuses a change that gives a reserved name its first login to Kafka or ZooKeeper.
+func checkReserved(now, next User) error {
+	if len(now.Mechanisms()) > 0 || len(next.Mechanisms()) == 0 {
+		return nil
+	}
+	return CheckNewName(next.Name)
+}
+
 // CheckPassword validates a new password. It rejects passwords that are too short or too long, and
 // passwords that different clients would hash differently: some clients normalize a password first
 // (SASLprep, RFC 4013), while the Java client and librdkafka do not. The error never contains the

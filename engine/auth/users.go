@@ -230,6 +230,9 @@ func (u *Users) Alter(ctx context.Context, name string, change func(User) (User,
 		if next.MQTTOnly() && len(next.config) > 1 { // a role, a certificate or a ZooKeeper password
 			return ErrMQTTOnly
 		}
+		if err := checkReserved(now, next); err != nil {
+			return err
+		}
 		if was == nil && next.Exists() && u.Max > 0 && u.Count() >= u.Max {
 			return fmt.Errorf("%w: the limit is %d; delete some, or give cairn more memory with --memory", ErrTooManyUsers, u.Max)
 		}
@@ -275,7 +278,8 @@ func (u *Users) SetPassword(ctx context.Context, name, password string) error {
 	})
 }
 
-// Delete deletes a user. The servers then close that user's connections.
+// Delete deletes a user, and leaves the user's ACLs alone. The servers then close that user's
+// connections.
 func (u *Users) Delete(ctx context.Context, name string) error {
 	return u.Alter(ctx, name, func(now User) (User, error) {
 		if !now.Exists() {
@@ -283,6 +287,12 @@ func (u *Users) Delete(ctx context.Context, name string) error {
 		}
 		return User{Name: name}, nil
 	})
+}
+
+// EntryOf returns the key and the stored entry of a user.
+func (u *Users) EntryOf(name string) (_ string, _ Entry, ok bool) {
+	_, e, ok := u.find(name)
+	return key(name), e, ok
 }
 
 // keepDecoy stores a random key in the tree, unless the tree already holds one. All nodes use that

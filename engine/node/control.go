@@ -31,7 +31,7 @@ func (n *Node) openAccounts() (err error) {
 		cfg.AdvertisedHosts = append(settings.AdvertisedHosts(n.cfg.Kafka.Settings), n.cfg.Kafka.AdvertisedHost)
 	}
 	n.accounts, err = accounts.Open(cfg, accounts.Deps{
-		Ensemble: n.ensemble, Log: n.deps.Observer.Log, Policy: &n.policy, Logins: n.logins, EnsembleHosts: n.cluster.AdvertisedHosts,
+		Ensemble: n.ensemble, Log: n.deps.Observer.Log, Logins: n.logins, EnsembleHosts: n.cluster.AdvertisedHosts,
 	})
 	if err == nil {
 		n.onClose("accounts", n.accounts.Close)

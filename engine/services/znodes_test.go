@@ -27,17 +27,17 @@ func onlyFor(scheme, id string) []znodeapi.ZnodeACE {
 
 // The rows use /roles, which only the user viewer and admins may use.
 var znodeRows = []row{
-	{ID: "createZnode", Path: "/znodes", Body: fields{"path": "/roles/n", "sequential": true}, Want: statuses{401, 403, 201, 201}, Prepare: prepareZnodes},
+	{ID: "createZnode", Path: "/znodes", Body: fields{"path": "/roles/n", "sequential": true}, Want: statuses{401, 403, 403, 201}, Prepare: prepareZnodes},
 	{ID: "getZnode", Path: "/znodes?path=/roles", Want: statuses{401, 403, 200, 200}, Prepare: prepareZnodes},
-	{ID: "setZnode", Path: "/znodes?path=/roles", Body: fields{"version": -1}, Want: statuses{401, 403, 200, 200}, Prepare: prepareZnodes},
-	{ID: "deleteZnode", Path: "/znodes?path=/roles/leaf", Want: statuses{401, 403, 200, 404}, Prepare: prepareZnodes},
+	{ID: "setZnode", Path: "/znodes?path=/roles", Body: fields{"version": -1}, Want: statuses{401, 403, 403, 200}, Prepare: prepareZnodes},
+	{ID: "deleteZnode", Path: "/znodes?path=/roles/leaf", Want: statuses{401, 403, 403, 200}, Prepare: prepareZnodes},
 	{ID: "listZnodeChildren", Path: "/znodes/children?path=/roles", Want: statuses{401, 403, 200, 200}, Prepare: prepareZnodes},
 	{ID: "getZnodeACL", Path: "/znodes/acl?path=/roles", Want: statuses{401, 403, 200, 200}, Prepare: prepareZnodes},
-	{ID: "setZnodeACL", Path: "/znodes/acl?path=/roles", Body: fields{"acl": onlyFor("sasl", "viewer"), "version": -1}, Want: statuses{401, 403, 200, 200}, Prepare: prepareZnodes},
+	{ID: "setZnodeACL", Path: "/znodes/acl?path=/roles", Body: fields{"acl": onlyFor("sasl", "viewer"), "version": -1}, Want: statuses{401, 403, 403, 200}, Prepare: prepareZnodes},
 	{ID: "searchZnodes", Path: "/znodes/search?path=/roles&text=a", Want: statuses{401, 403, 200, 200}, Prepare: prepareZnodes},
 	{ID: "watchZnode", Path: "/znodes/watch?path=/roles", Want: statuses{401, 403, 200, 200}, Prepare: prepareZnodes},
 	{ID: "exportZnodes", Path: "/znodes/export?path=/roles", Want: statuses{401, 403, 200, 200}, Prepare: prepareZnodes},
-	{ID: "importZnodes", Path: "/znodes/import?path=/roles/imported&existing=skip", Body: `{"path":"/"}`, Want: statuses{401, 403, 200, 200}, Prepare: prepareZnodes},
+	{ID: "importZnodes", Path: "/znodes/import?path=/roles/imported&existing=skip", Body: `{"path":"/"}`, Want: statuses{401, 403, 403, 200}, Prepare: prepareZnodes},
 }
 
 func prepareZnodes(c *cluster) {

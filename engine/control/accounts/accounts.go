@@ -13,7 +13,6 @@ import (
 	"log/slog"
 
 	"cairn/engine/auth"
-	"cairn/engine/auth/policy"
 	"cairn/engine/control/metastore"
 	"cairn/engine/ensemble"
 	"cairn/engine/ensemble/znode"
@@ -44,8 +43,6 @@ type Deps struct {
 	Log      *slog.Logger
 	// Logins is the node's CPU budget for handshakes and password checks; nil means no limit.
 	Logins *admission.Budget
-	// Policy is the cluster's security policy, which protects the last admin; nil means none.
-	Policy *policy.Live
 	// EnsembleHosts, if not nil, returns the hosts under which the other nodes know this node. They
 	// are added to the names in this node's certificate.
 	EnsembleHosts func() []string
@@ -59,6 +56,8 @@ type Accounts struct {
 	CA     *CA
 	Logins *admission.Budget
 
+	store  *metastore.Store
+	table  *metastore.Table // of Users
 	cancel context.CancelFunc
 }
 
@@ -68,7 +67,10 @@ func Open(cfg Config, deps Deps) (*Accounts, error) {
 	store := metastore.New(deps.Ensemble)
 	users := store.Table(UsersPath)
 	a := &Accounts{Users: auth.New(users), Tokens: store.Table(tokensPath), Logins: deps.Logins}
-	a.Users.Max, users.Guard = cfg.UsersMax, a.keepLastAdmin(deps.Policy)
+	a.store = store
+	a.table = users
+	users.Guard = a.keepLastAdmin
+	a.Users.Max = cfg.UsersMax
 	a.Users.Budget = deps.Logins.Do
 	err := users.Subscribe(a.Users.Changed)
 	if err == nil {

@@ -12,7 +12,7 @@ import (
 	"cairn/engine/ensemble/znode"
 )
 
-var errLastAdmin = errors.New("this user is the last admin, and the security policy requires an admin: create another admin first")
+var errLastAdmin = errors.New("this user is the last admin, without whom no one could manage the cluster: create another admin first")
 
 // AdminExists returns an operation that fails its transaction if a certain admin has been changed
 // or deleted by then. It returns false if the cluster has no admin.
@@ -23,20 +23,18 @@ func (a *Accounts) otherAdminExists(except string) (jute.Op, bool) {
 	return jute.Op{Type: jute.OpCheck, Path: path.Join(UsersPath, key), Version: e.Version}, ok
 }
 
-// keepLastAdmin returns the guard of the users' table. While a security policy is active, an admin
-// can be deleted or demoted only if another admin exists. That check is part of the transaction, so
-// two admins cannot remove each other at the same time.
-func (a *Accounts) keepLastAdmin(live *policy.Live) func(key string, data []byte) ([]jute.Op, error) {
-	return func(key string, data []byte) ([]jute.Op, error) {
-		if !live.Get().Active() || !a.Users.RemovesAdmin(key, data) {
-			return nil, nil
-		}
-		check, ok := a.otherAdminExists(key)
-		if !ok {
-			return nil, errLastAdmin
-		}
-		return []jute.Op{check}, nil
+// keepLastAdmin is the guard of the users' table. An admin can be deleted or demoted only if another
+// admin exists. That check is part of the transaction, so two admins cannot remove each other at the
+// same time.
+func (a *Accounts) keepLastAdmin(key string, data []byte) ([]jute.Op, error) {
+	if !a.Users.RemovesAdmin(key, data) {
+		return nil, nil
 	}
+	check, ok := a.otherAdminExists(key)
+	if !ok {
+		return nil, errLastAdmin
+	}
+	return []jute.Op{check}, nil
 }
 
 // CheckNeverSecured returns auth.ErrSecured if the cluster has a security policy, even a disabled

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"cairn/engine/control/backup/ownstate"
+	"cairn/engine/control/metastore"
 	"cairn/engine/ensemble/jute"
 	"cairn/engine/ensemble/znode"
 	"cairn/engine/storage/backup/archive"
@@ -49,7 +50,7 @@ func (l *loader) recordLineage(ctx context.Context) error {
 
 // pruneLineages returns the operations that delete the oldest lineages of deleted topics.
 func (l *loader) pruneLineages(tree *znode.Tree) (ops []jute.Op) {
-	deleted := ownstate.Children(tree, lineage.Root)
+	deleted := metastore.Children(tree, lineage.Root)
 	for t := range l.brokers.Catalog().Topics() {
 		delete(deleted, lineage.Path(t.ID[:]))
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cairn/engine/base/plural"
-	"cairn/engine/control/backup/ownstate"
+	"cairn/engine/control/metastore"
 	"cairn/engine/ensemble/znode"
 	"cairn/engine/kafka/catalog"
 	"cairn/engine/storage/backup/archive"
@@ -108,7 +108,7 @@ func (s *Service) UnfinishedTopics() (names []string) {
 		return nil
 	}
 	var markers map[string][]byte
-	_ = s.deps.Store.View(func(t *znode.Tree) { markers = ownstate.Children(t, topicMarkers) }) // a lost quorum has its own finding
+	_ = s.deps.Store.View(func(t *znode.Tree) { markers = metastore.Children(t, topicMarkers) }) // a lost quorum has its own finding
 	for _, p := range slices.Sorted(maps.Keys(markers)) {
 		if t := s.deps.Kafka.Catalog().Topic(path.Base(p)); s.unfinished(t) {
 			names = append(names, t.Name)

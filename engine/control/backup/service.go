@@ -185,7 +185,7 @@ func (s *Service) restoring() (unfinished bool, err error) {
 // checkNoKafka is for a node that does not serve Kafka. It fails if the cluster has topics.
 func (s *Service) checkNoKafka() error {
 	topics := 0
-	err := s.deps.Store.View(func(t *znode.Tree) { topics = len(ownstate.Children(t, path.Dir(catalog.TopicPath("any")))) })
+	err := s.deps.Store.View(func(t *znode.Tree) { topics = len(metastore.Children(t, path.Dir(catalog.TopicPath("any")))) })
 	if err == nil && topics > 0 {
 		return errors.New("the cluster has topics, but this node does not serve Kafka: use a node that does")
 	}

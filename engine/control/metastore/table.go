@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"path"
+	"slices"
 	"strings"
 	"sync"
 
@@ -79,6 +80,12 @@ func (t *Table) Any() bool {
 
 // Put implements auth.Tree.
 func (t *Table) Put(ctx context.Context, key string, data []byte, was *auth.Entry) error {
+	return t.PutWith(ctx, key, data, was, nil)
+}
+
+// PutWith is like Put, and applies further operations in the same transaction. If one of them finds
+// a znode changed, the error is auth.ErrAgain too.
+func (t *Table) PutWith(ctx context.Context, key string, data []byte, was *auth.Entry, further []jute.Op) error {
 	at := path.Join(t.path, key)
 	var op jute.Op
 	switch {
@@ -98,7 +105,8 @@ func (t *Table) Put(ctx context.Context, key string, data []byte, was *auth.Entr
 			return err
 		}
 	}
-	err := t.store.Write(ctx, append(checks, jute.Op{Type: znode.OpEnsure, Path: path.Dir(at)}, op)...)
+	own := []jute.Op{{Type: znode.OpEnsure, Path: path.Dir(at)}, op}
+	err := t.store.Write(ctx, slices.Concat(checks, further, own)...)
 	switch {
 	case err == nil:
 		return t.awaitChange(ctx, key, was)

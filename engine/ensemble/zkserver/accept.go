@@ -237,6 +237,10 @@ func (c *conn) acceptWrite(r *jute.Reader, kind znode.Kind) error {
 		q.failed = jute.MarshallingError
 		return c.read()
 	}
+	if kind != znode.KindCloseSession && c.isViewer() {
+		q.failed = jute.NoAuth
+		return c.read()
+	}
 	auditRecord := c.auditRecordOf(&entry)
 	c.screenOps(entry.Ops)
 	local := c.owner(&entry)

@@ -167,6 +167,9 @@ func (c *conn) addUser(who auth.Client) error {
 	if now[len(now)-1].role == auth.Admin {
 		c.addID(jute.ID{Scheme: jute.SchemeSuper})
 	}
+	if now[len(now)-1].role == auth.Viewer {
+		c.viewer = true
+	}
 	c.restrict()
 	if c.outdated() { // the user may have been deleted or changed during the login
 		return errUserGone
@@ -174,11 +177,20 @@ func (c *conn) addUser(who auth.Client) error {
 	return nil
 }
 
+// isViewer reports whether the client has the role viewer, and is not also a super user. A viewer
+// changes no znode, whatever its ACL: most znodes are open to every client.
+func (c *conn) isViewer() bool {
+	isSuper := func(id jute.ID) bool { return id.Scheme == jute.SchemeSuper }
+	return c.viewer && !slices.ContainsFunc(c.access.Load().IDs, isSuper)
+}
+
 // identified is the authentication state of a connection.
 type identified struct {
 	policyState
 	who   atomic.Pointer[[]member] // accounts logged in to; the slice is replaced, never modified
 	login *auth.DigestLogin        // owned by the reader goroutine
+	// viewer means that the client has logged in as a viewer. The reader goroutine owns this field.
+	viewer bool
 	// unauthenticated means that the client must authenticate and has not done so yet. Until it
 	// does, its session exists only on this server, and ends with the connection. The reader
 	// goroutine owns this field.

@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cairn/engine/api"
+	"cairn/engine/ensemble/jute"
 	"cairn/engine/ensemble/znode"
 	"cairn/engine/format/recordfmt"
 	"cairn/engine/servicekit/offer"
@@ -34,6 +35,8 @@ type (
 	SiteName func() string
 	// IgnoredMQTTLogins lists the clients of all nodes that the first user may lock out.
 	IgnoredMQTTLogins func(context.Context) api.MQTTIgnoredLogins
+	// RemoveUserACLs is accounts.Deletion.OtherACLs.
+	RemoveUserACLs func(t *znode.Tree, user string, allowEveryone bool) []jute.Op
 	// FleetFigures adds a service's figures to the site's report.
 	FleetFigures func(context.Context, *api.FleetReport)
 )

@@ -27,7 +27,7 @@ const (
 )
 
 func readShards(store *metastore.Store) (shards map[string][]byte, err error) {
-	err = store.View(func(t *znode.Tree) { shards = ownstate.Children(t, recordPath) })
+	err = store.View(func(t *znode.Tree) { shards = metastore.Children(t, recordPath) })
 	return shards, err
 }
 
@@ -87,7 +87,7 @@ func (b backup) Validate(z archive.Znode) error {
 // Merge implements ownstate.Part. The backup's record replaces the cluster's, and an initial file
 // neither begins nor continues on top of the restored resources.
 func (b backup) Merge(s *ownstate.State, m *archive.Manifest, t *znode.Tree) error {
-	for path := range ownstate.Children(t, recordPath) {
+	for path := range metastore.Children(t, recordPath) {
 		if ownstate.DataOf(m.State, path) == nil {
 			s.Delete(path)
 		}

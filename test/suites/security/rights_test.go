@@ -22,12 +22,12 @@ import (
 )
 
 // rightsRoles are the clients of the table, in the order of its letters. Each but the first is also
-// the name of a user. "super" has no role, and is listed in super.users if there is an authorizer.
+// the name of a user. "superuser" has no role, and is listed in super.users if there is an authorizer.
 // As in ZooKeeper, that name also matches every znode ACL with the sasl scheme.
-var rightsRoles = []string{"anonymous", "plain", "viewer", "admin", "super"}
+var rightsRoles = []string{"anonymous", "plain", "viewer", "admin", "superuser"}
 
 const rightsAuthorizer = `"authorizer.class.name" = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
-"super.users" = "User:super"
+"super.users" = "User:superuser"
 `
 
 // rightsModes are the ways of configuring Kafka ACLs, in the order of the table's columns.
@@ -148,7 +148,7 @@ func rightsSetUp(t *testing.T, settings string, granted bool) (clients []*rights
 	config := fmt.Sprintf("[kafka]\nlisteners = \"PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://%s\"\n"+
 		"\"delegation.token.secret.key\" = \"a key\"\n%s", sasl, settings)
 	c := startCluster(t, harness.Config{TOML: config})
-	for name, role := range map[string]string{"plain": "", "viewer": "viewer", "admin": "admin", "super": "", "other": "", "root": "admin"} {
+	for name, role := range map[string]string{"plain": "", "viewer": "viewer", "admin": "admin", "superuser": "", "other": "", "root": "admin"} {
 		c.CreateUser(name, "--zookeeper", "--role="+role)
 	}
 	c.File("password", harness.Password)

@@ -1,6 +1,7 @@
 package security
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -58,28 +59,47 @@ func (o aclResourceFlags) named() bool {
 	return len(*o.topics)+len(*o.groups)+len(*o.transactions) > 0 || *o.cluster
 }
 
-// each calls f with an ACL builder for each resource that the flags select. It returns a usage
-// error if the flags select no resource.
-func (o aclResourceFlags) each(f func(*kadm.ACLBuilder) error) error {
+// resources returns an ACL with only a type, a pattern and a name for each resource that the flags
+// select. It returns a usage error if they select none.
+func (o aclResourceFlags) resources() (all []acl.Binding, _ error) {
 	if !o.named() {
-		return cli.Usage("no resource specified: use --topic, --group, --transactional-id or --cluster, or --mqtt")
+		return nil, cli.Usage("no resource specified: use --topic, --group, --transactional-id or --cluster, or --mqtt")
 	}
-	about := func(names []string, add func(*kadm.ACLBuilder, ...string) *kadm.ACLBuilder) error {
+	add := func(t acl.ResourceType, names ...string) {
 		for _, name := range names {
-			b := kadm.NewACLs().ResourcePatternType(kadm.ACLPatternLiteral)
-			if begin, cut := strings.CutSuffix(name, acl.Wildcard); cut && begin != "" {
-				name, b = begin, b.ResourcePatternType(kadm.ACLPatternPrefixed)
+			b := acl.Binding{Type: t, Pattern: acl.Literal, Name: name}
+			if prefix, cut := strings.CutSuffix(name, acl.Wildcard); cut && prefix != "" {
+				b.Pattern = acl.Prefixed
+				b.Name = prefix
 			}
-			if err := f(add(b, name)); err != nil {
-				return err
-			}
+			all = append(all, b)
 		}
-		return nil
 	}
-	err := errors.Join(
-		about(*o.topics, (*kadm.ACLBuilder).Topics), about(*o.groups, (*kadm.ACLBuilder).Groups), about(*o.transactions, (*kadm.ACLBuilder).TransactionalIDs))
+	add(acl.Topic, *o.topics...)
+	add(acl.Group, *o.groups...)
+	add(acl.TransactionalID, *o.transactions...)
 	if *o.cluster {
-		err = errors.Join(err, f(kadm.NewACLs().ResourcePatternType(kadm.ACLPatternLiteral).Clusters()))
+		add(acl.Cluster, acl.ClusterName)
+	}
+	return all, nil
+}
+
+// each calls f with an ACL builder for each resource that the flags select.
+func (o aclResourceFlags) each(f func(*kadm.ACLBuilder) error) error {
+	resources, err := o.resources()
+	for _, r := range resources {
+		b := kadm.NewACLs().ResourcePatternType(kadm.ACLPattern(r.Pattern))
+		switch r.Type {
+		case acl.Topic:
+			b.Topics(r.Name)
+		case acl.Group:
+			b.Groups(r.Name)
+		case acl.TransactionalID:
+			b.TransactionalIDs(r.Name)
+		default:
+			b.Clusters()
+		}
+		err = errors.Join(err, f(b))
 	}
 	return err
 }
@@ -122,34 +142,21 @@ func aclAdd(verb, short string) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		adm, err := cli.Admin(c)
+		template := acl.Binding{Principal: principalOf(args[0]), Host: acl.CanonicalHost(cmp.Or(*on.host, acl.Wildcard)), Permission: acl.Allow}
+		if verb == "deny" {
+			template.Permission = acl.Deny
+		}
+		acls, err := on.expand(template, operations)
 		if err != nil {
 			return err
 		}
-		defer adm.Close()
-		host := *on.host
-		if host == "" {
-			host = acl.Wildcard
+		client, err := cli.Kafka(c)
+		if err != nil {
+			return err
 		}
-		made := 0
-		err = on.each(func(b *kadm.ACLBuilder) error {
-			if b = b.Operations(operations...); verb == "deny" {
-				b = b.Deny(principalOf(args[0])).DenyHosts(host)
-			} else {
-				b = b.Allow(principalOf(args[0])).AllowHosts(host)
-			}
-			results, err := adm.CreateACLs(c.Context(), b)
-			if err != nil {
-				return fmt.Errorf("%s: %w", verb, err)
-			}
-			for _, r := range results {
-				if r.Err != nil {
-					return fmt.Errorf("%s %s on %s: %w", verb, cliName(r.Operation), r.Name, kafkaops.Explained(r.Err, r.ErrMessage))
-				}
-				made++
-			}
-			return nil
-		})
+		adm := kadm.NewClient(client)
+		defer adm.Close()
+		made, err := createACLs(c.Context(), client, verb, acls)
 		if made > 0 {
 			err = errors.Join(err, cli.NewPrinter(c).Result("Created "+cli.Count(made, "ACL")+".", map[string]any{"user": args[0], "created": made}))
 			noteUnknownUser(c, adm, principalOf(args[0]))
@@ -181,7 +188,7 @@ func aclRemove() *cobra.Command {
 		}
 		var hosts []string
 		if *on.host != "" {
-			hosts = []string{*on.host}
+			hosts = slices.Compact([]string{*on.host, acl.CanonicalHost(*on.host)})
 		}
 		adm, err := cli.Admin(c)
 		if err != nil {

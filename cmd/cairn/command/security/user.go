@@ -268,7 +268,7 @@ func mechanismsOf(u api.User) []string {
 
 func userDelete() *cobra.Command {
 	return &cobra.Command{
-		Use: "delete NAME", Short: "Delete a user and close the user's connections", Args: cobra.ExactArgs(1),
+		Use: "delete NAME", Short: "Delete a user with the user's ACLs, and close the user's connections", Args: cobra.ExactArgs(1),
 		Example: "  cairn user delete sensor-7",
 		RunE: func(c *cobra.Command, args []string) error {
 			if err := userCall(c, http.MethodDelete, args[0], nil); err != nil {

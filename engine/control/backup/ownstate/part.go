@@ -6,6 +6,7 @@ import (
 	"path"
 	"slices"
 
+	"cairn/engine/control/metastore"
 	"cairn/engine/ensemble/jute"
 	"cairn/engine/ensemble/znode"
 	"cairn/engine/kafka/catalog"
@@ -34,7 +35,7 @@ type Table string
 
 // Read implements Part.
 func (table Table) Read(t *znode.Tree) (all []archive.Znode) {
-	rows := Children(t, string(table))
+	rows := metastore.Children(t, string(table))
 	for _, p := range slices.Sorted(maps.Keys(rows)) {
 		all = append(all, archive.Znode{Path: p, Data: rows[p]})
 	}

@@ -55,18 +55,6 @@ func Read(store *metastore.Store, parts ...Part) (all []archive.Znode, err error
 	return all, err
 }
 
-// Children returns the data of a znode's children, by path. The caller must not modify the data.
-func Children(t *znode.Tree, parent string) map[string][]byte {
-	found := map[string][]byte{}
-	t.Walk(parent, func(p string, data []byte, _ jute.Stat) bool {
-		if path.Dir(p) == parent {
-			found[p] = data
-		}
-		return true
-	})
-	return found
-}
-
 // State is the list of changes that restore cairn's own znodes.
 type State struct {
 	// Automatic names the topics that cairn has created without being asked. Unlike a user's topic,

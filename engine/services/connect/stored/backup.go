@@ -9,6 +9,7 @@ import (
 
 	"cairn/engine/base/limits"
 	"cairn/engine/control/backup/ownstate"
+	"cairn/engine/control/metastore"
 	"cairn/engine/ensemble/jute"
 	"cairn/engine/ensemble/znode"
 	"cairn/engine/kafka/catalog"
@@ -29,7 +30,7 @@ func (Backup) Read(t *znode.Tree) (all []archive.Znode) {
 	for _, name := range slices.Sorted(slices.Values(connectorNames(t))) {
 		definition, stat, _ := t.Peek(Definitions + "/" + name)
 		secrets, _, _ := t.Peek(Secrets + "/" + name)
-		rows := ownstate.Children(t, Restored+"/"+name) // not empty just after a restore
+		rows := metastore.Children(t, Restored+"/"+name) // not empty just after a restore
 		t.Walk(StatePath(stat.Czxid), func(p string, data []byte, _ jute.Stat) bool {
 			if _, slot, child, ok := SplitState(p); ok {
 				rows[RestoredPath(name, slot, child)] = data
@@ -128,7 +129,7 @@ func sameType(current, saved []byte) bool {
 // mergeTaskStates adds the changes that give a znode the backup's children, and no others that an
 // interrupted restore has left.
 func mergeTaskStates(s *ownstate.State, saved []archive.Znode, t *znode.Tree, parent string) {
-	left, want := ownstate.Children(t, parent), ownstate.RowsOf(saved, parent)
+	left, want := metastore.Children(t, parent), ownstate.RowsOf(saved, parent)
 	for _, name := range want.Keys() {
 		delete(left, parent+"/"+name)
 		s.Set(parent+"/"+name, want[name])
@@ -161,7 +162,7 @@ func describeTopics(m *archive.Manifest, now *catalog.Snapshot) []byte {
 // DefinitionsOf returns the connectors of a tree by name, except those that cannot be decoded.
 func DefinitionsOf(t *znode.Tree) map[string]Definition {
 	all := map[string]Definition{}
-	for p, data := range ownstate.Children(t, Definitions) {
+	for p, data := range metastore.Children(t, Definitions) {
 		var d Definition
 		if json.Unmarshal(data, &d) == nil {
 			all[strings.TrimPrefix(p, Definitions+"/")] = d
@@ -172,7 +173,7 @@ func DefinitionsOf(t *znode.Tree) map[string]Definition {
 
 // connectorNames returns the names of the connectors in a tree.
 func connectorNames(t *znode.Tree) (names []string) {
-	for p := range ownstate.Children(t, Definitions) {
+	for p := range metastore.Children(t, Definitions) {
 		names = append(names, strings.TrimPrefix(p, Definitions+"/"))
 	}
 	return names

@@ -91,6 +91,10 @@ func createACLs(ctx context.Context, client *kgo.Client, in *struct{ Body KafkaA
 		if err != nil {
 			return route.None{}, err
 		}
+		c.Host = acl.CanonicalHost(c.Host)
+		if err := checkEffective(c); err != nil {
+			return route.None{}, route.Invalid("%v", err)
+		}
 		req.Creations = append(req.Creations, c)
 	}
 	resp, err := req.RequestWith(ctx, client)
@@ -113,6 +117,13 @@ func createACLs(ctx context.Context, client *kgo.Client, in *struct{ Body KafkaA
 		p.Message = fmt.Sprintf("created %d of %d ACLs; details lists the others: %s", created, len(resp.Results), p.Message)
 	}
 	return route.None{}, &p
+}
+
+func checkEffective(c kmsg.CreateACLsRequestCreation) error {
+	return acl.Binding{
+		Type: acl.ResourceType(c.ResourceType), Pattern: acl.PatternType(c.ResourcePatternType), Name: c.ResourceName,
+		Principal: c.Principal, Host: c.Host, Operation: acl.Operation(c.Operation),
+	}.CheckEffective()
 }
 
 // deleteACLInput names exactly one ACL. A filter would let a forgotten parameter delete all of them.

@@ -24,7 +24,7 @@ func (n *routes) addUserRoutes(t *route.Table) {
 	route.Handle(t, r, n.createUser)
 	route.Handle(t, newRoute("getUser", http.MethodGet, "/{name}", "Describe a user"), n.getUser)
 	route.Handle(t, newRoute("updateUser", http.MethodPatch, "/{name}", "Change a user's role or password"), n.updateUser)
-	route.Handle(t, newRoute("deleteUser", http.MethodDelete, "/{name}", "Delete a user, and close the user's connections"), n.deleteUser)
+	route.Handle(t, newRoute("deleteUser", http.MethodDelete, "/{name}", "Delete a user with the user's ACLs, and close the user's connections"), n.deleteUser)
 	r = newRoute("issueCertificate", http.MethodPost, "/{name}/certificates", "Issue a client certificate")
 	r.Status = http.StatusCreated
 	route.Handle(t, r, n.issueCertificate)
@@ -71,7 +71,7 @@ func (n *routes) getUser(_ context.Context, in *UserName) (v1.User, error) {
 
 func (n *routes) createUser(ctx context.Context, in *struct{ Body v1.UserCreation }) (v1.User, error) {
 	q := in.Body
-	if err := cmp.Or(auth.CheckName(q.Name), checkCredentials(q.Name, q.Password, q.PasswordHash)); err != nil {
+	if err := cmp.Or(auth.CheckNewName(q.Name), checkCredentials(q.Name, q.Password, q.PasswordHash)); err != nil {
 		return v1.User{}, route.Invalid("%v", err)
 	}
 	first := !n.Accounts.Users.Any()
@@ -153,7 +153,11 @@ func (n *routes) deleteUser(ctx context.Context, in *UserName) (route.None, erro
 	if err := in.check(); err != nil {
 		return route.None{}, err
 	}
-	return route.None{}, route.ChangeProblem(n.Accounts.Users.Delete(ctx, in.Name))
+	_, allowEveryone := n.Security.Effective()
+	deletion := accounts.Deletion{
+		Name: in.Name, AllowEveryone: allowEveryone, OtherACLs: offer.Find[service.RemoveUserACLs](n.Offers),
+	}
+	return route.None{}, route.ChangeProblem(n.Accounts.DeleteUser(ctx, deletion))
 }
 
 func (n *routes) issueCertificate(ctx context.Context, in *struct {

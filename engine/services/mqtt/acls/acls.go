@@ -12,6 +12,7 @@ import (
 
 	v1 "cairn/engine/api"
 	"cairn/engine/auth/policy"
+	"cairn/engine/servicekit/offer"
 	"cairn/engine/servicekit/resource"
 	"cairn/engine/servicekit/route"
 	"cairn/engine/servicekit/service"
@@ -44,7 +45,10 @@ func Open(_ service.Config, env *service.Env) (service.Service, error) {
 			return fmt.Errorf("the cluster would have %d MQTT ACLs, and the limit is %d: replace those of single devices with a filter that has {user}", count, CountMax)
 		},
 	}}
-	return service.Service{Routes: t.addRoutes, Backup: t.store, Kinds: []*resource.Kind{t.kind()}}, nil
+	return service.Service{
+		Routes: t.addRoutes, Backup: t.store, Kinds: []*resource.Kind{t.kind()},
+		Offers: offer.Set{service.RemoveUserACLs(removeUser)},
+	}, nil
 }
 
 func (t acls) addRoutes(routes *route.Table) {

@@ -115,6 +115,12 @@ func checkACL(ctx context.Context, run *resource.Run, c *resource.Change) error 
 	if err := run.CheckCount(c, controller.ACLsMax, "ACLs"); err != nil {
 		return err
 	}
+	if c.Have == nil { // an ACL that exists may stay in the file
+		b, _ := acl.ParseKey(c.Name) // expandACLs has made the name
+		if err := b.CheckEffective(); err != nil {
+			return resource.Invalid("", "%v", err)
+		}
+	}
 	resp, err := (&kmsg.DescribeACLsRequest{
 		ResourceType: kmsg.ACLResourceTypeCluster, ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral, ResourceName: new(acl.ClusterName),
 		Operation: kmsg.ACLOperationAll, PermissionType: kmsg.ACLPermissionTypeDeny,

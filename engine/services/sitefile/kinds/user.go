@@ -97,6 +97,8 @@ func (u users) check(_ context.Context, run *resource.Run, c *resource.Change) e
 	switch after := run.After[c.Kind.Name]; {
 	case isAdmin(c.Have) && !slices.ContainsFunc(slices.Collect(maps.Values(after)), isAdmin):
 		return resource.Invalid(roleKey, "the cluster would lose its last admin: keep this user an admin, or add another one")
+	case c.Have == nil && auth.CheckNewName(c.Name) != nil:
+		return resource.Invalid("", "%v", auth.CheckNewName(c.Name))
 	case c.Have == nil && u.accounts.Max > 0 && len(after) > u.accounts.Max:
 		return resource.Invalid("", "the cluster would have %d users, and the limit is %d: give the nodes more memory with --memory", len(after), u.accounts.Max)
 	case u.accounts.Max > 0:

@@ -1,0 +1,77 @@
+package security
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"cairn/cmd/cairn/cli"
+	"cairn/cmd/cairn/cli/kafkaops"
+	"cairn/engine/auth/acl"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// expand returns the template for each resource and operation, or a usage error if an ACL cannot
+// match. It leaves out an operation that is meant for another of the resources, as is write in
+// `read write --topic T --group G`.
+func (o aclResourceFlags) expand(template acl.Binding, operations []kadm.ACLOperation) (all []acl.Binding, _ error) {
+	resources, err := o.resources()
+	if err != nil {
+		return nil, err
+	}
+	for _, r := range resources {
+		fitsResource := func(op kadm.ACLOperation) bool { return r.Type.Applies(acl.Operation(op)) }
+		for _, op := range operations {
+			b := template
+			b.Type, b.Pattern, b.Name = r.Type, r.Pattern, r.Name
+			b.Operation = acl.Operation(op)
+			fitsOperation := func(other acl.Binding) bool { return other.Type.Applies(b.Operation) }
+			if !fitsResource(op) && slices.ContainsFunc(operations, fitsResource) && slices.ContainsFunc(resources, fitsOperation) {
+				continue
+			}
+			if err := b.CheckEffective(); err != nil {
+				return nil, cli.Usage("%v", err)
+			}
+			all = append(all, b)
+		}
+	}
+	return all, nil
+}
+
+// createACLs returns how many of the ACLs the cluster has accepted.
+func createACLs(ctx context.Context, client *kgo.Client, verb string, acls []acl.Binding) (created int, _ error) {
+	req := kmsg.NewPtrCreateACLsRequest()
+	for _, b := range acls {
+		req.Creations = append(req.Creations, kmsg.CreateACLsRequestCreation{
+			ResourceType: kmsg.ACLResourceType(b.Type), ResourcePatternType: kmsg.ACLResourcePatternType(b.Pattern), ResourceName: b.Name,
+			Principal: b.Principal, Host: b.Host, Operation: kmsg.ACLOperation(b.Operation), PermissionType: kmsg.ACLPermissionType(b.Permission),
+		})
+	}
+	resp, err := req.RequestWith(ctx, client)
+	if err != nil {
+		return 0, fmt.Errorf("%s: %w", verb, err)
+	}
+	if len(resp.Results) != len(acls) {
+		return 0, errors.New(verb + ": the response does not have a result for each ACL")
+	}
+	for i, r := range resp.Results {
+		refusal := kerr.ErrorForCode(r.ErrorCode)
+		switch {
+		case refusal == nil:
+			created++
+		case err == nil:
+			message := ""
+			if r.ErrorMessage != nil {
+				message = *r.ErrorMessage
+			}
+			c := req.Creations[i]
+			err = fmt.Errorf("%s %s on %s: %w", verb, cliName(c.Operation), c.ResourceName, kafkaops.Explained(refusal, message))
+		}
+	}
+	return created, err
+}
