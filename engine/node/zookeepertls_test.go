@@ -100,6 +100,9 @@ func TestZooKeeperOverTLSWithTheClustersOwnCertificates(t *testing.T) {
 		}
 	}
 	gone, _ := overTLS(t, n.zookeeper.SecureAddr().String(), &tls.Config{RootCAs: trust, Certificates: []tls.Certificate{own}})
+	if err := n.accounts.Users.Create(ctx, "bert", "correct horse", auth.Admin, false); err != nil {
+		t.Fatal(err)
+	}
 	if err := n.accounts.Users.Delete(ctx, "anna"); err != nil {
 		t.Fatal(err)
 	}

@@ -115,26 +115,25 @@ func TestFindingsAndShutdownsOfOtherNodes(t *testing.T) {
 	}
 
 	var mu sync.Mutex
-	received := map[string][]string{}
-	for _, query := range []string{"notify-shutdown", "fleet-shutdown"} {
-		for _, down := range []bool{true, false} {
-			err := envs[2].Host.Query(ctx, 1, query, fields{"node": 2, "down": down}, new(any))
-			if got := envs[1].Shutdowns.Within(time.Hour); err != nil || slices.Contains(got, 2) != down {
-				t.Fatalf("after %s with %v, the nodes are %v: %v", query, down, got, err)
-			}
+	var received []string
+	const query = "notify-shutdown"
+	for _, down := range []bool{true, false} {
+		err := envs[2].Host.Query(ctx, 1, query, fields{"node": 2, "down": down}, new(any))
+		if got := envs[1].Shutdowns.Within(time.Hour); err != nil || slices.Contains(got, 2) != down {
+			t.Fatalf("after %s with %v, the nodes are %v: %v", query, down, got, err)
 		}
-		envs[2].Host.Handle(query, func(request json.RawMessage) (any, error) {
-			mu.Lock()
-			defer mu.Unlock()
-			received[query] = append(received[query], string(request))
-			return struct{}{}, nil
-		})
 	}
+	envs[2].Host.Handle(query, func(request json.RawMessage) (any, error) {
+		mu.Lock()
+		defer mu.Unlock()
+		received = append(received, string(request))
+		return struct{}{}, nil
+	})
 	have := func(want ...string) func() bool {
 		return func() bool {
 			mu.Lock()
 			defer mu.Unlock()
-			return slices.Equal(received["notify-shutdown"], want) && slices.Equal(received["fleet-shutdown"], want)
+			return slices.Equal(received, want)
 		}
 	}
 	const ready, down = `{"node":3,"down":false}`, `{"node":3,"down":true}`

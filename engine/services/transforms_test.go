@@ -21,7 +21,7 @@ import (
 )
 
 func onnxFile(t *testing.T, name string) []byte {
-	return must(os.ReadFile("connect/transform/onnx/testdata/" + name + ".onnx"))(t)
+	return must(os.ReadFile("connectors/transform/onnx/testdata/" + name + ".onnx"))(t)
 }
 
 func (c *cluster) newTopic(name string, partitions int32, settings ...string) {

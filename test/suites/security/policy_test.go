@@ -160,7 +160,7 @@ func TestPolicyKeepsTheLastAdmin(t *testing.T) {
 		}
 	}
 	c.CLI("security", "disable")
-	c.CLI("user", "delete", admin)
+	policyFails(t, "last admin")(c.Nodes[0].TryCLI("", "user", "delete", admin))
 }
 
 // A node that missed the change serves no anonymous client at any moment: neither while it has no
@@ -245,8 +245,9 @@ func TestPolicyAndJoins(t *testing.T) {
 	policyFails(t, "does not enforce Kafka ACLs")("", stopped.Start(harness.Context(t)))
 
 	c.CLI("security", "enable", "--yes")
-	old, joinOld := policyNewNode(c, harness.ReleasedBinary(t, "1fd5b15"))
-	policyFails(t, "too old for this cluster")(old.TryCLI("", joinOld...))
+	released := harness.ReleasedBinary(t, "1fd5b15")
+	old, joinOld := policyNewNode(c, released)
+	policyFails(t, "too old for this cluster")(harness.Run(old.Command(harness.Context(t), released, joinOld...), ""))
 
 	_, err := running.TryCLI("", join...)
 	harness.Must(t, err)

@@ -331,9 +331,17 @@ func TestRotateCAWithOfflineNodes(t *testing.T) {
 
 // A rotation replaces a CA that a release without rotations has created.
 func TestRotateCAAfterAnUpgrade(t *testing.T) {
-	c := startCluster(t, harness.Config{Nodes: 3, Binary: harness.ReleasedBinary(t, "1fd5b15")})
-	c.CreateUser("anna", "--role", "admin")
-	oldCA := c.CLI("cluster", "ca")
+	released := harness.ReleasedBinary(t, "1fd5b15")
+	c := startCluster(t, harness.Config{Nodes: 3, Binary: released})
+	releasedCLI := func(input string, args ...string) (out string) {
+		harness.Eventually(t, strings.Join(args, " "), func() (err error) {
+			out, err = harness.Run(c.Nodes[0].Command(harness.Context(t), released, args...), input)
+			return err
+		})
+		return out
+	}
+	releasedCLI(harness.Password+"\n", "user", "create", "anna", "--role", "admin")
+	oldCA := releasedCLI("", "cluster", "ca")
 	c.Kill(c.Nodes...)
 	for _, n := range c.Nodes {
 		n.Use(harness.Binary(t))

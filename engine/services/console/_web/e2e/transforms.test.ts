@@ -71,7 +71,7 @@ test('transforms: upload, replace and delete a model', async (t) => {
   t.allow(400, 404, 409)
   const model = t.unique('wear')
   const name = t.unique('scoring')
-  const file = '../../connect/transform/onnx/testdata/ridge.onnx'
+  const file = '../../connectors/transform/onnx/testdata/ridge.onnx'
   const choose = (action: string) => t.choose(`Actions for model ${model}`, action)
   await t.open('/transforms')
   await t.button('Upload model').click()
