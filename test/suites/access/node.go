@@ -16,7 +16,6 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"time"
 
@@ -34,6 +33,7 @@ const (
 
 // node is one with listeners at which clients log in.
 type node struct {
+	prefix []string
 	*box.Node
 	binary, dir    string
 	scram, certain string // the addresses of SASL_SSL and of SSL, which wants certificates
@@ -66,9 +66,12 @@ func newCluster(binary, dir string, count int, settings ...string) (cluster, err
 	for i := range count {
 		flags := []string{"--memory", memory, "--clock", "trusted"}
 		if count > 1 {
-			flags = append(flags, "--node", strconv.Itoa(i+1), "--join", strings.Join(members, ","))
+			flags = append(flags, "--join", strings.Join(members, ","))
 		}
 		n := &node{binary: binary, dir: filepath.Join(dir, fmt.Sprintf("node-%d", i+1))}
+		if count > 1 {
+			n.prefix = box.WithNodeID(i + 1)
+		}
 		if err := n.make(flags, settings); err != nil {
 			return nil, err
 		}
@@ -92,7 +95,7 @@ func (n *node) make(flags, settings []string) (err error) {
 	if err = os.WriteFile(config, []byte(text), 0o600); err != nil {
 		return err
 	}
-	n.Node, err = box.New(box.Config{Binary: n.binary, Data: filepath.Join(n.dir, "data"), Log: n.log(), Flags: append(flags, "--config", config)})
+	n.Node, err = box.New(box.Config{Prefix: n.prefix, Binary: n.binary, Data: filepath.Join(n.dir, "data"), Log: n.log(), Flags: append(flags, "--config", config)})
 	return err
 }
 
