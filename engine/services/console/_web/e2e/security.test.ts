@@ -36,20 +36,21 @@ testAlsoDegraded('users: create, change, issue a certificate, and delete', async
 testAlsoDegraded('acls: create and delete', async (t) => {
   const prefix = t.unique('<i>readings')
   const stored = async () =>
-    (await t.api('GET', `/acls?resource_type=topic&resource_name=${encodeURIComponent(`${prefix}.x`)}&principal=alice`)).items
+    (await t.api('GET', `/acls?resource_type=group&resource_name=${encodeURIComponent(`${prefix}.x`)}&principal=alice`)).items
   await t.open('/acls')
   await t.button('Create ACL').click()
   await t.field('User').fill('alice')
+  await t.field('Resource type').selectOption('group') // a topic's name cannot have markup
   await t.field('Resource name').fill(`${prefix}*`)
   await t.field('Read').check()
-  await t.field('Write').check()
+  await t.field('Describe').check()
   await t.check('acl-create')
   await t.submit('Create')
-  await t.row(prefix).filter({ hasText: 'Allow write' }).getByText('Prefix').waitFor()
+  await t.row(prefix).filter({ hasText: 'Allow describe' }).getByText('Prefix').waitFor()
   await t.check('acls')
   await t.until('both ACLs exist', async () => (await stored()).length === 2)
-  for (const operation of ['write', 'read']) {
-    await t.button(`Delete: allow User:alice ${operation} on topic ${prefix}*`).click()
+  for (const operation of ['describe', 'read']) {
+    await t.button(`Delete: allow User:alice ${operation} on group ${prefix}*`).click()
     await t.submit('Delete ACL')
   }
   await t.gone(prefix)
