@@ -132,7 +132,7 @@ func (m *Machine) checkReleases(e *formation.Ensemble, key identity.Key, keys li
 	cfg := link.Config{NodeID: e.NodeID, Cluster: e.Cluster, Peers: e.Peers, Key: &key}
 	err := m.CheckPeers(floor.Check{Link: cfg, Keys: keys, Dial: m.Dial})
 	if errors.As(err, new(*floor.OlderError)) {
-		return Refusal(fmt.Sprintf("%v; then join again, or free this machine's ID with `cairn cluster remove %d` on that cluster", err, e.NodeID))
+		return Refusal(err.Error() + "; then join again")
 	}
 	return err
 }
