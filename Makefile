@@ -23,13 +23,13 @@ UNOPTIMIZED := -gcflags='github.com/leodido/go-syslog/v4/rfc3164=-N -dwarf=false
 # GOFLAGS also reaches the tests that run the go command.
 GOTEST    = CGO_ENABLED=0 GOFLAGS="$$($(GO) env GOFLAGS) $(COMPILE)" $(GO) test $(UNOPTIMIZED) $(TESTFLAGS)
 # The compiler and the linker are faster with a larger heap, which the tests do not inherit. Lint runs vet.
-LARGEHEAP := GOGC=off GOMEMLIMIT=1GiB
-QUICK    := -vet=off -exec 'env -u GOGC -u GOMEMLIMIT'
-QUICKTEST = $(LARGEHEAP) $(GOTEST) -short -timeout 30m $(QUICK)
+# Do not wrap the tests with -exec: go test retries a start that fails with ETXTBSY, and a wrapper does not.
+QUICK    := -vet=off -toolexec 'env GOGC=off GOMEMLIMIT=1GiB'
+QUICKTEST = $(GOTEST) -short -timeout 30m $(QUICK)
 # The simulation runs apart from the other tests, with a runtime that replays a seed exactly.
 SIMULATION := -overlay bin/replay/overlay.json ./engine/sim
 OTHERS    = $$($(GO) list -e $(PACKAGES) | grep -vx cairn/engine/sim)
-RACETEST  = $(LARGEHEAP) CGO_ENABLED=1 $(GO) test $(TESTFLAGS) $(QUICK) -race -tags invariants -timeout 20m -parallel 4
+RACETEST  = CGO_ENABLED=1 $(GO) test $(TESTFLAGS) $(QUICK) -race -tags invariants -timeout 20m -parallel 4
 # Whole nodes, the connector runtime, and the event loops and listeners below them.
 CONCURRENT := ./engine/node ./engine/services/connect ./engine/broker ./engine/ensemble \
 	./engine/link ./platform/listen ./platform/mailbox ./platform/syncer
