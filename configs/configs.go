@@ -47,7 +47,7 @@ type Config struct {
 	KafkaAdvertise string `toml:"kafka-advertise"`
 	// MQTTListen lists the addresses of the MQTT listeners. Empty disables MQTT on this node.
 	MQTTListen AddressList `toml:"mqtt-listen"`
-	// MQTTLogin is "required" or "optional". Empty means "required" if Lan and SecretFile are set.
+	// MQTTLogin is "required", which also applies to loopback, or "optional", which adds mqtt to Anonymous.
 	MQTTLogin string `toml:"mqtt-login"`
 	// MQTTKeepAliveMax limits the keep-alive of MQTT 5 clients. Empty means 60s, and 0 means no limit.
 	MQTTKeepAliveMax string `toml:"mqtt-keepalive-max"`
@@ -57,8 +57,10 @@ type Config struct {
 	// FloatingIP is an IPv4 address that one of the nodes with this setting holds at a time.
 	FloatingIP string `toml:"floating-ip"`
 	// Lan makes listeners without an explicit address listen on all interfaces instead of loopback.
-	// If SecretFile is also set, these listeners require authentication.
 	Lan bool `toml:"lan"`
+	// Anonymous lists the protocols that clients on other machines may use without TLS, a login or
+	// an ACL. True means all of them.
+	Anonymous ProtocolList `toml:"anonymous"`
 	// ZooCfg is the path of an Apache ZooKeeper zoo.cfg. The node then serves only ZooKeeper, as
 	// configured by that file.
 	ZooCfg string `toml:"zoo-cfg"`
@@ -189,6 +191,7 @@ func (c *Config) switches() map[string]*bool {
 func (c *Config) lists() map[string]*[]string {
 	return map[string]*[]string{
 		"http-hosts": (*[]string)(&c.HTTPHosts), "mqtt-listen": (*[]string)(&c.MQTTListen), "mqtt-origins": (*[]string)(&c.MQTTOrigins),
+		"anonymous": (*[]string)(&c.Anonymous),
 	}
 }
 
@@ -287,6 +290,9 @@ func (c *Config) Finish() error {
 	if err := c.finishMQTT(); err != nil {
 		return err
 	}
+	if err := c.finishAnonymous(); err != nil {
+		return err
+	}
 	if err := c.readKafkaSources(); err != nil {
 		return err
 	}
@@ -319,17 +325,6 @@ func (c *Config) Finish() error {
 	}
 	_, err := c.Level()
 	return err
-}
-
-// RequiresLogin reports whether a listener requires authentication by default. The argument is the
-// name of the listener's setting, such as "kafka-listen". The result is true if all of these hold:
-//
-//   - Lan is set, so the listener is open to the network.
-//   - SecretFile is set, so the machine forms its cluster automatically. Such machines are usually
-//     unattended, and their network may be untrusted.
-//   - The operator has not set the listener's address explicitly.
-func (c *Config) RequiresLogin(name string) bool {
-	return c.Lan && c.SecretFile != "" && !c.given[name]
 }
 
 // JoinMax is the maximum number of nodes of a cluster.

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 
+	"cairn/engine/auth/policy"
 	"cairn/engine/kafka/settings"
 )
 
@@ -15,7 +16,7 @@ import (
 // whether unsupported settings are rejected (Strict).
 func (c *Config) KafkaStartup() (settings.Startup, error) {
 	values, err := c.KafkaSettings()
-	s := settings.Startup{Listen: c.KafkaListen, ListenChosen: c.Given("kafka-listen"), Secure: c.RequiresLogin("kafka-listen"), Settings: values}
+	s := settings.Startup{Listen: c.KafkaListen, ListenChosen: c.Given("kafka-listen"), Secure: c.LocalLogin(policy.Kafka), Settings: values}
 	if err != nil || c.KafkaAdvertise == "" {
 		return s, err
 	}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"cairn/engine/auth/policy"
 	"cairn/engine/format/properties"
 	"cairn/engine/kafka/settings"
 	"cairn/platform/plaintext"
@@ -114,7 +115,7 @@ func (c *Config) withKafkaSources(table map[string]string) map[string]string {
 		maps.Copy(all, from)
 	}
 	switch advertised := c.fromVariables["advertised.listeners"]; {
-	case all["listeners"]+all["host.name"]+all["port"] != "" || c.given["kafka-listen"] || c.RequiresLogin("kafka-listen"):
+	case all["listeners"]+all["host.name"]+all["port"] != "" || c.given["kafka-listen"] || c.LocalLogin(policy.Kafka):
 	case advertised != "": // as in the images of Apache and Confluent
 		all["listeners"] = advertisedHost.ReplaceAllString(advertised, "://:")
 	case c.ServerProperties != "": // Kafka's default

@@ -33,13 +33,6 @@ func (c *Config) ServesKafka() bool {
 	return c.HasRole(RoleKafka) && c.KafkaListen != "" && !c.Witness
 }
 
-// MQTTRequiresLogin reports whether MQTT clients must authenticate even without a security policy.
-// Unlike in RequiresLogin, an explicit address makes no difference, because MQTT has no default
-// one.
-func (c *Config) MQTTRequiresLogin() bool {
-	return c.MQTTLogin == "required" || c.MQTTLogin == "" && c.Lan && c.SecretFile != ""
-}
-
 // MQTTKeepAlive returns the setting mqtt-keepalive-max, which is 0 for no limit.
 func (c *Config) MQTTKeepAlive() (time.Duration, error) {
 	if c.MQTTKeepAliveMax == "" {

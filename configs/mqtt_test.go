@@ -1,6 +1,7 @@
 package configs
 
 import (
+	"cairn/engine/auth/policy"
 	"cmp"
 	"fmt"
 	"strings"
@@ -32,7 +33,7 @@ func TestMQTTSettings(t *testing.T) {
 		c := Defaults()
 		err := cmp.Or(c.read(file), c.Finish())
 		keepAlive, _ := c.MQTTKeepAlive()
-		got := fmt.Sprint(c.MQTTListen, c.MQTTRequiresLogin(), keepAlive, c.MQTTOrigins, c.Ignored)
+		got := fmt.Sprint(c.MQTTListen, c.LocalLogin(policy.MQTT), keepAlive, c.MQTTOrigins, c.Ignored)
 		if err != nil {
 			got = err.Error()
 		}

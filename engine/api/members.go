@@ -23,8 +23,9 @@ type ClusterJoining struct {
 
 // JoinSecret is the secret with which new nodes join.
 type JoinSecret struct {
-	Secret    string  `json:"secret"`
-	Unstarted []int32 `json:"unstarted,omitempty" doc:"The nodes that have joined but never started. They need no secret to become members."`
+	Secret     string  `json:"secret"`
+	Unstarted  []int32 `json:"unstarted,omitempty" doc:"The nodes that have joined but never started. They need no secret to become members."`
+	Standalone bool    `json:"standalone,omitempty" doc:"The node accepts other nodes only after an invitation."`
 }
 
 // ClusterReconfiguration is the body of a request to change several members at once.

@@ -19,6 +19,12 @@ type SecurityEnabling struct {
 	Force            bool `json:"force,omitempty" doc:"Apply the policy even if it refuses clients."`
 }
 
+// AccessEnding is the body of a request to end the access that an upgraded cluster has inherited.
+type AccessEnding struct {
+	DryRun bool `json:"dry_run,omitempty" doc:"Only list the clients that would be refused."`
+	Force  bool `json:"force,omitempty" doc:"End the access even if that refuses clients."`
+}
+
 // SecurityChange is the result of a request to change the policy.
 type SecurityChange struct {
 	Policy          SecurityPolicy  `json:"policy" doc:"The requested policy."`

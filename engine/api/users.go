@@ -11,7 +11,14 @@ type User struct {
 	ZooKeeper         bool               `json:"zookeeper" doc:"Whether the password also works on ZooKeeper's port."`
 	Certificate       bool               `json:"certificate" doc:"Whether a client certificate has been issued."`
 	MQTTOnly          bool               `json:"mqtt_only,omitempty" doc:"The user was imported from Mosquitto, and can use only MQTT until it gets a new password."`
+	Generated         bool               `json:"generated,omitempty" doc:"The cluster has generated this admin, and its password has not been changed."`
 	IgnoredMQTTLogins *MQTTIgnoredLogins `json:"ignored_mqtt_logins,omitempty" doc:"In the response that creates the first user, the MQTT clients that now need a valid login."`
+}
+
+// InitialPassword is the login of the generated admin.
+type InitialPassword struct {
+	User     string `json:"user"`
+	Password string `json:"password"`
 }
 
 // UserCreation is the body of a request to create a user.

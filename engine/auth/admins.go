@@ -6,10 +6,11 @@ import "errors"
 var ErrSecured = errors.New("the cluster already has a security policy")
 
 // AdminEntry returns the key and the stored entry of an admin. It skips the user with the given
-// key.
+// key. The generated admin counts only if that key is empty, so it cannot succeed the owner's admins.
 func (u *Users) AdminEntry(except string) (key string, e Entry, ok bool) {
 	for _, key := range u.tree.Keys() {
-		if e, ok := u.tree.Get(key); ok && key != except && isAdminEntry(key, e.Data) {
+		e, ok := u.tree.Get(key)
+		if ok && key != except && isAdminEntry(key, e.Data) && (except == "" || !IsGenerated(e.Data)) {
 			return key, e, true
 		}
 	}
@@ -17,10 +18,11 @@ func (u *Users) AdminEntry(except string) (key string, e Entry, ok bool) {
 }
 
 // RemovesAdmin reports whether storing the data under the key would delete or demote an admin. Nil
-// data deletes the entry, as in Tree.Put.
+// data deletes the entry, as in Tree.Put. Any new user may take the name of the generated admin.
 func (u *Users) RemovesAdmin(key string, data []byte) bool {
 	e, ok := u.tree.Get(key)
-	return ok && isAdminEntry(key, e.Data) && !isAdminEntry(key, data)
+	replaced := data != nil && IsGenerated(e.Data) && !IsGenerated(data)
+	return ok && !replaced && isAdminEntry(key, e.Data) && !isAdminEntry(key, data)
 }
 
 func isAdminEntry(key string, data []byte) bool {

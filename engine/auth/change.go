@@ -43,7 +43,7 @@ func (u User) WithSalted(mechanism string, c Credential, now time.Time) User {
 			u = u.Without(m)
 		}
 	}
-	u = u.with(setAtKey, strconv.FormatInt(now.Unix(), 10))
+	u = u.Without(generatedKey).with(setAtKey, strconv.FormatInt(now.Unix(), 10))
 	if u.ZooKeeper() {
 		u = u.with(DigestMD5, staleDigest)
 	}
@@ -80,11 +80,11 @@ func (u *Users) SetPasswordAndZooKeeper(ctx context.Context, name, password stri
 	})
 }
 
-// AnyAdmin reports whether a user with the admin role exists. It may read all users.
+// AnyAdmin reports whether the owner has created an admin. It may read all users.
 func (u *Users) AnyAdmin() bool {
 	return slices.ContainsFunc(u.tree.Keys(), func(k string) bool {
 		name, _ := nameOf(k)
 		user, _ := u.Find(name)
-		return user.Role() == Admin
+		return user.Role() == Admin && !user.Generated()
 	})
 }

@@ -2,6 +2,7 @@ package auth
 
 import (
 	"context"
+	"slices"
 	"sync"
 )
 
@@ -32,8 +33,10 @@ func (m *Memory) Keys() (keys []string) {
 	return keys
 }
 
-// Any implements Tree.
-func (m *Memory) Any() bool { return len(m.Keys()) > 0 }
+// AnyExcept implements Tree.
+func (m *Memory) AnyExcept(key string) bool {
+	return slices.ContainsFunc(m.Keys(), func(k string) bool { return k != key })
+}
 
 // Put implements Tree.
 func (m *Memory) Put(_ context.Context, key string, data []byte, was *Entry) error {

@@ -60,8 +60,9 @@ func (u User) WithHash(hash string) (User, error) {
 // CreateHashed is like Create, with a result of HashPassword.
 func (u *Users) CreateHashed(ctx context.Context, name, hash string, role Role) error {
 	return u.Alter(ctx, name, func(now User) (User, error) {
-		if now.Exists() {
-			return now, ErrExists
+		now, err := now.vacate()
+		if err != nil {
+			return now, err
 		}
 		return now.WithRole(role).WithHash(hash)
 	})

@@ -111,8 +111,14 @@ func (p *Passwords) remember(fingerprint [32]byte, k knownPassword) {
 	p.known[fingerprint] = k
 }
 
-// Needed reports whether clients must authenticate, which is the case once any user exists.
+// Needed reports whether clients must authenticate, which is the case once the owner has created a user.
 func (p *Passwords) Needed() bool { return p.users.Any() }
+
+// Knows reports whether a user exists.
+func (p *Passwords) Knows(name string) bool {
+	_, ok := p.users.Find(name)
+	return ok
+}
 
 // RoleOf returns the role of a client that Check has authenticated.
 func (p *Passwords) RoleOf(c Client) Role { return p.users.RoleOf(c) }

@@ -29,9 +29,9 @@ type Entry struct {
 type Tree interface {
 	Get(key string) (Entry, bool)
 	Keys() []string
-	// Any reports whether the tree has any keys. It must be cheap: it is called for every
-	// unauthenticated request.
-	Any() bool
+	// AnyExcept reports whether the tree has any key besides the given one. It must be cheap: it is
+	// called for every unauthenticated request.
+	AnyExcept(key string) bool
 	// Put is a compare-and-set. It writes data, or deletes the entry if data is nil. The last
 	// argument is the entry that the caller expects to replace, or nil if the caller expects no
 	// entry. Put returns ErrAgain if the stored entry is not as expected, or if the outcome of the
@@ -195,9 +195,6 @@ func (u *Users) RoleOf(c Client) Role {
 	return user.Role()
 }
 
-// Any reports whether any user exists.
-func (u *Users) Any() bool { return u.tree.Any() }
-
 // Count is the number of users.
 func (u *Users) Count() int { return len(u.tree.Keys()) }
 
@@ -258,8 +255,9 @@ func (u *Users) Alter(ctx context.Context, name string, change func(User) (User,
 // to ZooKeeper with that password.
 func (u *Users) Create(ctx context.Context, name, password string, role Role, zookeeper bool) error {
 	return u.Alter(ctx, name, func(now User) (User, error) {
-		if now.Exists() {
-			return now, ErrExists
+		now, err := now.vacate()
+		if err != nil {
+			return now, err
 		}
 		if now = now.WithRole(role); zookeeper {
 			now = now.WithZooKeeper(password)

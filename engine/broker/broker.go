@@ -458,13 +458,14 @@ type OpenListener struct {
 	Address net.Addr
 	// RequiresLogin is true if the listener requires authentication, by SASL or mTLS.
 	RequiresLogin bool
+	Port          policy.Port
 }
 
 // Listeners returns the open listeners, in the order in which they are configured.
 func (b *Broker) Listeners() (list []OpenListener) {
 	for _, d := range b.cfg.Operator.listenerSpecs {
 		configured, _ := d.TLSOf(b.cfg.Operator.Settings) // validated by Open
-		list = append(list, OpenListener{d.Listener, b.server.Address(d.Name), d.Login() || d.TLS() && configured.Clients == tls.RequireAnyClientCert})
+		list = append(list, OpenListener{d.Listener, b.server.Address(d.Name), d.Login() || d.TLS() && configured.Clients == tls.RequireAnyClientCert, d.port})
 	}
 	return list
 }

@@ -29,6 +29,7 @@ func (b *Broker) listeners() (list []kafkaserver.ListenerConfig, err error) {
 	for _, d := range b.cfg.Operator.listenerSpecs {
 		l := kafkaserver.ListenerConfig{
 			Name: d.Name, Address: d.Listen, AdvertisedHost: d.AdvertisedHost, AdvertisedPort: d.AdvertisedPort, Login: d.mechanisms,
+			Declared: d.port.Declared,
 		}
 		if d.TLS() {
 			p, err := b.policy(d.Listener)

@@ -10,6 +10,7 @@ import (
 
 	"cairn/engine/auth"
 	"cairn/engine/auth/oauth"
+	"cairn/engine/auth/policy"
 	"cairn/engine/broker/listenerkeys"
 	"cairn/engine/kafka/catalog"
 	"cairn/engine/kafka/settings"
@@ -68,7 +69,7 @@ func (b *Broker) resolveSettings() error {
 	}
 	k.Settings, k.ignored, b.authorizer = resolved.Settings, resolved.Ignored, resolved.Authorizer
 	for _, l := range resolved.Listeners {
-		k.listenerSpecs = append(k.listenerSpecs, listenerSpec{l.Listener, l.Mechanisms, l.CertificateLogin})
+		k.listenerSpecs = append(k.listenerSpecs, listenerSpec{l.Listener, l.Mechanisms, l.CertificateLogin, l.Port()})
 	}
 	return nil
 }
@@ -78,6 +79,7 @@ type listenerSpec struct {
 	settings.Listener
 	mechanisms       []string // enabled SASL mechanisms; nil if the listener does not use SASL
 	CertificateLogin bool
+	port             policy.Port
 }
 
 // failedAddress returns the configured address of the listener that a startup error refers to.

@@ -131,8 +131,8 @@ type Config struct {
 	// Rules is the highest version of the tree's apply semantics (the rules version) that this node
 	// supports. 0 selects this build's version; only tests set another value.
 	Rules uint32
-	// HTTPData becomes quorum.Identity.HTTPData if this node bootstraps the ensemble.
-	HTTPData bool
+	// Origin becomes part of the quorum.Identity if this node bootstraps the ensemble.
+	Origin quorum.Origin
 	// NoBroker means that this node cannot run the Kafka controller. As the leader, it transfers the
 	// leadership to a voter with a registered broker (Deps.Duty) once that voter has caught up.
 	NoBroker bool

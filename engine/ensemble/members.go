@@ -73,7 +73,7 @@ func (o *owner) newMembers(disk membership.Disk) *membership.Members {
 	return membership.New(membership.Config{
 		Server: cfg.NodeID, Dir: cfg.Dir, Voters: cfg.Voters, Learners: cfg.Learners, Servers: cfg.Servers, Admit: cfg.Admit, AwayMax: cfg.VoterAwayMax,
 		VotersMin: cfg.VotersMin, Rules: cfg.Rules, Build: cfg.Build, Heartbeat: cfg.HeartbeatInterval, Beat: cfg.stateInterval(), Unnamed: cfg.unnamed,
-		Salvaging: o.e.salvaging, HTTPData: cfg.HTTPData, NoBroker: cfg.NoBroker, VoterWait: cfg.VoterWait,
+		Salvaging: o.e.salvaging, Origin: cfg.Origin, NoBroker: cfg.NoBroker, VoterWait: cfg.VoterWait,
 	}, d, &o.raft, disk)
 }
 

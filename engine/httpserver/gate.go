@@ -6,7 +6,7 @@ import (
 	"cairn/engine/auth"
 )
 
-// Gate authenticates a request, and authorizes it by the section's For and Here. It also applies the
+// Gate authenticates a request, and authorizes it by the section's For. It also applies the
 // checks for browsers and the connection limit.
 type Gate func(*Section, *http.Request, Claim) (Login, *Refusal)
 

@@ -1,6 +1,7 @@
 package httpserver
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -47,7 +48,7 @@ const throttledDelay = 100 * time.Millisecond
 // protect wraps a route's handler so that only authorized requests reach it.
 func (g *guard) protect(s *Section, h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		login, no := g.admit(s, r, Claim{})
+		login, no := g.admit(s, r, Claim{Proxied: IsProxied(r)})
 		if no != nil {
 			switch no.Status {
 			case http.StatusUnauthorized:
@@ -88,7 +89,7 @@ func (g *guard) admit(s *Section, r *http.Request, claim Claim) (Login, *Refusal
 
 func (g *guard) authorize(s *Section, r *http.Request, claim Claim) (Login, *Refusal) {
 	from, over := addressOf(r), secured(r.Context())
-	switch local := from.IsLoopback() && !claim.Proxied; {
+	switch {
 	case g.Trusted:
 		r.RemoteAddr = "127.0.0.1:0" // handlers treat the client as local
 		return Login{Role: auth.Admin}, nil
@@ -96,14 +97,30 @@ func (g *guard) authorize(s *Section, r *http.Request, claim Claim) (Login, *Ref
 		return Login{Role: auth.Admin}, nil
 	case claim.Rescue && (over != nil || from.IsLoopback()):
 		return Login{User: claim.Session, Role: auth.Admin}, nil
-	case g.Passwords == nil || !g.Passwords.Needed() && (local || !g.Closed) && (g.LoginRequired == nil || !g.LoginRequired()):
-		if s.Here != "" && !local {
-			return Login{}, &Refusal{http.StatusForbidden, s.Here}
-		}
+	case s.For == Public, g.Passwords == nil:
 		return Login{}, nil
-	case s.For == Public:
-		return Login{}, nil
+	case !g.admitsAnonymous(from, claim.Proxied):
+		return g.logIn(s, r, claim)
 	}
+	// The generated admin can log in here too. Other credentials are ignored, as is a wrong password
+	// that the request does not need.
+	name, _, _ := r.BasicAuth()
+	no := &Refusal{http.StatusForbidden, operatorOnly}
+	if claim.Session != nil || g.Passwords.Knows(cmp.Or(claim.Name, name)) {
+		var login Login
+		if login, no = g.logIn(s, r, claim); no == nil || claim.Name != "" {
+			return login, no
+		}
+	}
+	if s.For == Admins && !g.mayAdminister(s, r, claim.Proxied) {
+		return Login{}, no
+	}
+	return Login{}, nil
+}
+
+// logIn authenticates the client, and checks its role.
+func (g *guard) logIn(s *Section, r *http.Request, claim Claim) (Login, *Refusal) {
+	from := addressOf(r)
 	name, password, sent := basicAuth(r)
 	if claim.Name == "" && sent {
 		claim.Name, claim.Password, claim.Session = name, password, nil
@@ -220,7 +237,7 @@ type connectionKey struct{}
 
 // withConnection stores the connection in the context of its requests.
 func withConnection(ctx context.Context, c net.Conn) context.Context {
-	return context.WithValue(ctx, connectionKey{}, c)
+	return context.WithValue(withPeerState(ctx), connectionKey{}, c)
 }
 
 // promote makes a request's connection count as authenticated instead of unauthenticated; the two

@@ -7,6 +7,7 @@ import (
 	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -14,12 +15,14 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"net/netip"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"cairn/engine/auth"
+	"cairn/engine/auth/policy"
 	"cairn/platform/listen"
 )
 
@@ -34,45 +37,70 @@ func users(t *testing.T, roles map[string]auth.Role) *auth.Passwords {
 	return auth.NewPasswords(u, func() time.Duration { return 0 })
 }
 
+func generatedAdmin(t *testing.T) *auth.Passwords {
+	t.Helper()
+	tree := &auth.Memory{}
+	u := auth.New(tree)
+	data, err := u.NewGeneratedAdmin(t.Context(), "correct horse")
+	if err := errors.Join(err, tree.Put(t.Context(), auth.GeneratedAdmin, data, nil)); err != nil {
+		t.Fatal(err)
+	}
+	return auth.NewPasswords(u, func() time.Duration { return 0 })
+}
+
 // Who may have what, with users and without.
 func TestWhoMayAsk(t *testing.T) {
 	t.Parallel()
 	ok := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { _, _ = io.WriteString(w, r.Header.Get("Authorization")) })
 	sections := map[string]Section{
-		"public": {Handler: ok, For: Public}, "mine": {Handler: ok, For: Users}, "read": {Handler: ok, For: Viewers}, "write": {Handler: ok}, "here": {Handler: ok, Here: "only here"},
+		"public": {Handler: ok, For: Public}, "mine": {Handler: ok, For: Users}, "read": {Handler: ok, For: Viewers}, "write": {Handler: ok, Upstream: true}, "here": {Handler: ok},
 	}
 	with := users(t, map[string]auth.Role{"root": auth.Admin, "eve": auth.Viewer, "anna": auth.NoRole})
-	const near, far, farTLS = "127.0.0.1:5", "10.0.0.2:5", "10.0.0.2:443"
+	const near, guest, far, farTLS = "127.0.0.1:5", "127.0.0.1:6", "10.0.0.2:5", "10.0.0.2:443"
+	rule, anonymous, upgraded := policy.Access{}, policy.Access{Anonymous: policy.Protocols}, policy.Access{Inherited: policy.Unmigrated(false)}
+	generated := generatedAdmin(t)
 	for _, c := range []struct {
 		passwords *auth.Passwords
 		from, as  string
 		want      string // the status of each section
-		closed    bool
+		access    policy.Access
 	}{
-		{nil, near, "", "public 200 mine 200 read 200 write 200 here 200", false},
-		{users(t, nil), near, "", "public 200 mine 200 read 200 write 200 here 200", false},
-		{users(t, nil), far, "", "public 200 mine 200 read 200 write 200 here 403", false},
-		{users(t, nil), near, "", "public 200 mine 200 read 200 write 200 here 200", true},
-		{users(t, nil), far, "", "public 200 mine 403 read 403 write 403 here 403", true},
-		{users(t, nil), farTLS, "", "public 200 mine 401 read 401 write 401 here 401", true},
-		{with, near, "", "public 200 mine 401 read 401 write 401 here 401", false},
-		{with, near, "nobody", "public 200 mine 401 read 401 write 401 here 401", false},
-		{with, near, "anna", "public 200 mine 200 read 403 write 403 here 403", false},
-		{with, near, "eve", "public 200 mine 200 read 200 write 403 here 403", false},
-		{with, near, "root", "public 200 mine 200 read 200 write 200 here 200", false},
-		{with, "[::1]:5", "root", "public 200 mine 200 read 200 write 200 here 200", false},
-		{with, far, "", "public 200 mine 403 read 403 write 403 here 403", false},
-		{with, far, "root", "public 200 mine 403 read 403 write 403 here 403", false}, // in the clear
-		{with, farTLS, "", "public 200 mine 401 read 401 write 401 here 401", false},
-		{with, farTLS, "root", "public 200 mine 200 read 200 write 200 here 200", false},
-		{with, "@", "root", "public 200 mine 403 read 403 write 403 here 403", false},
+		{nil, near, "", "public 200 mine 200 read 200 write 200 here 200", rule},
+		{users(t, nil), near, "", "public 200 mine 200 read 200 write 200 here 200", rule},
+		{users(t, nil), guest, "", "public 200 mine 200 read 200 write 403 here 403", rule},
+		{users(t, nil), guest, "", "public 200 mine 200 read 200 write 200 here 403", upgraded},
+		{users(t, nil), far, "", "public 200 mine 200 read 200 write 200 here 403", upgraded},
+		{users(t, nil), far, "", "public 200 mine 200 read 200 write 403 here 403", anonymous},
+		{users(t, nil), far, "", "public 200 mine 403 read 403 write 403 here 403", rule},
+		{users(t, nil), farTLS, "", "public 200 mine 401 read 401 write 401 here 401", rule},
+		{generated, near, "", "public 200 mine 200 read 200 write 200 here 200", rule},
+		{generated, guest, "", "public 200 mine 200 read 200 write 403 here 403", rule},
+		{generated, far, "admin", "public 200 mine 200 read 200 write 403 here 403", anonymous}, // in the clear
+		{generated, farTLS, "admin", "public 200 mine 200 read 200 write 200 here 200", anonymous},
+		{generated, farTLS, "admin", "public 200 mine 200 read 200 write 200 here 200", rule},
+		{with, far, "", "public 200 mine 403 read 403 write 403 here 403", anonymous},
+		{with, near, "", "public 200 mine 401 read 401 write 401 here 401", rule},
+		{with, near, "nobody", "public 200 mine 401 read 401 write 401 here 401", rule},
+		{with, near, "anna", "public 200 mine 200 read 403 write 403 here 403", rule},
+		{with, near, "eve", "public 200 mine 200 read 200 write 403 here 403", rule},
+		{with, near, "root", "public 200 mine 200 read 200 write 200 here 200", rule},
+		{with, "[::1]:5", "root", "public 200 mine 200 read 200 write 200 here 200", rule},
+		{with, far, "", "public 200 mine 403 read 403 write 403 here 403", rule},
+		{with, far, "root", "public 200 mine 403 read 403 write 403 here 403", rule}, // in the clear
+		{with, farTLS, "", "public 200 mine 401 read 401 write 401 here 401", rule},
+		{with, farTLS, "root", "public 200 mine 200 read 200 write 200 here 200", rule},
+		{with, "@", "root", "public 200 mine 403 read 403 write 403 here 403", rule},
 	} {
 		refused := 0
-		g := newGuard(&Config{Passwords: c.passwords, Closed: c.closed, Refused: func() { refused++ }, Listener: listen.Config{Log: slog.New(slog.DiscardHandler)}})
+		live := &policy.Live{}
+		live.Set(c.access)
+		isOperator := func(client, _ netip.AddrPort) bool { return client.String() == near }
+		g := newGuard(&Config{Passwords: c.passwords, Access: live, Port: policy.Port{Protocol: policy.HTTP}, IsOperator: isOperator, Refused: func() { refused++ }, Listener: listen.Config{Log: slog.New(slog.DiscardHandler)}})
 		var got []string
 		for _, name := range []string{"public", "mine", "read", "write", "here"} {
 			s := sections[name]
-			r := httptest.NewRequest(http.MethodGet, "/", nil)
+			r := httptest.NewRequest(http.MethodGet, "http://localhost/", nil)
+			r = r.WithContext(context.WithValue(r.Context(), http.LocalAddrContextKey, &net.TCPAddr{}))
 			if r.RemoteAddr = c.from; c.as != "" {
 				r.SetBasicAuth(c.as, "correct horse")
 			}

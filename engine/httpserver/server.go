@@ -8,11 +8,13 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/netip"
 	"slices"
 	"strings"
 	"time"
 
 	"cairn/engine/auth"
+	"cairn/engine/auth/policy"
 	"cairn/platform/descriptors"
 	"cairn/platform/listen"
 )
@@ -23,11 +25,11 @@ type Section struct {
 	Handler http.Handler
 	// Title describes the section on the index page. A section without a title is not listed there.
 	Title string
-	// For says who may use the section once the cluster has users. The default is admins only.
+	// For says who may use the section. The default is admins only. Where the port serves anonymous
+	// clients, they may use all sections but those for admins (see anonymous.go).
 	For Audience
-	// Here, if not empty, restricts the route to clients on the node's own machine until the
-	// cluster's first user exists. Its value is the error message that other clients get.
-	Here string
+	// Upstream marks a section for admins that ZooKeeper's AdminServer serves without a login.
+	Upstream bool
 	// StreamBytesMax, if not 0, makes this a streaming route and is its maximum body size. A
 	// request to a streaming route has no overall timeout, as long as data keeps flowing. With 0,
 	// the server's default limits on size and time apply.
@@ -44,12 +46,12 @@ type Config struct {
 	Sections []Section
 	// Passwords authenticates the cluster's users; nil disables authentication.
 	Passwords *auth.Passwords
-	// Closed requires clients on other machines to log in even before the cluster's first user
-	// exists. Such clients are therefore locked out until a user is created.
-	Closed bool
-	// LoginRequired, if not nil, is called for each request. If it returns true, every client must
-	// log in, even a client on this machine and even if no user exists.
-	LoginRequired func() bool
+	// Access and Port decide which clients need a login while the cluster has no users.
+	Access *policy.Live
+	Port   policy.Port
+	// IsOperator reports whether the client of a loopback connection may open the node's Unix socket.
+	// If it is nil, no anonymous client may use the sections for admins.
+	IsOperator func(client, server netip.AddrPort) bool
 	// Data, unless it is empty, is the value for api.DataHeader.
 	Data string
 	// Refused, if not nil, is called for each failed password login.

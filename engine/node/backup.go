@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"cairn/engine/auth/policy"
-	"cairn/engine/broker"
 	"cairn/engine/control/backup"
 )
 
@@ -26,6 +25,9 @@ func (n *Node) openBackups() error {
 }
 
 func (n *Node) protection() backup.Protection {
-	logins := slices.ContainsFunc(n.broker.Listeners(), func(d broker.OpenListener) bool { return d.RequiresLogin })
-	return backup.Protection{Logins: logins || n.policy.Get().Authentication == policy.Required, ACLs: broker.ServerOf(n.broker).EnforcesACLs()}
+	own := n.security.Own()
+	logins := slices.ContainsFunc(own.Listeners, func(l policy.Listener) bool {
+		return l.Service == policy.Kafka && l.Authentication == policy.Required
+	})
+	return backup.Protection{Logins: logins, ACLs: own.ACLs == policy.Required}
 }

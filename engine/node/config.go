@@ -52,8 +52,14 @@ type Config struct {
 	HTTPData string
 	// SchemaRegistry is the listen address of the schema registry; empty disables it.
 	SchemaRegistry string
-	// HTTPLogin requires remote HTTP clients to log in even before the first user exists.
+	// HTTPLogin requires remote HTTP clients to log in even while an upgraded cluster awaits its
+	// migration to the network rule.
 	HTTPLogin bool
+	// Anonymous lists the protocols that other machines may use without TLS, a login or an ACL.
+	Anonymous []string
+	// GenerateCredentials makes the node create an admin and a join secret when its cluster first
+	// listens on the network.
+	GenerateCredentials bool
 	// EnforceSettings matters only for a data directory created by cairn's first release. That
 	// release ignored some settings, and by default they stay ignored on such a directory.
 	// EnforceSettings enforces them (see datadir.Identity.Strict).

@@ -95,7 +95,7 @@ func (n *Node) openReports() error {
 	}
 	deps := health.Deps{
 		Clock: n.deps.Clock, Observer: n.deps.Observer, Ensemble: n.ensemble, Cluster: n.cluster, Users: n.accounts.Users,
-		FS: n.deps.FS, Host: n.host, Disks: n.disks, Broker: n.broker, ZooKeeper: n.zookeeper, Authenticated: n.listeners.Authenticated,
+		FS: n.deps.FS, Host: n.host, Disks: n.disks, Broker: n.broker, ZooKeeper: n.zookeeper, Own: n.security.Own,
 		Started: n.started.Load, Failed: n.Failed, Addresses: n.Addresses, ClockSynchronised: n.clockSynchronised, ClockPlausible: builddate.Plausible, SystemTime: n.time.System,
 		Metrics: []func(io.Writer){n.time.WriteMetrics, n.scrub.WriteMetrics},
 		Facts:   []health.FactSource{scrubFacts, n.time.Facts, n.security.Facts, n.accounts.OverlapFacts, n.accounts.LoginFacts, n.claims.Facts},
@@ -111,7 +111,7 @@ func (n *Node) openReports() error {
 		deps.CheckLinks, deps.Metrics, deps.Facts = links.CheckReady, append(deps.Metrics, links.WriteMetrics), append(deps.Facts, links.Facts)
 	}
 	n.health = health.New(health.Config{
-		NodeID: n.id.Number, Limits: n.cfg.Limits, HTTPLogin: n.cfg.HTTPLogin, PublicMetrics: n.cfg.PublicMetrics, Witness: n.cfg.Witness != nil,
+		NodeID: n.id.Number, Limits: n.cfg.Limits, PublicMetrics: n.cfg.PublicMetrics, Witness: n.cfg.Witness != nil,
 		Ignored: slices.Concat(n.cfg.Ignored, zkconfig.Ignored(n.cfg.zooCfg(), n.id.Strict)),
 	}, deps)
 

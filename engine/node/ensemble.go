@@ -67,7 +67,8 @@ func (n *Node) openEnsemble() error {
 func (n *Node) ensembleConfig() ensemble.Config {
 	cfg := ensemble.Config{Dir: path.Join(n.cfg.Data, ensembleDir), NodeID: uint64(n.id.Number), Limits: n.cfg.Limits.ZooKeeper, Build: n.cfg.Version}
 	if e := n.cfg.Ensemble; e != nil {
-		cfg.Voters, cfg.Learners, cfg.Servers, cfg.Admit, cfg.HTTPData = e.Voters, e.Learners, e.Servers, e.Admit, n.id.HTTPData
+		cfg.Voters, cfg.Learners, cfg.Servers, cfg.Admit = e.Voters, e.Learners, e.Servers, e.Admit
+		cfg.Origin = quorum.Origin{HTTPData: n.id.HTTPData, NetworkRule: n.id.NetworkRule}
 	}
 	cfg.NoBroker = n.cfg.Kafka == nil
 	if n.cfg.ZooKeeper != nil {

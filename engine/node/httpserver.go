@@ -1,16 +1,20 @@
 package node
 
 import (
+	"net/netip"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"cairn/engine/auth"
+	"cairn/engine/auth/policy"
 	"cairn/engine/control/admin"
 	"cairn/engine/control/local"
 	"cairn/engine/control/rescue"
 	"cairn/engine/httpserver"
 	"cairn/platform/discovery"
 	"cairn/platform/listen"
+	"cairn/platform/unixsocket"
 )
 
 // sections lists the HTTP routes of all components, in the order of the index page.
@@ -76,10 +80,11 @@ func (n *Node) serveSocket(sections []httpserver.Section, deps local.Deps) {
 	n.onClose("unix socket", s.Close)
 }
 
-// requiresLogin reports whether any client port requires a login.
+// requiresLogin reports whether any client port requires a login, so that commands prefer the socket.
 func (n *Node) requiresLogin() bool {
-	c := &n.cfg
-	return n.accounts.Users.Any() || n.policy.Get().Active() || c.HTTPLogin || c.Kafka != nil && c.Kafka.Secure || c.ZooKeeper != nil && c.ZooKeeper.Login
+	return n.accounts.Users.Any() || n.policy.Get().Active() || slices.ContainsFunc(n.security.Own().Listeners, func(l policy.Listener) bool {
+		return l.Authentication == policy.Required || l.ACLs == policy.Required
+	})
 }
 
 // openPrometheus serves /metrics on the port of zoo.cfg's Prometheus provider, unless the HTTP port
@@ -97,7 +102,7 @@ func (n *Node) openPrometheus() error {
 
 // serveHTTP is like openHTTP, for a listener that closes with the node.
 func (n *Node) serveHTTP(address string, sections []httpserver.Section) (*httpserver.Server, error) {
-	c, err := n.openHTTP(address, sections)
+	c, err := n.openHTTP(address, n.securitySettings().Settings.HTTPPort(address), sections)
 	if err == nil {
 		n.onClose("http server on "+address, c.Close)
 	}
@@ -105,13 +110,16 @@ func (n *Node) serveHTTP(address string, sections []httpserver.Section) (*httpse
 }
 
 // openHTTP opens an HTTP listener with the given routes.
-func (n *Node) openHTTP(address string, sections []httpserver.Section) (*httpserver.Server, error) {
+func (n *Node) openHTTP(address string, port policy.Port, sections []httpserver.Section) (*httpserver.Server, error) {
 	cfg := n.httpConfig(address, sections)
 	n.accounts.EnableTLS(&cfg)
 	if n.deps.Socket != nil {
 		cfg.Data, _ = filepath.Abs(n.cfg.Data) // without it, the owner needs --data
 	}
-	cfg.Closed, cfg.LoginRequired = n.cfg.HTTPLogin, func() bool { return n.policy.Get().Active() }
+	cfg.Access, cfg.Port = &n.policy, port
+	cfg.IsOperator = func(client, server netip.AddrPort) bool {
+		return unixsocket.PeerMayOpen(unixsocket.Path(n.cfg.Data), client, server)
+	}
 	cfg.Refused = n.deps.Observer.Metrics.Counter("cairn_http_logins_refused_total").Inc
 	cfg.Passwords = auth.NewPasswords(n.accounts.Users, func() time.Duration { return n.deps.Clock.Now().Mono })
 	if n.deps.Appliance != nil && n.cfg.Secret != nil && address == n.cfg.HTTP {

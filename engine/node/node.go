@@ -250,6 +250,7 @@ func (n *Node) awaitReady() {
 		return
 	}
 	n.time.Settle()
+	n.security.Settle()
 	if n.broker != nil {
 		n.broker.Begin(func() {
 			n.recordOwner(n.broker.Catalog().ClusterID) // it writes only at the first start

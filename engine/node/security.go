@@ -9,6 +9,9 @@ import (
 // Secured reports whether the cluster's security policy requires clients to authenticate.
 func (n *Node) Secured() bool { return n.policy.Get().Check(false, true) != nil }
 
+// Security describes how clients connect to the node.
+func (n *Node) Security() security.Summary { return n.security.Summary() }
+
 // IsListedMember reports whether a data directory belongs to a member of a cluster that lists its
 // members in the nodes' settings.
 func IsListedMember(fs vfs.FS, data string) bool {
@@ -20,12 +23,14 @@ func (n *Node) openSecurity() (err error) {
 	n.listeners = n.newListeners()
 	own := n.securitySettings()
 	cfg := security.Config{NodeID: n.id.Number, Settings: security.Describe(own.Settings), ZooCfg: n.cfg.zooCfg() != nil}
+	cfg.Upgraded, cfg.HTTPLogin = !n.id.NetworkRule, n.cfg.HTTPLogin
+	cfg.GenerateCredentials = n.cfg.GenerateCredentials && n.deps.Appliance == nil // the image has no shell to print them
 	if machine := n.deps.Appliance; machine != nil {
 		cfg.Provisional = machine.Secure
 	}
 	n.security, err = security.Open(cfg, security.Deps{
 		Live: &n.policy, Disk: own.Disk, Ensemble: n.ensemble, Cluster: n.cluster, Accounts: n.accounts, Log: n.deps.Observer.Log, Request: n.raft.Request,
-		Listeners: n.listeners,
+		Listeners: n.listeners, Features: n.features, Clock: n.deps.Clock,
 	})
 	if err == nil {
 		n.onClose("security policy", n.security.Close)
@@ -34,7 +39,7 @@ func (n *Node) openSecurity() (err error) {
 }
 
 func (n *Node) securitySettings() security.Joiner {
-	s := security.Settings{Kafka: n.cfg.Kafka, HTTP: n.cfg.HTTP, HTTPLogin: n.cfg.HTTPLogin, Strict: n.id.Strict}
+	s := security.Settings{Kafka: n.cfg.Kafka, HTTP: n.cfg.HTTP, HTTPLogin: n.cfg.HTTPLogin, Anonymous: n.cfg.Anonymous, Strict: n.id.Strict}
 	if n.cfg.ZooKeeper != nil {
 		s.ZooKeeper = new(n.zooKeeperConfig())
 	}

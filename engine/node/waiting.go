@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"cairn/engine/auth"
+	"cairn/engine/auth/policy"
 	"cairn/engine/control/admin"
 	"cairn/engine/control/local"
 	"cairn/engine/control/rescue"
@@ -55,7 +56,8 @@ func (n *Node) addRescue(cfg *httpserver.Config, problem func() error) {
 		log.Warn("the admin of the settings cannot log in", "error", err)
 	}
 	cfg.Passwords = auth.NewPasswords(users, func() time.Duration { return n.deps.Clock.Now().Mono })
-	cfg.LoginRequired = func() bool { return true }
+	cfg.Access = &policy.Live{}
+	cfg.Access.Set(policy.Access{Policy: policy.Strictest()})
 	routes := services.RescueSections(machine, users, n.deps.Clock, log, problem)
 	cfg.Sections = slices.Concat(cfg.Sections, routes)
 	rescue.AcceptSecret(cfg, func() (identity.Secret, bool) { return *n.cfg.Secret, true })

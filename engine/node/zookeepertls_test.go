@@ -15,6 +15,7 @@ import (
 	"github.com/go-zookeeper/zk"
 
 	"cairn/engine/auth"
+	"cairn/engine/auth/policy"
 	"cairn/engine/control/accounts"
 	"cairn/engine/control/zkconfig"
 )
@@ -137,7 +138,7 @@ func TestZooKeeperTellsUnauthenticatedPeersNothing(t *testing.T) {
 	cfg.Kafka, cfg.ZooKeeper.Login = nil, true
 	n := open(t, cfg)
 	defer closeNode(t, n)
-	if !n.zookeeper.RequiresLogin() {
+	if !n.security.Own().RequiresLogin(policy.ZooKeeper, n.zookeeper.Addr()) {
 		t.Error("the port counts as open")
 	}
 	for word, want := range map[string]string{

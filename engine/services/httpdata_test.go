@@ -11,7 +11,7 @@ import (
 func TestANewDirectoryInheritsTheClustersDefaultForHTTPData(t *testing.T) {
 	skipIfShort(t)
 	c := newCluster(t, clusterOptions{Nodes: 3, Configure: func(id int, cfg *node.Config, _ *node.Deps) {
-		*cfg = cfg.With(t, node.Adjust{Ensemble: func(e *ensemble.Config) { e.HTTPData = false }}) // as 1fd5b15 bootstraps
+		*cfg = cfg.With(t, node.Adjust{Ensemble: func(e *ensemble.Config) { e.Origin.HTTPData = false }}) // as 1fd5b15 bootstraps
 		if id == 3 {
 			cfg.HTTPData = "all"
 		}

@@ -14,6 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"cairn/engine/auth/policy"
 	"cairn/engine/base/limits"
 	"cairn/engine/broker"
 	"cairn/engine/broker/replica"
@@ -178,7 +179,7 @@ const dataDir = "/box"
 func (w *world) nodeConfig(b *nodeID) node.Config {
 	servers := w.servers()
 	cfg := node.Config{
-		Version: "sim", Data: dataDir, CPUs: 2, Limits: w.limits, DiskTimeout: cmp.Or(w.cfg.diskTimeout, diskTimeout),
+		Anonymous: policy.Protocols, Version: "sim", Data: dataDir, CPUs: 2, Limits: w.limits, DiskTimeout: cmp.Or(w.cfg.diskTimeout, diskTimeout),
 		ZooKeeper: &node.ZooKeeper{Listen: fmt.Sprintf("10.0.0.%d:%d", b.id, zookeeperPort), LinearizableReads: w.linearizable},
 		Ensemble: &formation.Ensemble{
 			NodeID: b.id, Voters: w.voters, Learners: w.learners, Servers: servers, Cluster: "sim", Peers: boxlink.Peers{}, Listen: "a link of the world's",

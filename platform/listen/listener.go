@@ -52,7 +52,7 @@ type Config struct {
 	// (Slots.UnauthenticatedMax) does not apply.
 	Open bool
 	// Closed, if not nil, is called for each new connection. If it returns true, Open does not apply.
-	Closed func() bool
+	Closed func(from netip.Addr) bool
 	// Handshake, if not nil, runs before a connection is served and must finish within
 	// HandshakeTimeout.
 	Handshake        Handshake
@@ -230,7 +230,7 @@ func (d *Listener) awaitSpace() {
 // Admit serves a connection, which need not come from this Listener's socket. If a limit is
 // reached, it closes the connection.
 func (d *Listener) Admit(c net.Conn) {
-	g := &Conn{Conn: c, raw: c, From: addressOf(c), slots: d.cfg.Slots, acceptedAt: time.Now()}
+	g := &Conn{Conn: c, raw: c, From: AddressOf(c), slots: d.cfg.Slots, acceptedAt: time.Now()}
 	if tcp, ok := c.(*net.TCPConn); ok && d.cfg.Priority.Check(tcp) != nil {
 		_ = c.Close() // nothing was written
 		if d.cfg.Refused != nil {
@@ -239,7 +239,7 @@ func (d *Listener) Admit(c net.Conn) {
 		d.logRefusal(g, "descriptors", descriptors.ErrExhausted)
 		return
 	}
-	if reason, most := g.slots.enter(g, d.cfg.Open && (d.cfg.Closed == nil || !d.cfg.Closed())); reason != "" {
+	if reason, most := g.slots.enter(g, d.cfg.Open && (d.cfg.Closed == nil || !d.cfg.Closed(g.From))); reason != "" {
 		_ = c.Close() // nothing was written
 		if d.cfg.Refused != nil {
 			d.cfg.Refused(reason)
@@ -302,7 +302,8 @@ func (d *Listener) logRefusal(g *Conn, kind string, err error) {
 	}
 }
 
-func addressOf(c net.Conn) netip.Addr {
+// AddressOf returns the IP address of a connection's peer, or the invalid address if it has none.
+func AddressOf(c net.Conn) netip.Addr {
 	if t, ok := c.RemoteAddr().(*net.TCPAddr); ok {
 		return t.AddrPort().Addr().Unmap().WithZone("")
 	}

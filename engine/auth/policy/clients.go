@@ -3,6 +3,7 @@ package policy
 import (
 	"cmp"
 	"maps"
+	"net/netip"
 	"slices"
 	"strings"
 	"sync"
@@ -41,6 +42,8 @@ type Client struct {
 	// MissingACL, if not empty, says why the client would be denied if ACLs were enforced.
 	MissingACL string `json:"missing_acl,omitempty"`
 
+	// Port is the kind of listener to which the client has connected.
+	Port Port `json:"-"`
 	// Since is the monotonic time at which the client first connected.
 	Since time.Duration `json:"-"`
 	// Unauthorized lists operations that the client performed although no ACL allowed them.
@@ -61,6 +64,13 @@ func (p Policy) Objection(c Client) string {
 		reasons = append(reasons, "no TLS")
 	}
 	return strings.Join(reasons, "; ")
+}
+
+// Objection returns why the client would be refused or its requests denied, or "".
+func (a *Access) Objection(c Client) string {
+	address, _ := netip.ParseAddr(c.Address) // an unknown address counts as another machine
+	c.Port.Protocol = cmp.Or(c.Port.Protocol, c.Service)
+	return a.For(c.Port, address.IsLoopback()).Objection(c)
 }
 
 // RecentTime is how long a client stays listed after its last connection has closed. It covers

@@ -4,6 +4,7 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+	"strings"
 )
 
 // The services that a node's client listeners provide.
@@ -12,6 +13,8 @@ const (
 	ZooKeeper = "zookeeper"
 	HTTP      = "http"
 	MQTT      = "mqtt"
+	// SchemaRegistry is only a Port.Protocol. The service of that listener is HTTP.
+	SchemaRegistry = "schema-registry"
 )
 
 // Listener describes one client listener and what it requires of clients.
@@ -22,6 +25,12 @@ type Listener struct {
 	Address        string `json:"address"`
 	Authentication Mode   `json:"authentication"`
 	TLS            Mode   `json:"tls"`
+	// Port is zero in the report of an earlier release.
+	Port
+	// ACLs and Inherited are set by Node.Under. Inherited means that the network rule would require a
+	// login, but for the access that the cluster has inherited.
+	ACLs      Mode `json:"acls,omitempty"`
+	Inherited bool `json:"inherited,omitempty"`
 }
 
 // RequiredIf returns Required if the condition holds, and otherwise Off.
@@ -32,8 +41,8 @@ func RequiredIf(condition bool) Mode {
 	return Off
 }
 
-// onNetwork reports whether other machines can connect to the listener.
-func (l Listener) onNetwork() bool {
+// OnNetwork reports whether other machines can connect to the listener.
+func (l Listener) OnNetwork() bool {
 	host, _, _ := net.SplitHostPort(l.Address)
 	ip, _ := netip.ParseAddr(host)
 	return host != "localhost" && !ip.IsLoopback()
@@ -49,22 +58,65 @@ type Node struct {
 	AllowEveryone bool `json:"allow_everyone,omitempty"`
 	// SkipsZnodeACLs is the setting skipACL in zoo.cfg.
 	SkipsZnodeACLs bool `json:"skips_znode_acls,omitempty"`
+	// Anonymous is the setting anonymous.
+	Anonymous []string `json:"anonymous,omitempty"`
 }
 
-// Under returns what a node with the settings n requires as a member of a cluster that has the
-// policy p. The users argument says whether that cluster has users, which closes the HTTP port.
-func (n Node) Under(p Policy, users bool) Node {
-	n.Listeners, n.ACLs = slices.Clone(n.Listeners), stricter(n.ACLs, p.ACLs)
+// Under returns what a node with the settings n requires as a member of a cluster that has the given
+// policy and inherited access. A listener on the network is described as other machines see it. The
+// users argument says whether the cluster has users, which closes the HTTP port.
+func (n Node) Under(cluster *Access, users bool) Node {
+	a := Access{Policy: cluster.Policy, Inherited: cluster.Inherited, Anonymous: n.Anonymous}
+	bare := Access{Policy: a.Policy, Anonymous: a.Anonymous}
+	n.Listeners = slices.Clone(n.Listeners)
 	for i := range n.Listeners {
 		l := &n.Listeners[i]
+		exempt := !l.OnNetwork() || l.Protocol == "" // an earlier release has no network rule
+		rule := a.For(l.Port, exempt)
+		l.Inherited = rule.Authentication != bare.For(l.Port, exempt).Authentication
 		switch {
 		case l.Service != HTTP:
-			l.Authentication, l.TLS = stricter(l.Authentication, p.Authentication), stricter(l.TLS, p.TLS)
-		case users || p.Active():
+			l.Authentication, l.TLS = stricter(l.Authentication, rule.Authentication), stricter(l.TLS, rule.TLS)
+		case users || a.Policy.Active() || rule.Authentication == Required:
 			l.Authentication, l.TLS = Required, Required
 		}
+		if l.Service == Kafka || l.Service == MQTT {
+			l.ACLs = stricter(n.ACLs, rule.ACLs)
+		}
 	}
+	n.ACLs = stricter(stricter(n.ACLs, a.Policy.ACLs), n.networkACLs())
 	return n
+}
+
+// RequiresLogin reports whether the node's listeners for a protocol require a login. If one of them has
+// the port of a bound address, only that one counts.
+func (n Node) RequiresLogin(protocol string, bound net.Addr) bool {
+	_, port, _ := net.SplitHostPort(bound.String())
+	open := false
+	for _, l := range n.Listeners {
+		if l.Protocol != protocol {
+			continue
+		}
+		if strings.HasSuffix(l.Address, ":"+port) {
+			return l.Authentication == Required
+		}
+		open = open || l.Authentication != Required
+	}
+	return !open
+}
+
+// networkACLs returns Required if Kafka listens on the network, and enforces ACLs on all such listeners.
+func (n Node) networkACLs() (m Mode) {
+	for _, l := range n.Listeners {
+		switch {
+		case l.Service != Kafka || !l.OnNetwork():
+		case l.ACLs != Required:
+			return ""
+		default:
+			m = Required
+		}
+	}
+	return m
 }
 
 // Protection is one way in which a node can protect its data. Its value completes the sentence
@@ -117,9 +169,9 @@ func (n Node) coverage(what Protection) coverage {
 		service = MQTT
 	}
 	listeners := slices.DeleteFunc(slices.Clone(n.Listeners), func(l Listener) bool { return l.Service != service })
-	c := coverage{applies: len(listeners) > 0, protected: true, onNetwork: slices.ContainsFunc(listeners, Listener.onNetwork)}
+	c := coverage{applies: len(listeners) > 0, protected: true, onNetwork: slices.ContainsFunc(listeners, Listener.OnNetwork)}
 	for _, l := range listeners {
-		if c.onNetwork && !l.onNetwork() {
+		if c.onNetwork && !l.OnNetwork() {
 			continue
 		}
 		mode := l.Authentication

@@ -1,8 +1,11 @@
-// Package policy defines the cluster's security policy: whether clients must authenticate, whether
-// they must use TLS, and whether Kafka ACLs are enforced.
+// Package policy decides what a client needs: a login, TLS and ACLs. Three things add requirements:
 //
-// The policy only adds requirements. A listener that a node's own settings protect stays protected
-// whatever the policy says. The policy applies to every TCP client, and never to the Unix socket.
+//   - The network rule applies to clients on other machines (access.go). An upgraded cluster may have
+//     inherited exemptions from it (inherited.go).
+//   - The cluster's security policy applies to every TCP client, also on loopback (policy.go).
+//   - A listener that a node's own settings protect stays protected in any case (node.go).
+//
+// None of them applies to the Unix socket.
 //
 // The package is pure. The Kafka and ZooKeeper servers enforce the policy, and package security
 // stores and changes it.
@@ -13,7 +16,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync/atomic"
 )
 
 // Path is the znode that holds the policy as JSON. A cluster without that znode has no policy.
@@ -130,20 +132,3 @@ func (p Policy) Check(authenticated, encrypted bool) error {
 	}
 	return nil
 }
-
-// Live holds the policy that a node currently enforces. It is safe for concurrent use. The zero
-// value and a nil *Live hold no policy.
-type Live struct{ current atomic.Pointer[Policy] }
-
-// Get returns the current policy.
-func (l *Live) Get() Policy {
-	if l != nil {
-		if p := l.current.Load(); p != nil {
-			return *p
-		}
-	}
-	return Policy{}
-}
-
-// Set replaces the current policy.
-func (l *Live) Set(p Policy) { l.current.Store(&p) }

@@ -103,7 +103,7 @@ func TestOpens(t *testing.T) {
 		"under a disabled policy":      {open, []Node{secured}, Disabled(), all},
 		"under a policy that is laxer": {open, []Node{secured}, Policy{Authentication: Required, TLS: Off, ACLs: Off}, nil},
 	} {
-		if got := c.joiner.Under(c.policy, true).Opens(c.members, c.policy); !slices.Equal(got, c.want) {
+		if got := c.joiner.Under(&Access{Policy: c.policy}, true).Opens(c.members, c.policy); !slices.Equal(got, c.want) {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
 	}

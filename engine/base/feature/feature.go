@@ -21,6 +21,8 @@ var (
 		record: append([]string{"security-policy", "share-groups", "mqtt", "schemas"}, floorNames...),
 		broker: append([]string{"cairn.events", "share.version", "cairn.mqtt", "cairn.schemas"}, brokerNames(floorNames)...),
 	})
+	// NetworkRule means that a node applies policy.Access.For, and reports what its clients need.
+	NetworkRule = define("network-rule")
 )
 
 var floorNames = []string{
@@ -43,7 +45,6 @@ type entry struct {
 // table is indexed by Feature. It does not change after the package's initialization.
 var table []entry
 
-//nolint:unused // each release starts without features of its own
 func define(name string) Feature {
 	names := []string{name}
 	return add(entry{record: names, broker: brokerNames(names)})

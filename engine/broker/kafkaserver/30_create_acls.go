@@ -56,8 +56,8 @@ func (r *request) mayChangeACLs() *controller.Error {
 	switch {
 	case !r.conn.server.managesACLs():
 		return &controller.Error{Kind: kerr.SecurityDisabled, Message: noAuthorizer}
-	// ACLs that are not enforced yet would be enforced later, so only admins may prepare them.
-	case r.conn.server.enforcedAuthorizer() == nil && !r.isAdmin(), !r.mayCluster(acl.Alter):
+	// ACLs that do not apply to this client apply to others, now or later, so only admins may change them.
+	case r.conn.enforcedAuthorizer() == nil && !r.isAdmin(), !r.mayCluster(acl.Alter):
 		return &controller.Error{Kind: kerr.ClusterAuthorizationFailed, Message: kerr.ClusterAuthorizationFailed.Description}
 	}
 	return nil

@@ -40,7 +40,7 @@ func (s *Server) setActivityChecks() {
 	for _, a := range &watchedActions {
 		auth.ActivityOf(s.deps.Users).SetCheck(a.name, func(e activity.Entry) bool {
 			address, _ := netip.ParseAddr(e.Credential) // an unknown address matches only ACLs for all hosts
-			who := principal{under: s.enforcedAuthorizer(), role: s.deps.Users.RoleOf(s.deps.Users.Called(e.User))}
+			who := principal{under: s.authorizerUnder(s.ruleFor(&ListenerConfig{}, address.IsLoopback())), role: s.deps.Users.RoleOf(s.deps.Users.Called(e.User))}
 			who.Client = cmp.Or(who.under, policyAuthorizer).config.Client(acl.UserPrefix+e.User, address)
 			return who.role == auth.Admin || who.authorize(&s.deps.Catalog.Current().ACLs, a.operation, a.resource, e.Example).Allowed()
 		})

@@ -3,6 +3,7 @@ package kafkaserver
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"sync/atomic"
 
 	"cairn/engine/auth"
@@ -54,28 +55,31 @@ func (r *request) activeAuthorizer() *authorizer {
 	if r.conn.hasFullAccess() {
 		return nil
 	}
-	return r.conn.server.enforcedAuthorizer()
+	return r.conn.enforcedAuthorizer()
 }
 
 // policyAuthorizer enforces ACLs on a node that has no authorizer in its own settings, if the
-// security policy requires that.
+// network rule or the security policy requires that.
 var policyAuthorizer = &authorizer{config: &acl.Config{}}
 
-// enforcedAuthorizer returns the authorizer that is in effect, or nil if ACLs are not enforced.
-func (s *Server) enforcedAuthorizer() *authorizer {
-	if s.authorizer == nil && s.deps.Policy.Get().ACLs == policy.Required {
+// authorizerUnder returns the authorizer that is in effect under a rule, or nil if ACLs are not enforced.
+func (s *Server) authorizerUnder(rule policy.Rule) *authorizer {
+	if s.authorizer == nil && rule.ACLs == policy.Required {
 		return policyAuthorizer
 	}
 	return s.authorizer
 }
 
-// EnforcesACLs reports whether the settings or the security policy enable the authorizer.
-func (s *Server) EnforcesACLs() bool { return s.enforcedAuthorizer() != nil }
+func (c *conn) enforcedAuthorizer() *authorizer { return c.server.authorizerUnder(c.rule()) }
 
-// managesACLs reports whether ACLs can be listed and changed. During the transition to a security
-// policy they can, although they are not enforced yet.
+// managesACLs reports whether ACLs can be listed and changed. They can if any client of this node
+// needs them, or will once the transition to a security policy or the inherited access has ended.
 func (s *Server) managesACLs() bool {
-	return s.enforcedAuthorizer() != nil || s.deps.Policy.Get().ACLs == policy.Transition
+	now := s.deps.Policy.Access()
+	final := policy.Access{Policy: now.Policy.Final(), Anonymous: now.Anonymous}
+	return s.authorizer != nil || final.Policy.ACLs == policy.Required || slices.ContainsFunc(s.listeners, func(l *listener) bool {
+		return final.For(l.config.port(), addrOf(l.acceptor.Address()).IsLoopback()).ACLs == policy.Required
+	})
 }
 
 // restricted returns the client's identity, or nil if no check can deny the client an operation that
@@ -239,7 +243,7 @@ func (r *request) acls() *acl.Set { return &r.conn.server.deps.Catalog.Current()
 // user.
 func (c *conn) principal() *principal {
 	s := c.server
-	a := s.enforcedAuthorizer()
+	a := c.enforcedAuthorizer()
 	if known := c.identity.Load(); known != nil && known.under == a {
 		return known
 	}

@@ -105,6 +105,7 @@ func newConn(s *Server, l *listener, nc net.Conn) *conn {
 	c.login.mechanisms = l.config.Login
 	c.ctx, c.cancel = context.WithCancel(s.ctx)
 	c.clientAddr = addrOf(nc.RemoteAddr())
+	c.login.via, c.login.local = &l.config, c.clientAddr.IsLoopback()
 	if local, ok := nc.LocalAddr().(*net.TCPAddr); ok {
 		c.localHost, c.localPort = advertisedHost(local.AddrPort().Addr(), interfaceAddresses), int32(local.Port)
 		if fixed := c.server.cfg.FixedHost; fixed != nil {

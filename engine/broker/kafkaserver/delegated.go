@@ -36,22 +36,32 @@ func (s *Server) Admits(p *policy.Principal) error {
 	if p.User != nil && s.deps.Users.RoleOf(*p.User) == auth.Admin {
 		return nil
 	}
-	reached := false
-	for _, l := range s.listeners {
-		if p.Reaches(l.acceptor.Address()) {
-			if reached = true; s.accepts(l, p) {
-				return nil
-			}
-		}
+	if s.listenerFor(p) != nil {
+		return nil
 	}
-	if reached {
+	if slices.ContainsFunc(s.listeners, func(l *listener) bool { return p.Reaches(l.acceptor.Address()) }) {
 		return fmt.Errorf("%w: the Kafka listeners of node %d require a kind of authentication or encryption that this request lacks", policy.ErrNoListener, s.cfg.BrokerID)
 	}
 	return fmt.Errorf("%w: no Kafka listener of node %d can be reached from the client's address", policy.ErrNoListener, s.cfg.BrokerID)
 }
 
+// listenerFor returns the listener that would give the principal the most rights, or nil if none
+// would accept it.
+func (s *Server) listenerFor(p *policy.Principal) (best *listener) {
+	for _, l := range s.listeners {
+		usable := p.Reaches(l.acceptor.Address()) && s.accepts(l, p)
+		if usable && (best == nil || s.ruleFor(&l.config, p.Local()).ACLs != policy.Required) {
+			best = l
+		}
+	}
+	return best
+}
+
 // accepts reports whether the principal could pass a listener's authentication.
 func (s *Server) accepts(l *listener, p *policy.Principal) bool {
+	if s.ruleFor(&l.config, p.Local()).Check(p.User != nil, p.User != nil || p.Encrypted) != nil {
+		return false
+	}
 	if l.config.CertificateLogin && p.Certified {
 		return true
 	}
@@ -74,11 +84,10 @@ func (s *Server) knowsUser(p *policy.Principal) bool {
 	if p.User == nil || p.Local() || s.deps.Users.RoleOf(*p.User) == auth.Admin {
 		return p.User != nil
 	}
-	anyListener := s.deps.Policy.Get().Exists() // under a policy, every listener accepts SASL
 	return slices.ContainsFunc(s.listeners, func(l *listener) bool {
 		cfg := &l.config
 		byCertificate := p.Certified && (cfg.CertificateLogin || cfg.TLS != nil && cfg.TLS.Config().ClientAuth != tls.NoClientCert)
-		return (anyListener || len(cfg.Login) > 0 || byCertificate) && p.Reaches(l.acceptor.Address()) && s.accepts(l, p)
+		return (s.ruleFor(cfg, false).Exists() || len(cfg.Login) > 0 || byCertificate) && p.Reaches(l.acceptor.Address()) && s.accepts(l, p)
 	})
 }
 
@@ -123,6 +132,10 @@ func (s *Server) ServeAs(nc net.Conn, p *policy.Principal) {
 func (c *conn) delegate(p *policy.Principal) {
 	s := c.server
 	c.localHost, c.localPort, c.clientAddr = LocalHost(s.cfg.BrokerID), localPort, p.Host()
+	c.login.via, c.login.local = &delegatedListener.config, p.Local()
+	if l := s.listenerFor(p); l != nil {
+		c.login.via = &l.config
+	}
 	c.login.known = func() bool { return true } // the service limits its connections
 	c.login.encrypted = p.User != nil || p.Encrypted
 	if c.login.delegator = p; s.knowsUser(p) {

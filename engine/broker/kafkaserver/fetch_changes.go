@@ -60,7 +60,7 @@ func (f *fetch) basis() fetchBasis {
 		return fetchBasis{}
 	}
 	return fetchBasis{
-		metadata: weak.Make(f.snap), client: f.r.conn.principal(), acls: f.s.deps.Policy.Get().ACLs,
+		metadata: weak.Make(f.snap), client: f.r.conn.principal(), acls: f.r.conn.rule().ACLs,
 		withdrawn: f.s.withdrawn.Load(), unleased: f.s.unleased.Load(), rack: strings.Clone(f.rack), committed: f.committed,
 	}
 }

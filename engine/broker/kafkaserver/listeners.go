@@ -5,8 +5,10 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"net"
+	"net/netip"
 
 	"cairn/engine/auth"
+	"cairn/engine/auth/policy"
 	"cairn/platform/admission"
 	"cairn/platform/listen"
 	"cairn/platform/observe"
@@ -35,6 +37,12 @@ type ListenerConfig struct {
 	// CertificateLogin lets a cluster user's certificate replace SASL on a listener that has both
 	// Login and TLS.
 	CertificateLogin bool
+	// Declared is policy.Port.Declared.
+	Declared policy.Declaration
+}
+
+func (c *ListenerConfig) port() policy.Port {
+	return policy.Port{Protocol: policy.Kafka, Declared: c.Declared}
 }
 
 // TLS provides a listener's TLS configuration and maps client certificates to identities.
@@ -69,7 +77,7 @@ func (s *Server) openListeners() {
 			What: "Kafka connection", Address: lc.Address, Listen: s.deps.Listen, Slots: slots, Log: s.log, Logins: s.deps.Logins,
 			Open: lc.Login == nil && lc.TLS == nil, Refused: func(why listen.Reason) { refused[why].Inc() },
 		}
-		cfg.Closed = func() bool { return s.deps.Policy.Get().Check(false, false) != nil }
+		cfg.Closed = func(from netip.Addr) bool { return s.ruleFor(&l.config, from.IsLoopback()).Check(false, false) != nil }
 		if lc.TLS != nil {
 			cfg.Handshake = overTLS(lc.TLS.Config())
 		} else {

@@ -19,7 +19,7 @@ import (
 	"cairn/platform/listen"
 )
 
-// The cluster's security policy (package policy) secures a listener without changing its port:
+// The network rule and the security policy (package policy) secure a listener without changing its port:
 //
 //  1. A listener without TLS reads the client's first byte, and accepts TLS as well as plaintext.
 //  2. On a listener without SASL, the first request after ApiVersions decides how the client
@@ -28,7 +28,7 @@ import (
 //  3. Every request is checked against the current policy, and ApplyPolicy closes the connections
 //     that a new policy forbids.
 //
-// Without a policy, an open listener takes the first two steps once the cluster has users, so that
+// Where neither applies, an open listener takes the first two steps once the cluster has users, so that
 // the login that the HTTP port then requires works here too. As on that port, a remote client can
 // log in only over TLS.
 
@@ -36,6 +36,10 @@ import (
 // field, only the reader goroutine changes it.
 type policyState struct {
 	encrypted bool
+	// via is the listener whose rule applies, and local means that the client is on this machine.
+	// Neither changes once the connection is served.
+	via   *ListenerConfig
+	local bool
 	// undecided means that the client may still choose SASL (step 2 above).
 	undecided bool
 	// certificate is the user in the client's certificate. That user applies unless the client
@@ -53,11 +57,18 @@ type replayed struct {
 	first byte
 }
 
-// offersLogin reports whether a listener without TLS accepts TLS and logins. Without a policy, a
-// listener does not if it has its own authentication, or if ACLs restrict its anonymous clients.
-func (s *Server) offersLogin(cfg *ListenerConfig) bool {
-	open := cfg.Login == nil && cfg.TLS == nil && s.enforcedAuthorizer() == nil
-	return s.deps.Policy.Get().Exists() || (open && s.deps.Users != nil && s.deps.Users.Any())
+// ruleFor returns what a listener requires of a client, besides its own security protocol.
+func (s *Server) ruleFor(cfg *ListenerConfig, local bool) policy.Rule {
+	return s.deps.Policy.For(cfg.port(), local)
+}
+
+func (c *conn) rule() policy.Rule { return c.server.ruleFor(c.login.via, c.login.local) }
+
+// offersLogin reports whether a listener without TLS accepts TLS and logins. Unless the rule says so,
+// a listener does not if it has its own authentication, or if ACLs restrict its anonymous clients.
+func (s *Server) offersLogin(cfg *ListenerConfig, rule policy.Rule) bool {
+	open := cfg.Login == nil && cfg.TLS == nil && s.authorizer == nil
+	return rule.Exists() || (open && s.deps.Users != nil && s.deps.Users.AnyLogin())
 }
 
 // detectTLS returns the handshake of a listener without TLS.
@@ -67,21 +78,22 @@ func (s *Server) detectTLS(cfg *ListenerConfig) listen.Handshake {
 		secure = overTLS(s.deps.PolicyTLS.Config())
 	}
 	return func(ctx context.Context, c net.Conn) (net.Conn, *x509.Certificate, error) {
-		if !s.offersLogin(cfg) {
+		rule := s.ruleFor(cfg, addrOf(c.RemoteAddr()).IsLoopback())
+		if !s.offersLogin(cfg, rule) {
 			return c, nil, nil
 		}
 		first, err := listen.FirstByte(ctx, c)
 		switch {
 		case errors.Is(err, io.EOF): // for example, a load balancer's health check
 			return c, nil, nil
-		case errors.Is(err, os.ErrDeadlineExceeded) && !s.deps.Policy.Get().Exists(): // a plaintext client may be idle
+		case errors.Is(err, os.ErrDeadlineExceeded) && !rule.Exists(): // a plaintext client may be idle
 			return c, nil, c.SetReadDeadline(time.Time{})
 		case err != nil:
 			return nil, nil, err
 		case first == listen.TLSFirst && secure != nil: // no valid frame length starts with this byte
 			return secure(ctx, listen.Unread(c, first))
-		case s.deps.Policy.Get().TLS == policy.Required:
-			return nil, nil, policy.ErrPlaintext
+		case rule.TLS == policy.Required:
+			return nil, nil, rule.Check(false, false)
 		}
 		return &replayed{c, first}, nil, nil
 	}
@@ -90,7 +102,7 @@ func (s *Server) detectTLS(cfg *ListenerConfig) listen.Handshake {
 // admit sets up the authentication of a new connection. It returns false if the connection must be
 // dropped: its user was deleted after the TLS handshake, or the connection limit is reached.
 func (c *conn) admit(g *listen.Conn) bool {
-	cfg, l, p := &c.listener.config, &c.login, c.server.deps.Policy.Get()
+	cfg, l, p := &c.listener.config, &c.login, c.rule()
 	l.known, l.budget = g.Known, g.Login
 	t, encrypted := g.Conn.(*tls.Conn)
 	l.encrypted = encrypted
@@ -110,7 +122,7 @@ func (c *conn) admit(g *listen.Conn) bool {
 	if c.requiresSASL() && l.certificate == nil {
 		return true
 	}
-	mayLogIn := p.Exists() || ((encrypted || c.clientAddr.IsLoopback()) && c.server.offersLogin(cfg))
+	mayLogIn := p.Exists() || ((encrypted || c.clientAddr.IsLoopback()) && c.server.offersLogin(cfg, p))
 	l.undecided = l.certificate != nil || (l.who.Load() == nil && mayLogIn)
 	return c.mustAuthenticate() || g.Known()
 }
@@ -127,7 +139,7 @@ func clusterUser(from TLS, t *tls.Conn) *auth.Client {
 // mustAuthenticate reports whether the client must authenticate and has not yet done so.
 func (c *conn) mustAuthenticate() bool {
 	l := &c.login
-	return l.who.Load() == nil && l.certificate == nil && (c.requiresSASL() || c.server.deps.Policy.Get().Authentication == policy.Required)
+	return l.who.Load() == nil && l.certificate == nil && (c.requiresSASL() || c.rule().Authentication == policy.Required)
 }
 
 // decide chooses how the client authenticates, given the API key of its first request after
@@ -176,7 +188,7 @@ func (c *conn) checkPolicy(key int16, length int) error {
 	if !beforeLogin && l.servedSince.Load() == 0 && !c.mustAuthenticate() {
 		l.servedSince.Store(int64(c.server.deps.Clock.Now().Mono) + 1)
 	}
-	if err := c.server.deps.Policy.Get().Check(beforeLogin || l.who.Load() != nil, l.encrypted); err != nil {
+	if err := c.rule().Check(beforeLogin || l.who.Load() != nil, l.encrypted); err != nil {
 		return fmt.Errorf("%w: %w", errLogin, err)
 	}
 	return nil
@@ -185,7 +197,7 @@ func (c *conn) checkPolicy(key int16, length int) error {
 // endpointOf returns the endpoint of another broker that this connection's client should use.
 func (c *conn) endpointOf(b *catalog.Broker) (catalog.Endpoint, bool) {
 	name := c.listener.config.Name
-	if !c.server.deps.Policy.Get().Exists() {
+	if !c.rule().Exists() {
 		return b.Endpoint(name)
 	}
 	return b.EndpointUnderPolicy(name, policy.KafkaProtocol(c.requiresSASL(), c.login.encrypted), c.clientAddr.IsLoopback())
@@ -194,9 +206,8 @@ func (c *conn) endpointOf(b *catalog.Broker) (catalog.Endpoint, bool) {
 // ApplyPolicy closes the connections that the current security policy forbids. Call it after the
 // policy has changed.
 func (s *Server) ApplyPolicy() {
-	p := s.deps.Policy.Get()
 	for _, c := range s.served() {
-		if err := p.Check(c.login.who.Load() != nil, c.login.encrypted); err != nil {
+		if err := c.rule().Check(c.login.who.Load() != nil, c.login.encrypted); err != nil {
 			c.shut(fmt.Errorf("%w: %w", errLogin, err))
 		}
 	}

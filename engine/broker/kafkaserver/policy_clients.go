@@ -30,7 +30,7 @@ type unauthorized struct {
 // a cluster without security does no extra work.
 func (c *conn) noteUnenforced(o acl.Operation, t acl.ResourceType, name string) {
 	s := c.server
-	if c.login.who.Load() == nil && s.deps.Policy.Get().ACLs != policy.Transition || c.hasFullAccess() || s.enforcedAuthorizer() != nil {
+	if (c.login.who.Load() == nil && s.deps.Policy.Get().ACLs != policy.Transition) || c.hasFullAccess() || c.enforcedAuthorizer() != nil {
 		return
 	}
 	who, snap, u := &c.principal().Client, s.deps.Catalog.Current(), &c.login.unauthorized
@@ -57,6 +57,7 @@ func (c *conn) describe() policy.Client {
 	l := &c.login
 	client := policy.Client{
 		Identity: policy.Identity{Service: policy.Kafka, Address: c.clientAddr.String(), ID: strings.Clone(shownOr(c.shownID.Load())), TLS: l.encrypted},
+		Port:     l.via.port(),
 		Since:    time.Duration(l.servedSince.Load() - 1),
 	}
 	if who := l.who.Load(); who != nil {
@@ -89,7 +90,7 @@ func (s *Server) Clients() []policy.Client {
 		open = append(open, c.describe())
 	}
 	clients := s.recent.List(open, s.deps.Clock.Now().Mono)
-	if s.enforcedAuthorizer() == nil {
+	if s.authorizer == nil {
 		for i := range clients {
 			clients[i].MissingACL = s.missingACL(&clients[i])
 		}

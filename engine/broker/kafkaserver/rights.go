@@ -10,6 +10,7 @@ import (
 
 	"cairn/engine/auth"
 	"cairn/engine/auth/acl"
+	"cairn/engine/auth/policy"
 	"cairn/engine/broker/controller"
 	"cairn/engine/kafka/catalog"
 	"cairn/engine/kafka/settings"
@@ -65,14 +66,17 @@ func (who *principal) authorize(acls *acl.Set, o acl.Operation, t acl.ResourceTy
 //
 // While the cluster has no admin and the client could as well connect without authentication, the
 // operation is also allowed by default, unless the affected user has special rights. Otherwise
-// Kafka's tools could not create the first users.
+// Kafka's tools could not create the first users. The setting anonymous does not open this to other
+// machines.
 func (r *request) permitsManaging(o acl.Operation, t acl.ResourceType) func(resource, user string) bool {
 	c, s := r.conn, r.conn.server
 	if c.hasFullAccess() {
 		return func(string, string) bool { return true }
 	}
 	who, acls := c.principal(), r.acls()
-	open := c.couldBeAnonymous() && (s.deps.Users == nil || !s.deps.Users.AnyAdmin())
+	access := s.deps.Policy.Access()
+	open := c.couldBeAnonymous() && (c.login.local || !access.Opens(policy.Kafka) || access.AsUpstream(c.login.via.port()))
+	open = open && (s.deps.Users == nil || !s.deps.Users.AnyAdmin())
 	return func(resource, user string) bool {
 		switch who.authorize(acls, o, t, resource) {
 		case acl.AllowedByACL, acl.AllowedAsSuper:
@@ -122,7 +126,8 @@ func (r *request) isUser(name string) bool {
 func (c *conn) couldBeAnonymous() bool {
 	return c.login.who.Load() == nil || slices.ContainsFunc(c.server.listeners, func(l *listener) bool {
 		at, ok := l.acceptor.Address().(*net.TCPAddr)
-		return l.admitsAnonymous() && ok && (!at.IP.IsLoopback() || c.clientAddr.IsLoopback())
+		open := l.admitsAnonymous() && c.server.ruleFor(&l.config, c.login.local).Authentication != policy.Required
+		return open && ok && (!at.IP.IsLoopback() || c.clientAddr.IsLoopback())
 	})
 }
 

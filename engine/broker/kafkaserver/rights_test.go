@@ -93,7 +93,7 @@ func TestTrustStoreIsNotReplacedByDefault(t *testing.T) {
 	}{{authorizer: &acl.Config{AllowIfNone: true}}, {policy: policy.Policy{ACLs: policy.Transition}}} {
 		r := withLogin(t, func(cfg *Config) { cfg.Authorizer = c.authorizer }, func(cfg *rigConfig) {
 			cfg.deps.Controller, cfg.deps.ACLs, cfg.deps.Policy = obliging{}, obliging{}, new(policy.Live)
-			cfg.deps.Policy.Set(c.policy)
+			cfg.deps.Policy.Set(policy.Access{Policy: c.policy})
 		})
 		adm := adminClient(t, r.address, mechanisms("anna", password)[auth.Plain])
 		for name, want := range map[string]error{"listener.name.ssl.ssl.truststore.location": kerr.ClusterAuthorizationFailed, "log.retention.ms": nil} {

@@ -32,7 +32,7 @@ func (a *Accounts) CASection() httpserver.Section {
 func (a *Accounts) EnableTLS(cfg *httpserver.Config) {
 	changes := a.Users.Watch()
 	go func() {
-		for !a.Users.Any() {
+		for !a.Users.AnyLogin() {
 			select {
 			case <-changes:
 			case <-a.CA.ctx.Done():

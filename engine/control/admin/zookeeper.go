@@ -45,13 +45,13 @@ func ZooKeeper(h http.Handler, uploadBytesMax int64) []httpserver.Section {
 	h = asCaller(h)
 	sections := []httpserver.Section{
 		{Path: "/commands", For: httpserver.Viewers, Title: "ZooKeeper's AdminServer commands", Handler: h},
-		{Path: "/commands/", Handler: h},
+		{Path: "/commands/", Upstream: true, Handler: h},
 	}
 	for _, name := range viewerCommands {
 		sections = append(sections, httpserver.Section{Path: "/commands/" + name, For: httpserver.Viewers, Handler: h})
 	}
 	for _, name := range []string{"snapshot", "snap", "restore", "rest"} {
-		sections = append(sections, httpserver.Section{Path: "/commands/" + name, Handler: h, StreamBytesMax: uploadBytesMax})
+		sections = append(sections, httpserver.Section{Path: "/commands/" + name, Upstream: true, Handler: h, StreamBytesMax: uploadBytesMax})
 	}
 	return sections
 }

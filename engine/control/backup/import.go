@@ -9,6 +9,7 @@ import (
 	"path"
 	"slices"
 
+	"cairn/engine/auth"
 	"cairn/engine/base/plural"
 	"cairn/engine/control/accounts"
 	"cairn/engine/control/backup/ownstate"
@@ -103,7 +104,8 @@ func (r *restore) keepOwnUsers() error {
 	}
 	current, err := ownstate.Read(r.deps.Store)
 	r.in.Manifest.State = slices.DeleteFunc(r.in.Manifest.State, func(z archive.Znode) bool {
-		exists := path.Dir(z.Path) == accounts.UsersPath && ownstate.DataOf(current, z.Path) != nil
+		own := ownstate.DataOf(current, z.Path)
+		exists := path.Dir(z.Path) == accounts.UsersPath && own != nil && !auth.IsGenerated(own)
 		if exists {
 			r.notes = append(r.notes, fmt.Sprintf("user %q exists in this cluster, and keeps its password here", path.Base(z.Path)))
 		}

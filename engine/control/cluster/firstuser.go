@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 
+	"cairn/engine/auth"
 	"cairn/engine/control/accounts"
 	"cairn/engine/link"
 	"cairn/platform/identity"
@@ -95,6 +96,9 @@ func (m *Manager) handleUserRequest(ctx context.Context, from net.Addr, request 
 		if err = m.accounts.CreateUser(ctx, *q.User); err == nil {
 			m.log.Info("created a user for a client that presented the join secret", "user", q.User.Name, "from", from)
 		}
+	}
+	if q.Initial != nil && err == nil && q.Initial.Role == string(auth.Admin) {
+		err = m.accounts.DropGeneratedAdmin(ctx)
 	}
 	changed := q.Initial != nil && err == nil
 	if q.Password != nil && err == nil {

@@ -18,6 +18,9 @@ import (
 // cluster. ZooKeeper clients cannot read this znode.
 const secretPath = znode.PathSecret + "/join"
 
+// generatedSecretPath exists if a node has generated the first version of the join secret unasked.
+const generatedSecretPath = znode.PathSecret + "/join-generated"
+
 var errNoSecret = errors.New("this cluster has no join secret, so any machine that reaches its link port can join; run `cairn cluster invite` to create one")
 
 // Secret returns the join secret from the tree. It fails if the cluster has no secret, or if this
@@ -59,6 +62,31 @@ func (m *Manager) RotateSecret(ctx context.Context, evicted ...string) (identity
 		ops = append(ops, revokeKeyOps(node)...)
 	}
 	return s, m.store.WriteIdempotent(ctx, ops...)
+}
+
+// SettleSecret lets a configured join secret replace a generated one. With generate, it also gives a
+// standalone node the secret that `cairn cluster invite` will use.
+func (m *Manager) SettleSecret(ctx context.Context, generate bool) error {
+	var exists, generated bool
+	err := m.store.View(func(t *znode.Tree) {
+		var stat jute.Stat
+		_, stat, exists = t.Peek(secretPath)
+		_, _, generated = t.Peek(generatedSecretPath)
+		generated = generated && stat.Version == 0
+	})
+	switch {
+	case err != nil:
+		return err
+	case m.cfg.Secret != nil && generated:
+		return m.store.Write(ctx, jute.Op{Type: jute.OpSetData, Path: secretPath, Data: []byte(m.cfg.Secret.Text()), Version: 0})
+	case exists || !generate || !m.Standalone() || m.cfg.ZooCfg || m.cfg.Secret != nil:
+		return nil
+	}
+	s, err := identity.NewSecret(m.deps.Machine.Random)
+	if err != nil {
+		return err
+	}
+	return m.store.Write(ctx, jute.Op{Type: znode.OpEnsure, Path: path.Dir(secretPath)}, createSecretOp(s), jute.Op{Type: znode.OpEnsure, Path: generatedSecretPath})
 }
 
 // ensureSecret returns the join secret, and creates it if the cluster has none.

@@ -13,6 +13,9 @@ import (
 type Code string
 
 const (
+	// Other machines can connect without a login, because they could before the upgrade. It is bad
+	// a week after the upgrade, until the owner confirms or ends that access. Grade: note or bad.
+	codeAccessInherited Code = "access-inherited"
 	// The cluster has a security policy but no admin. Grade: bad.
 	codeAdminMissing Code = "admin-missing"
 	// Some authentication methods are refused until the clock is synchronised. Grade: bad.

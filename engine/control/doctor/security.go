@@ -22,6 +22,8 @@ type Security struct {
 	Silent []uint64
 	// NoAdmin means that the cluster is known to have no admin user.
 	NoAdmin bool
+	// Inherited is nil unless an upgraded cluster has access that its owner has not confirmed.
+	Inherited *InheritedAccess
 }
 
 // Findings returns only the findings about security.
@@ -33,6 +35,7 @@ func (s Security) Findings() []Finding {
 
 func (d *diagnosis) security(s Security) {
 	d.differences(s)
+	d.inherited(s)
 	if !s.Policy.Active() {
 		return
 	}

@@ -98,7 +98,7 @@ func (d *Directory) zooKeeperListener(ctx context.Context) *v1.ZooKeeperListener
 		return nil
 	}
 	settings := zk.TLS()
-	l := &v1.ZooKeeperListener{TLS: settings.Unified || d.deps.Policy.Get().Final().TLS == policy.Required, OwnKeys: settings.Key.Path != ""}
+	l := &v1.ZooKeeperListener{TLS: settings.Unified || d.ruleOf(zk.Port(), zk.Addr()).Final().TLS == policy.Required, OwnKeys: settings.Key.Path != ""}
 	if at := zk.SecureAddr(); at != nil {
 		// List only this node: the ensemble's configuration does not include the other nodes' TLS
 		// ports.
@@ -142,7 +142,7 @@ func (d *Directory) kafkaListener(ctx context.Context, open broker.OpenListener)
 			l.Mechanisms = strings.FieldsFunc(settings["sasl.enabled.mechanisms"], func(r rune) bool { return r == ',' || r == ' ' })
 		}
 	}
-	p := d.deps.Policy.Get().Final() // during a transition, clients need the new settings
+	p := d.ruleOf(open.Port, open.Address).Final() // during a transition, clients need the new settings
 	if l.Protocol = protocolUnder(open, p); !open.RequiresLogin && p.Authentication == policy.Required {
 		l.Mechanisms = auth.Stored
 	}
@@ -160,6 +160,12 @@ func (d *Directory) kafkaListener(ctx context.Context, open broker.OpenListener)
 		}
 	}
 	return l
+}
+
+// ruleOf returns what a listener requires of clients, on other machines if they can reach it.
+func (d *Directory) ruleOf(port policy.Port, bound net.Addr) policy.Policy {
+	at, ok := bound.(*net.TCPAddr)
+	return d.deps.Policy.For(port, !ok || at.IP.IsLoopback()).Policy
 }
 
 // protocolUnder returns the security protocol that clients of a listener must use under a policy.

@@ -79,7 +79,7 @@ func (d *Directory) protocolAt(at net.Addr) string {
 	if d.deps.Broker != nil {
 		for _, l := range d.deps.Broker.Listeners() {
 			if at != nil && l.Address == at {
-				return protocolUnder(l, d.deps.Policy.Get())
+				return protocolUnder(l, d.ruleOf(l.Port, at))
 			}
 		}
 	}

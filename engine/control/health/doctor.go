@@ -3,8 +3,10 @@ package health
 import (
 	"context"
 	"fmt"
+	"maps"
 	"net"
 	"slices"
+	"strings"
 	"time"
 
 	"cairn/engine/broker"
@@ -65,14 +67,10 @@ func (r *Reporter) collectFacts() *doctor.Facts {
 	if f.Cluster, err = d.Cluster.AwaitStatus(ctx); err != nil {
 		f.Cluster.Problem = err.Error()
 	}
-	if r.cfg.HTTPLogin || d.Users.Any() {
-		markAuthenticated(f.Listeners, "http")
-	}
-	if d.ZooKeeper != nil && d.ZooKeeper.RequiresLogin() {
-		markAuthenticated(f.Listeners, "zookeeper")
-	}
-	for _, name := range d.Authenticated() {
-		markAuthenticated(f.Listeners, name)
+	for name, at := range maps.Clone(f.Listeners) {
+		if !strings.HasPrefix(name, doctor.KafkaLogin) && d.Own().RequiresLogin(strings.Fields(name)[0], at) {
+			markAuthenticated(f.Listeners, name)
+		}
 	}
 	lacking, _ := vfs.Shortages(d.FS)
 	for _, resource := range lacking {

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"cairn/engine/auth"
+	"cairn/engine/auth/policy"
 	"cairn/engine/base/limits"
 	"cairn/engine/broker"
 	"cairn/engine/control/cluster"
@@ -39,8 +40,6 @@ var errStarting = errors.New("the node is starting")
 type Config struct {
 	NodeID int32
 	Limits limits.Limits
-	// HTTPLogin means that the HTTP port requires a login even before the first user exists.
-	HTTPLogin bool
 	// PublicMetrics serves /metrics without a login.
 	PublicMetrics bool
 	// Witness means that the node only votes.
@@ -86,8 +85,8 @@ type Deps struct {
 	CheckLinks func() error
 	// Addresses returns the addresses of the open listeners, by name. The caller may modify the map.
 	Addresses func() map[string]net.Addr
-	// Authenticated returns the names of the services' listeners that require a login.
-	Authenticated func() []string
+	// Own returns what this node's listeners require of clients.
+	Own func() policy.Node
 	// ClockSynchronised reports whether the wall clock is synchronised or trusted by the operator.
 	ClockSynchronised func() bool
 	// SystemTime reads this machine's clock, whereas Clock shows the cluster's time.

@@ -157,7 +157,12 @@ func (c *Conn) check() error {
 	case !deps.Accounts.Users.Is(*c.user), c.isPlaintextAdmin(), c.certificate != "" && c.certificate != c.currentCertificate():
 		return ErrCredentials
 	}
-	return deps.Policy.Get().Check(c.user != nil, c.Encrypted())
+	return c.Rule().Check(c.user != nil, c.Encrypted())
+}
+
+// Rule returns what the network rule and the security policy require of the client now.
+func (c *Conn) Rule() policy.Rule {
+	return c.server.deps.Policy.For(c.server.spec.port(), c.accepted.From.IsLoopback())
 }
 
 func (c *Conn) abort() { listen.Abort(c.Conn) }

@@ -51,6 +51,14 @@ type Spec struct {
 	HandshakeFailed func(from net.Addr, err error)
 }
 
+// port returns the listener's kind for the network rule. An HTTP listener is opened by its name.
+func (s *Spec) port() policy.Port {
+	if s.Protocol == policy.HTTP {
+		return policy.Port{Protocol: s.Name}
+	}
+	return policy.Port{Protocol: s.Protocol}
+}
+
 // Error reports a listener that cannot be opened.
 type Error struct {
 	Flag, Address string
@@ -64,7 +72,7 @@ func (e *Error) Error() string { return fmt.Sprintf("listen on %s: %v", e.Addres
 type Deps struct {
 	Listen func(network, address string) (net.Listener, error)
 	// OpenHTTP opens an HTTP server. HTTPLogin means that it always requires a login.
-	OpenHTTP  func(address string, sections []httpserver.Section) (*httpserver.Server, error)
+	OpenHTTP  func(address string, port policy.Port, sections []httpserver.Section) (*httpserver.Server, error)
 	HTTPLogin bool
 	Accounts  *accounts.Accounts
 	Policy    *policy.Live
@@ -107,14 +115,14 @@ func NewSet(deps Deps) *Set {
 // Open opens a listener. If its address is not available, the error is an *Error.
 func (s *Set) Open(spec Spec) error {
 	all := *s.open.Load()
-	e := entry{Status: Status{Listener: policy.Listener{Service: spec.Protocol, Name: spec.Name, Address: spec.Address}, OwnKeys: spec.Keys != nil}}
+	e := entry{Status: Status{Listener: policy.Listener{Service: spec.Protocol, Name: spec.Name, Address: spec.Address, Port: spec.port()}, OwnKeys: spec.Keys != nil}}
 	switch {
 	case spec.Address == "":
 		return nil
 	case slices.ContainsFunc(all, func(e entry) bool { return e.Name == spec.Name }):
 		return fmt.Errorf("two listeners have the name %q", spec.Name)
 	case spec.Protocol == policy.HTTP:
-		c, err := s.deps.OpenHTTP(spec.Address, spec.Sections)
+		c, err := s.deps.OpenHTTP(spec.Address, spec.port(), spec.Sections)
 		if err != nil {
 			return &Error{spec.Flag, spec.Address, err}
 		}
@@ -156,20 +164,11 @@ func (s *Set) Settings() (list []policy.Listener) {
 // Status returns what the listeners require of clients now.
 func (s *Set) Status() (list []Status) {
 	for _, e := range *s.open.Load() {
-		own := policy.Node{Listeners: []policy.Listener{e.Listener}}
-		list = append(list, Status{own.Under(s.deps.Policy.Get(), s.deps.Accounts.Users.Any()).Listeners[0], e.Bound, e.OwnKeys})
+		access := s.deps.Policy.Access()
+		own := policy.Node{Listeners: []policy.Listener{e.Listener}, Anonymous: access.Anonymous}
+		list = append(list, Status{own.Under(access, s.deps.Accounts.Users.Any()).Listeners[0], e.Bound, e.OwnKeys})
 	}
 	return list
-}
-
-// Authenticated returns the names of the listeners that require a login now.
-func (s *Set) Authenticated() (names []string) {
-	for _, l := range s.Status() {
-		if l.Authentication == policy.Required {
-			names = append(names, l.Name)
-		}
-	}
-	return names
 }
 
 // ReportUnauthorized sets the function that lists the clients which lack a service's ACL. They may

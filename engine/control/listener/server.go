@@ -99,7 +99,7 @@ func (s *server) detectTLS(ctx context.Context, c net.Conn) (net.Conn, *x509.Cer
 	if first == listen.TLSFirst {
 		stream, err = admission.Handshake(ctx, stream, s.tls)
 	} else {
-		err = s.deps.Policy.Get().Check(true, false)
+		err = s.deps.Policy.For(s.spec.port(), listen.AddressOf(c).IsLoopback()).Check(true, false)
 	}
 	if err != nil && s.spec.HandshakeFailed != nil {
 		s.spec.HandshakeFailed(c.RemoteAddr(), err)

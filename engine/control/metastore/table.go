@@ -70,12 +70,16 @@ func (t *Table) Keys() (keys []string) {
 	return keys
 }
 
-// Any implements auth.Tree.
-func (t *Table) Any() bool {
+// AnyExcept implements auth.Tree.
+func (t *Table) AnyExcept(key string) bool {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
-	_, root := t.entries[""]
-	return len(t.entries) > 1 || len(t.entries) == 1 && !root
+	for k := range t.entries { // at most three steps
+		if k != "" && k != key {
+			return true
+		}
+	}
+	return false
 }
 
 // Put implements auth.Tree.

@@ -80,7 +80,7 @@ func (s *Service) Enable(ctx context.Context, q Enabling) (Change, error) {
 	if !ok {
 		return Change{}, errNoAdmin
 	}
-	change, err := s.plan(ctx, target)
+	change, err := s.check(ctx, target)
 	if q.Transition {
 		change.Policy = current.policy.Toward(target)
 	}
@@ -102,30 +102,43 @@ func (s *Service) Enable(ctx context.Context, q Enabling) (Change, error) {
 	return change, err
 }
 
-// plan checks that all members can enforce the target policy, and lists the clients that it would
+// check verifies that all members can enforce the target policy, and lists the clients that it would
 // refuse.
-func (s *Service) plan(ctx context.Context, target policy.Policy) (Change, error) {
+func (s *Service) check(ctx context.Context, target policy.Policy) (Change, error) {
 	change := Change{Policy: target, Refused: []Refused{}, ZooCfg: s.cfg.ZooCfg}
-	nodes, err := s.surveyAll(ctx, &target)
+	nodes, err := s.listRefused(ctx, &change, plan{Policy: &target})
 	if err != nil {
-		return change, err
-	}
-	if err := checkReported(nodes); err != nil {
 		return change, err
 	}
 	for _, n := range nodes {
 		if n.SkipsZnodeACLs && target.ACLs != policy.Off {
 			return change, fmt.Errorf("node %d has skipACL=yes in its zoo.cfg, so it cannot enforce znode ACLs: remove that setting, or use --no-acls", n.ID)
 		}
-		change.Refused, change.Omitted = append(change.Refused, n.report.Refused...), change.Omitted+n.report.Omitted
 	}
-	change.Offline = offline(nodes)
 	open, err := s.deps.Cluster.NodePortOpen()
 	change.SecuredNodePort = open && !target.OpenNodePort
 	return change, err
 }
 
-// Disable turns all requirements of the policy off. The ports keep accepting TLS and logins.
+// listRefused adds to a change the clients that it would refuse, and returns all members.
+func (s *Service) listRefused(ctx context.Context, change *Change, planned plan) ([]Node, error) {
+	nodes, err := s.surveyAll(ctx, planned)
+	if err != nil {
+		return nil, err
+	}
+	if err := checkReported(nodes); err != nil {
+		return nil, err
+	}
+	for _, n := range nodes {
+		change.Refused = append(change.Refused, n.report.Refused...)
+		change.Omitted += n.report.Omitted
+	}
+	change.Offline = offline(nodes)
+	return nodes, nil
+}
+
+// Disable turns all requirements of the policy off. The ports keep accepting TLS and logins, and the
+// network rule still applies.
 //
 // The nodes keep authenticating each other, as after `cairn cluster invite`. An ensemble that is
 // defined by zoo.cfg is the exception: it has no join secret, so it could never add a server again.
@@ -137,7 +150,7 @@ func (s *Service) Disable(ctx context.Context) (Change, error) {
 		return Change{}, err
 	}
 	if !current.policy.Exists() {
-		return Change{}, errors.New("the cluster has no security policy; `cairn security status` shows what each node's own settings require")
+		return Change{}, errors.New("the cluster has no security policy; to let other machines connect without a login, set anonymous = true on each node")
 	}
 	change := Change{Policy: policy.Disabled(), Refused: []Refused{}, ZooCfg: s.cfg.ZooCfg}
 	var ops []jute.Op
@@ -191,7 +204,7 @@ func (s *Service) commit(ctx context.Context, current stored, change *Change, op
 		return err
 	}
 	change.Applied = true
-	s.awaitNodes(ctx, change)
+	s.awaitNodes(ctx, change, func(r *report) bool { return r.Enforced == change.Policy && r.Saved })
 	return nil
 }
 
@@ -201,19 +214,19 @@ const (
 	confirmInterval = 50 * time.Millisecond
 )
 
-// awaitNodes waits until every online node enforces and has saved the new policy, and records in
+// awaitNodes waits until the report of every online node shows the change as applied, and records in
 // the change which nodes have not. It waits a few seconds for a node that appears to be offline,
 // unless the change already lists that node as offline.
-func (s *Service) awaitNodes(ctx context.Context, change *Change) {
+func (s *Service) awaitNodes(ctx context.Context, change *Change, applied func(*report) bool) {
 	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
 	defer cancel()
 	began, known := time.Now(), change.Offline
 	for {
-		nodes, err := s.survey(ctx, nil)
+		nodes, err := s.survey(ctx, plan{})
 		if err == nil && ctx.Err() == nil {
 			change.Offline, change.Unconfirmed = offline(nodes), nil
 			for _, n := range nodes {
-				if n.State != Offline && (n.report.Enforced != change.Policy || !n.report.Saved) {
+				if n.State != Offline && !applied(&n.report) {
 					change.Unconfirmed = append(change.Unconfirmed, n.ID)
 				}
 			}

@@ -9,6 +9,7 @@ import (
 	"cairn/engine/auth/policy"
 	"cairn/engine/broker"
 	"cairn/engine/control/zkservice"
+	"cairn/engine/ensemble/zkserver"
 	"cairn/engine/kafka/catalog"
 )
 
@@ -20,18 +21,32 @@ type Settings struct {
 	// a login even before the first user exists.
 	HTTP      string
 	HTTPLogin bool
+	// Anonymous is the setting anonymous.
+	Anonymous []string
 	// Strict is datadir.Identity.Strict.
 	Strict bool
+}
+
+// HTTPPort returns the kind of the node's HTTP listener at an address.
+func (s Settings) HTTPPort(address string) policy.Port {
+	port := policy.Port{Protocol: policy.HTTP}
+	if s.ZooKeeper == nil || s.ZooKeeper.File == nil {
+		return port
+	}
+	if f := s.ZooKeeper.File; address == f.MetricsAddress || (f.Admin.Enabled && address == f.Admin.Address) {
+		port.Declared = policy.Plaintext
+	}
+	return port
 }
 
 // Describe returns what a node's own settings require of clients. It leaves out a service whose
 // settings are invalid, because the node then fails to start.
 func Describe(s Settings) policy.Node {
-	n := policy.Node{Listeners: []policy.Listener{}, ACLs: policy.Off}
-	add := func(service, name, address string, login, encrypted bool) {
+	n := policy.Node{Listeners: []policy.Listener{}, ACLs: policy.Off, Anonymous: s.Anonymous}
+	add := func(port policy.Port, name, address string, login, encrypted bool) {
 		if address != "" {
 			n.Listeners = append(n.Listeners, policy.Listener{
-				Service: service, Name: name, Address: address, Authentication: policy.RequiredIf(login), TLS: policy.RequiredIf(encrypted),
+				Service: port.Protocol, Port: port, Name: name, Address: address, Authentication: policy.RequiredIf(login), TLS: policy.RequiredIf(encrypted),
 			})
 		}
 	}
@@ -39,7 +54,7 @@ func Describe(s Settings) policy.Node {
 		resolved, _ := s.Kafka.Resolve(0, s.Strict)
 		for _, l := range resolved.Listeners {
 			configured, _ := l.TLSOf(resolved.Settings) // validated by Resolve
-			add(policy.Kafka, l.Name, l.Listen, l.Login() || l.TLS() && configured.Clients == tls.RequireAnyClientCert, l.TLS())
+			add(l.Port(), l.Name, l.Listen, l.Login() || l.TLS() && configured.Clients == tls.RequireAnyClientCert, l.TLS())
 		}
 		if a := resolved.Authorizer; a != nil {
 			n.ACLs, n.AllowEveryone = policy.Required, a.AllowIfNone
@@ -47,16 +62,16 @@ func Describe(s Settings) policy.Node {
 	}
 	if zk := s.ZooKeeper; zk != nil {
 		login, certificate := zk.Requires()
-		add(policy.ZooKeeper, "", zk.Listen, login, false)
-		add(policy.ZooKeeper, "", zk.SecureAddress(), login || certificate, true)
+		add(zk.Port(), "", zk.Listen, login, false)
+		add(zkserver.SecurePort, "", zk.SecureAddress(), login || certificate, true)
 		if zk.File != nil {
 			n.SkipsZnodeACLs = zk.File.SkipACL
 			if zk.File.MetricsAddress != s.HTTP {
-				add(policy.HTTP, "", zk.File.MetricsAddress, s.HTTPLogin, s.HTTPLogin)
+				add(s.HTTPPort(zk.File.MetricsAddress), "", zk.File.MetricsAddress, s.HTTPLogin, s.HTTPLogin)
 			}
 		}
 	}
-	add(policy.HTTP, "", s.HTTP, s.HTTPLogin, s.HTTPLogin)
+	add(s.HTTPPort(s.HTTP), "", s.HTTP, s.HTTPLogin, s.HTTPLogin)
 	return n
 }
 

@@ -19,6 +19,8 @@ import (
 type joinedCluster struct {
 	Members []policy.Node `json:"members"`
 	Users   bool          `json:"users"`
+	// Inherited is the cluster's policy.Access.Inherited.
+	Inherited policy.Waivers `json:"inherited,omitempty"`
 }
 
 // Joiner implements cluster.Applicant for a node that is about to join a cluster.
@@ -61,11 +63,11 @@ func (s *Service) Admit(ctx context.Context, description json.RawMessage) (json.
 	if err := json.Unmarshal(description, &joiner); err != nil {
 		return nil, fmt.Errorf("invalid security settings in the join request: %w", err)
 	}
-	nodes, err := s.survey(ctx, nil)
+	nodes, err := s.survey(ctx, plan{})
 	if err != nil {
 		return nil, err
 	}
-	members := &joinedCluster{Users: s.deps.Accounts.Users.Any()}
+	members := &joinedCluster{Users: s.deps.Accounts.Users.Any(), Inherited: s.Access().Inherited}
 	for _, n := range nodes {
 		members.add(n.Node)
 	}
@@ -96,7 +98,7 @@ func (c *joinedCluster) add(n policy.Node) {
 // under the policy p. It returns "" if there are none.
 func (c *joinedCluster) lostBy(joiner policy.Node, p policy.Policy) string {
 	var lost []string
-	for _, what := range joiner.Under(p, c.Users).Opens(c.Members, p) {
+	for _, what := range joiner.Under(&policy.Access{Policy: p, Inherited: c.Inherited}, c.Users).Opens(c.Members, p) {
 		lost = append(lost, string(what))
 	}
 	return strings.Join(lost, ", or ")

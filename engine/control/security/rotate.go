@@ -22,7 +22,7 @@ func (s *Service) RotateCA(ctx context.Context, q accounts.RotationRequest) (acc
 		sites = (*list)(limited)
 	}
 	return s.deps.Accounts.RotateCA(ctx, q, func(ctx context.Context) (accounts.Members, error) {
-		nodes, err := s.surveyAll(ctx, nil)
+		nodes, err := s.surveyAll(ctx, plan{})
 		return accounts.Members{Offline: offline(nodes), Silent: checkReported(nodes), Sites: sites}, err
 	})
 }

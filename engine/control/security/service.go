@@ -13,7 +13,10 @@
 //   - Any host that reaches an unauthenticated port for traffic between nodes can act as a node, so
 //     that port requires the nodes' keys while a policy is active.
 //
-// The service runs a goroutine only while it applies a changed policy; Close waits for it. The
+// The service also migrates the access of an upgraded cluster (inherited.go), and generates the first
+// credentials of a node on the network (credentials.go).
+//
+// It runs goroutines only for those two, and while it applies a change; Close waits for them. The
 // service must not enforce the policy itself: the servers do that.
 package security
 
@@ -22,6 +25,8 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -31,10 +36,13 @@ import (
 	"cairn/engine/broker"
 	"cairn/engine/control/accounts"
 	"cairn/engine/control/cluster"
+	"cairn/engine/control/features"
 	"cairn/engine/control/listener"
 	"cairn/engine/control/metastore"
 	"cairn/engine/control/zkservice"
 	"cairn/engine/ensemble"
+	"cairn/engine/ensemble/quorum"
+	"cairn/platform/clock"
 )
 
 // Config configures a Service.
@@ -46,6 +54,11 @@ type Config struct {
 	ZooCfg bool
 	// Provisional makes the node enforce the strictest policy until the cluster has one.
 	Provisional bool
+	// Upgraded means that a release without the network rule has created the data directory. The
+	// ensemble's identity takes precedence. HTTPLogin is Settings.HTTPLogin.
+	Upgraded, HTTPLogin bool
+	// GenerateCredentials lets the node create an admin and a join secret if it is on the network.
+	GenerateCredentials bool
 }
 
 // Deps are the dependencies of a Service.
@@ -57,6 +70,8 @@ type Deps struct {
 	Cluster   *cluster.Manager
 	Accounts  *accounts.Accounts
 	Listeners *listener.Set // of the services
+	Features  *features.Tracker
+	Clock     clock.Clock
 	Log       *slog.Logger
 	// Request sends a request to HandlePeerRequest on another node. It is not called on a standalone
 	// node.
@@ -69,16 +84,18 @@ type Service struct {
 	deps  Deps
 	store *metastore.Store
 
-	stored   policy.Live                   // Deps.Live without the effect of Config.Provisional
-	servers  atomic.Pointer[servers]       // never nil
-	caughtUp atomic.Bool                   // the tree has been up to date once since the start
-	applied  atomic.Pointer[policy.Policy] // the policy that is both enforced and saved on disk
+	stored    policy.Live                   // Deps.Live without the effect of Config.Provisional
+	servers   atomic.Pointer[servers]       // never nil
+	caughtUp  atomic.Bool                   // the tree has been up to date once since the start
+	listening atomic.Bool                   // all listeners are open
+	applied   atomic.Pointer[policy.Policy] // the policy that is both enforced and saved on disk
 
 	sites atomic.Pointer[func(context.Context) []accounts.Site] // see SetSites
 
 	mu      sync.Mutex    // protects the fields below; taken on the ensemble's goroutine, so never held during I/O
 	initial policy.Policy // from security.json
 	inTree  policy.Policy
+	lineage lineage
 	joined  bool // security.json has a record of the join, which the first save removes
 	closed  bool
 
@@ -111,10 +128,17 @@ func Open(cfg Config, deps Deps) (*Service, error) {
 	s.joined = s.saved.Joined != nil
 	s.servers.Store(&servers{})
 	s.applied.Store(new(s.initial))
-	s.stored.Set(s.initial)
+	s.lineage.upgraded = cfg.Upgraded
+	s.stored.Set(policy.Access{Policy: s.initial})
 	deps.Live.Set(s.enforced())
 	s.ctx, s.cancel = context.WithCancel(context.Background())
-	if _, err := deps.Ensemble.Subscribe(policy.Path, s.follow); err != nil {
+	_, err = deps.Ensemble.Subscribe(policy.Path, s.follow)
+	for _, at := range []string{policy.InheritedPath, quorum.PathIdentity} {
+		if err == nil {
+			_, err = deps.Ensemble.Subscribe(at, s.followLineage)
+		}
+	}
+	if err != nil {
 		s.cancel()
 		return nil, fmt.Errorf("security policy: %w", err)
 	}
@@ -190,20 +214,39 @@ func (s *Service) enforce(always bool) {
 	}
 	changed := p != s.stored.Get()
 	if changed {
-		s.stored.Set(p)
-		s.deps.Live.Set(s.enforced())
+		s.stored.Set(policy.Access{Policy: p})
 		s.deps.Log.Info("security policy changed", "authentication", p.Authentication, "tls", p.TLS, "acls", p.ACLs)
 	}
+	access := s.enforced()
+	changed = changed || !maps.Equal(access.Inherited, s.deps.Live.Access().Inherited)
+	s.deps.Live.Set(access)
 	if (changed || always) && !s.closed {
 		s.running.Go(s.apply)
 	}
 }
 
-func (s *Service) enforced() policy.Policy {
-	if p := s.stored.Get(); p.Exists() || !s.cfg.Provisional {
-		return p
+// enforced returns what the servers must enforce. The caller holds mu.
+func (s *Service) enforced() policy.Access {
+	a := policy.Access{Policy: s.stored.Get(), Anonymous: s.cfg.Settings.Anonymous, Inherited: s.waivers()}
+	if s.cfg.Provisional && !a.Policy.Exists() {
+		a.Policy = policy.Strictest()
 	}
-	return policy.Strictest()
+	return a
+}
+
+// settings returns what this node's own settings require, including those of the services.
+func (s *Service) settings() policy.Node {
+	n := s.cfg.Settings
+	n.Listeners = slices.Concat(n.Listeners, s.deps.Listeners.Settings())
+	return n
+}
+
+// Access returns what decides about this node's clients now. The caller must not modify it.
+func (s *Service) Access() *policy.Access { return s.deps.Live.Access() }
+
+// Own returns what this node's listeners require now.
+func (s *Service) Own() policy.Node {
+	return s.settings().Under(s.Access(), s.deps.Accounts.Users.Any())
 }
 
 // retryInterval is the delay before apply retries a step that has failed.

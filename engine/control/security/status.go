@@ -1,11 +1,11 @@
 package security
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"cairn/engine/auth/policy"
@@ -25,6 +25,8 @@ type Status struct {
 	// on a standalone node, and while this node has no quorum.
 	NodePort policy.Mode `json:"node_port_authentication,omitempty"`
 	Nodes    []Node      `json:"nodes"`
+	// Inherited is the access that the cluster has kept from an earlier release, or nil.
+	Inherited *policy.Inheritance `json:"inherited,omitempty"`
 	// Findings are what `cairn doctor` says about security.
 	Findings []doctor.Finding `json:"findings"`
 }
@@ -56,8 +58,13 @@ type Node struct {
 // peerRequest asks another node for its report.
 type peerRequest struct {
 	Security bool `json:"security"`
-	// Planned asks for the clients that this policy would refuse.
-	Planned *policy.Policy `json:"planned,omitempty"`
+	plan
+}
+
+// plan is a change for which a node lists the clients that it would refuse. It may be zero.
+type plan struct {
+	Policy        *policy.Policy `json:"planned,omitempty"`
+	EndsInherited bool           `json:"ends_inherited,omitempty"`
 }
 
 // report is a node's response to a peerRequest.
@@ -70,6 +77,10 @@ type report struct {
 	Refused  []Refused     `json:"refused,omitempty"`
 	// Omitted is the number of further clients that did not fit into Refused.
 	Omitted int `json:"omitted,omitempty"`
+	// Access includes Enforced. It is nil in the report of an earlier release.
+	Access *policy.Access `json:"access,omitempty"`
+	// Inheritable is what the node's clients need. It is set while the cluster awaits its migration.
+	Inheritable *policy.Waivers `json:"inheritable,omitempty"`
 }
 
 // Refused is a client that a planned policy would refuse.
@@ -86,21 +97,31 @@ func (s *Service) HandlePeerRequest(request []byte) []byte {
 	if json.Unmarshal(request, &q) != nil || !q.Security {
 		return nil
 	}
-	for r := s.report(q.Planned); ; r.keep(len(r.Refused) / 2) {
+	for r := s.report(q.plan); ; r.keep(len(r.Refused) / 2) {
 		if b, _ := json.Marshal(r); len(b) <= limits.RefusedClientsBytesMax || len(r.Refused) == 0 { // plain data always encodes
 			return b
 		}
 	}
 }
 
-// report describes this node. If a policy is planned, the report lists the clients that the node
-// serves now and that the planned policy would refuse.
-func (s *Service) report(planned *policy.Policy) report {
-	r := report{ID: uint64(s.cfg.NodeID), Settings: s.cfg.Settings, Enforced: s.deps.Live.Get()}
-	r.Settings.Listeners = append(slices.Clip(r.Settings.Listeners), s.deps.Listeners.Settings()...)
+// report describes this node. If a change is planned, the report lists the clients that the node
+// serves now and would refuse afterwards.
+func (s *Service) report(planned plan) report {
+	lineage, access := s.currentLineage(), s.Access()
+	r := report{ID: uint64(s.cfg.NodeID), Settings: s.settings(), Enforced: access.Policy, Access: access}
 	r.Saved = *s.applied.Load() == r.Enforced
-	if planned == nil {
+	if lineage.unmigrated() && s.listening.Load() {
+		r.Inheritable = new(r.Settings.Inheritable(access, s.deps.Accounts.Users.Any()))
+	}
+	if planned == (plan{}) {
 		return r
+	}
+	next := *access
+	if planned.Policy != nil {
+		next.Policy = *planned.Policy
+	}
+	if planned.EndsInherited {
+		next.Inherited = nil
 	}
 	var clients []policy.Client
 	all := s.servers.Load()
@@ -111,7 +132,7 @@ func (s *Service) report(planned *policy.Policy) report {
 		clients = append(clients, all.zookeeper.Server().Clients()...)
 	}
 	for _, c := range append(clients, s.deps.Listeners.Clients()...) {
-		if reason := planned.Objection(c); reason != "" && r.Enforced.Objection(c) == "" {
+		if reason := next.Objection(c); reason != "" && access.Objection(c) == "" {
 			r.Refused = append(r.Refused, Refused{r.ID, c, reason})
 		}
 	}
@@ -131,7 +152,7 @@ const surveyTimeout = 3 * time.Second
 
 // survey returns all members, each with its report if it responds. It always includes this node.
 // The error says why the list may be incomplete.
-func (s *Service) survey(ctx context.Context, planned *policy.Policy) ([]Node, error) {
+func (s *Service) survey(ctx context.Context, planned plan) ([]Node, error) {
 	own := s.online(s.report(planned))
 	listing, cancel := context.WithTimeout(ctx, surveyTimeout)
 	defer cancel()
@@ -209,7 +230,8 @@ func (s *Service) nodeOf(id uint64, alive bool, response []byte) Node {
 }
 
 func (s *Service) online(r report) Node {
-	return Node{ID: r.ID, State: Online, Node: r.Settings.Under(r.Enforced, s.deps.Accounts.Users.Any()), report: r}
+	access := cmp.Or(r.Access, &policy.Access{Policy: r.Enforced})
+	return Node{ID: r.ID, State: Online, Node: r.Settings.Under(access, s.deps.Accounts.Users.Any()), report: r}
 }
 
 // Status describes the policy and the listeners of all nodes. Without a quorum, it describes only
@@ -217,6 +239,9 @@ func (s *Service) online(r report) Node {
 func (s *Service) Status(ctx context.Context) Status {
 	facts, nodes, err := s.facts(ctx)
 	status := Status{Policy: savedOf(s.stored.Get()).Policy, NodePort: facts.NodePort, Nodes: nodes, Findings: facts.Findings()}
+	if stored := s.currentLineage().stored; stored != nil && stored.Waivers.OnNetwork() {
+		status.Inherited = stored
+	}
 	if err != nil {
 		status.Findings = append([]doctor.Finding{{Grade: doctor.Bad, Code: codeSecurityUnknown, Subject: "cluster", Text: err.Error()}}, status.Findings...)
 	}
@@ -231,8 +256,9 @@ func (s *Service) Facts() func(*doctor.Facts) {
 }
 
 func (s *Service) facts(ctx context.Context) (doctor.Security, []Node, error) {
-	nodes, err := s.survey(ctx, nil)
-	f := doctor.Security{Policy: s.deps.Live.Get(), Nodes: map[uint64]policy.Node{}, NoAdmin: s.caughtUp.Load() && !s.deps.Accounts.Users.AnyAdmin()}
+	nodes, err := s.survey(ctx, plan{})
+	_, hasAdmin := s.deps.Accounts.AdminExists()
+	f := doctor.Security{Policy: s.deps.Live.Get(), Nodes: map[uint64]policy.Node{}, NoAdmin: s.caughtUp.Load() && !hasAdmin, Inherited: s.inheritedFacts()}
 	if open, err := s.deps.Cluster.NodePortOpen(); err == nil && !s.deps.Cluster.Standalone() {
 		f.NodePort = policy.RequiredIf(!open)
 	}

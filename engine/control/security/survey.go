@@ -6,13 +6,12 @@ import (
 	"fmt"
 	"slices"
 
-	"cairn/engine/auth/policy"
 	"cairn/engine/control/cluster"
 )
 
 // surveyAll is like survey, but gives nodes that do not respond a few seconds to do so. Commands
 // that change the cluster use it, so that they do not mistake a slow node for an offline one.
-func (s *Service) surveyAll(ctx context.Context, planned *policy.Policy) (nodes []Node, err error) {
+func (s *Service) surveyAll(ctx context.Context, planned plan) (nodes []Node, err error) {
 	cluster.Recheck(ctx, func() bool {
 		nodes, err = s.survey(ctx, planned)
 		return err == nil && allOnline(nodes)

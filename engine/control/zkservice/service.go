@@ -89,7 +89,6 @@ type Service struct {
 	secure *listen.Listener // the TLS-only listener; nil without secureClientPort
 
 	spool      *spool.Spool
-	policy     *policy.Live
 	users      *auth.Users
 	server     *zkserver.Server
 	keys       *keystore.Keys     // nil if zoo.cfg names no key store or trust store
@@ -140,7 +139,7 @@ func Listen(cfg Config, binder bind.Binder, observer *observe.Observer, listenEr
 
 // Start creates the server and begins accepting connections. Call Stop even if Start fails.
 func (s *Service) Start(deps Deps) error {
-	s.spool, s.policy, s.users = deps.Spool, deps.Policy, deps.Accounts.Users
+	s.spool, s.users = deps.Spool, deps.Accounts.Users
 	secure, err := s.openTLS(deps)
 	if err != nil {
 		return err
@@ -196,17 +195,23 @@ func (s *Service) MoveTo(address string) { s.client.MoveTo(address) }
 // Addr returns the address of the client port, or nil while that port is closed.
 func (s *Service) Addr() net.Addr { return address(s.client) }
 
+// Port is Config.Port.
+func (s *Service) Port() policy.Port { return s.cfg.Port() }
+
 // SecureAddr returns the address of the TLS-only port, or nil if there is none or it is closed.
 func (s *Service) SecureAddr() net.Addr { return address(s.secure) }
 
 // ConnectionsMax returns the effective limit on client connections.
 func (s *Service) ConnectionsMax() int { return s.serverConfig().Limits.ConnectionsMax }
 
-// RequiresLogin reports whether clients must authenticate with SASL or a certificate. The ip and
-// digest schemes do not count, because they do not prove an identity.
-func (s *Service) RequiresLogin() bool {
-	login, _ := s.cfg.Requires()
-	return login || s.policy.Get().Authentication == policy.Required
+// Port returns the kind of the plaintext client port. A zoo.cfg declares it, unless another setting
+// has moved it.
+func (c Config) Port() policy.Port {
+	port := policy.Port{Protocol: policy.ZooKeeper}
+	if c.File != nil && c.Listen == c.File.ClientAddress {
+		port.Declared = policy.Plaintext
+	}
+	return port
 }
 
 // Requires reports whether the node's own settings require a login on both client ports, and
@@ -219,8 +224,7 @@ func (c Config) Requires() (login, certificate bool) {
 }
 
 // serverConfig builds the server's configuration from zoo.cfg or from cairn's defaults. The
-// defaults enable all four-letter words, which is safe because by default the client port listens
-// only on loopback.
+// defaults enable all four-letter words, which the network rule restricts for other machines.
 func (s *Service) serverConfig() zkserver.Config {
 	c := &s.cfg
 	cfg := zkserver.Config{
@@ -243,6 +247,7 @@ func (s *Service) serverConfig() zkserver.Config {
 			cfg.Admin.Words = []string{"srvr", "ruok", "isro"}
 		}
 	}
+	cfg.Declared = c.Port().Declared
 	if c.Adjust != nil {
 		c.Adjust(&cfg)
 	}

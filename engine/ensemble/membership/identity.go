@@ -45,7 +45,7 @@ func IdentityOps(i quorum.Identity, version int32) []jute.Op {
 
 // nameOps returns the operations that assign an id to the ensemble, or nil if it already has an id.
 // If two such entries are committed, only the first takes effect.
-func (m *Members) nameOps(httpData bool) []jute.Op {
+func (m *Members) nameOps(origin quorum.Origin) []jute.Op {
 	if m.identity.ID != "" || m.deps.Request == nil || m.cfg.Unnamed {
 		return nil
 	}
@@ -54,7 +54,7 @@ func (m *Members) nameOps(httpData bool) []jute.Op {
 		m.deps.Log.Error("cannot assign an id to the ensemble; will retry", "error", err)
 		return nil
 	}
-	return IdentityOps(quorum.Identity{ID: id, HTTPData: httpData}, 0)
+	return IdentityOps(quorum.Identity{ID: id, Origin: origin}, 0)
 }
 
 // identityIn reads the identity from a tree. It is empty if the ensemble has no id yet.

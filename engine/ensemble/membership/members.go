@@ -37,8 +37,8 @@ type Config struct {
 	// VoterWait is how long a starting node waits for absent voters before it votes without having
 	// compared its log with theirs. 0 selects DefaultVoterWait.
 	VoterWait time.Duration
-	// HTTPData becomes quorum.Identity.HTTPData if this node bootstraps the ensemble.
-	HTTPData bool
+	// Origin becomes part of the quorum.Identity if this node bootstraps the ensemble.
+	Origin quorum.Origin
 	// Unnamed leaves the ensemble without an id, as older builds did. Only tests set it.
 	Unnamed bool
 	// Salvaging means that the log is corrupt. The node takes no part in raft, and the caller polls
@@ -251,7 +251,7 @@ func (m *Members) Tend(stamp int64, reconfiguring bool) Action {
 	if len(m.roster.Members) == 0 {
 		return m.proposeInitial()
 	}
-	if ops := m.nameOps(false); len(ops) > 0 {
+	if ops := m.nameOps(quorum.Origin{}); len(ops) > 0 {
 		m.deps.Log.Info("assigning an id to the ensemble")
 		return m.propose(ops, nil)
 	}
@@ -318,7 +318,7 @@ func (m *Members) proposeInitial() Action {
 		disks[server] = disk
 	}
 	roster := quorum.Found(m.raft.Conf.Voters, m.raft.Conf.Learners, disks)
-	return m.propose(append(RosterOps(roster), m.nameOps(m.cfg.HTTPData)...), []byte(m.cfg.Servers.Lines()))
+	return m.propose(append(RosterOps(roster), m.nameOps(m.cfg.Origin)...), []byte(m.cfg.Servers.Lines()))
 }
 
 // proposeRoster proposes a change to the table of the servers' raft ids and data directories, and

@@ -22,9 +22,16 @@ type Identity struct {
 	Was []string `json:"was,omitempty"`
 	// Ends has, for ids in Was, the index of the last entry that the recovery has kept.
 	Ends map[string]uint64 `json:"ends,omitempty"`
+	Origin
+}
+
+// Origin has the defaults of the release that bootstrapped an ensemble, where earlier releases differ.
+type Origin struct {
 	// HTTPData means that the HTTP ports have served data since the ensemble was bootstrapped. In any
 	// other ensemble, they may have been opened on the assumption that they serve none.
 	HTTPData bool `json:"http_data,omitempty"`
+	// NetworkRule means that clients on other machines have needed a login since then.
+	NetworkRule bool `json:"network_rule,omitempty"`
 }
 
 // wasMax limits the number of previous ids that are kept.
@@ -59,7 +66,7 @@ func (i Identity) Renamed(id string) Identity {
 	for _, old := range was {
 		ends[old] = i.Ends[old]
 	}
-	return Identity{ID: id, Was: was, Ends: ends, HTTPData: i.HTTPData}
+	return Identity{ID: id, Was: was, Ends: ends, Origin: i.Origin}
 }
 
 // Has reports whether id is the ensemble's current id or an id that it had before a recovery.

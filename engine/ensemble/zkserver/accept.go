@@ -34,6 +34,7 @@ func (c *conn) accept() (last bool, err error) {
 	c.request = request{xid: h.Xid, op: h.Op, size: len(c.frame), began: now, access: c.access.Load()}
 	q := &c.request
 	if h.Op != jute.OpAuth && h.Op != jute.OpSASL && c.enforced() {
+		c.logRefusal()
 		c.park(&slot{request: *q, state: slotDone, outcome: failure(jute.SessionClosedRequireSASLAuth), noZxid: true, last: true})
 		return true, nil
 	}

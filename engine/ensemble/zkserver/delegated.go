@@ -19,6 +19,7 @@ import (
 func (s *Server) ServeAs(nc net.Conn, p *policy.Principal) {
 	c := newConn(s, nc, netip.AddrPortFrom(p.Host(), 0))
 	c.delegated, c.confidential, c.trusted = true, p.User != nil || p.Encrypted, p.Owner
+	c.declared = s.cfg.Declared
 	c.viewer = p.User != nil && s.deps.Users.RoleOf(*p.User) == auth.Viewer // also one that cannot log in
 	user := s.canLogIn(p)
 	if p.Owner || user && slices.Contains(s.cfg.SuperUsers, p.User.Name) {

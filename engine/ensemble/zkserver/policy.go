@@ -11,7 +11,7 @@ import (
 	"cairn/engine/ensemble/jute"
 )
 
-// The cluster's security policy (package policy) secures the client port without changing it. The
+// The network rule and the security policy (package policy) secure the client port without changing it. The
 // port accepts TLS as with Config.Unified, and requires a login as with Config.EnforceAuthSchemes.
 // Unlike those settings, the policy can change while the server runs.
 
@@ -34,9 +34,19 @@ func (c *conn) encrypted() bool {
 	return ok || c.confidential
 }
 
-// checkPolicy returns an error if the security policy forbids serving the connection as it is now.
+// rule returns what the port requires of the client. A proxied client of a service has no loopback
+// address (policy.Principal.Host).
+func (c *conn) rule() policy.Rule {
+	return c.s.deps.Policy.For(c.port(), c.remote.Addr().IsLoopback())
+}
+
+func (c *conn) port() policy.Port {
+	return policy.Port{Protocol: policy.ZooKeeper, Declared: c.declared}
+}
+
+// checkPolicy returns an error if the rule forbids serving the connection as it is now.
 func (c *conn) checkPolicy() error {
-	p := c.s.deps.Policy.Get()
+	p := c.rule()
 	if c.trusted || !p.Exists() {
 		return nil
 	}
@@ -52,13 +62,24 @@ func (c *conn) checkPolicyOnConnect() error {
 	if c.trusted {
 		return nil
 	}
-	return c.s.deps.Policy.Get().Check(true, c.encrypted())
+	return c.rule().Check(true, c.encrypted())
 }
 
 // wordAllowed reports whether the security policy allows a four-letter word. These words have no
 // authentication, and most of them reveal znodes or clients.
 func (c *conn) wordAllowed(name string) bool {
 	return c.checkPolicy() == nil || name == "srvr" || name == "ruok" || name == "isro"
+}
+
+// logRefusal logs why the rule has refused a request, because the client is told only to log in.
+func (c *conn) logRefusal() {
+	err := c.checkPolicy()
+	if err == nil {
+		return
+	}
+	if times, due := c.s.failed.Due("rule", c.s.deps.Clock.Now().Mono); due {
+		c.s.deps.Observer.Log.Warn("ZooKeeper client refused", "remote", c.remote.String(), "reason", err, "times", times)
+	}
 }
 
 // refuseWord responds to a four-letter word that the security policy does not allow.
@@ -115,12 +136,14 @@ func (s *Server) rememberClient(c *conn) {
 func (c *conn) listEntry() policy.Client {
 	return policy.Client{
 		Identity: policy.Identity{Service: policy.ZooKeeper, Address: c.remote.Addr().String(), User: c.user(), TLS: c.encrypted()},
+		Port:     c.port(),
 		Since:    c.connectedAt,
 	}
 }
 
 // policyState is the state of a connection with respect to the security policy.
 type policyState struct {
+	declared    policy.Declaration
 	connectedAt time.Duration // monotonic
 	served      atomic.Bool   // the client has sent a request other than a login
 }

@@ -8,11 +8,13 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"net/netip"
 	"slices"
 	"sync/atomic"
 
 	"cairn/engine/auth"
 	"cairn/engine/auth/authority"
+	"cairn/engine/auth/policy"
 	"cairn/engine/base/limits"
 	"cairn/engine/ensemble/jute"
 	"cairn/engine/ensemble/znode"
@@ -42,6 +44,15 @@ type Security struct {
 	// FromAddress requires a client's certificate to list the IP address that the client connects
 	// from.
 	FromAddress bool
+	// Declared is policy.Port.Declared for the plaintext listener.
+	Declared policy.Declaration
+}
+
+// SecurePort is the kind of the listener that requires TLS, which only a zoo.cfg can define.
+var SecurePort = policy.Port{Protocol: policy.ZooKeeper, Declared: policy.Protected}
+
+func (s *Server) clientPort() policy.Port {
+	return policy.Port{Protocol: policy.ZooKeeper, Declared: s.cfg.Declared}
 }
 
 // unidentifiedShare limits the connections that have sent nothing yet or are still in their TLS
@@ -60,9 +71,10 @@ func NewSlots(bounds limits.ZooKeeper) *listen.Slots {
 // exists, so that a port conflict is reported early. That is why the Server is passed as a
 // function, which is not called until the listener is started.
 func NewListener(cfg listen.Config, bounds limits.ZooKeeper, o *observe.Observer, server func() *Server) *listen.Listener {
-	return newListener(cfg, bounds, o, server, func(ctx context.Context, s *Server, c net.Conn) (net.Conn, error) {
+	return newListener(cfg, bounds, o, server, (*Server).clientPort, func(ctx context.Context, s *Server, c net.Conn) (net.Conn, error) {
 		// With users, the HTTP port requires TLS of remote clients, and one login must fit all ports.
-		if unified := s.cfg.Unified || s.deps.Policy.Get().Exists() || s.members.Load(); s.deps.TLS == nil || !unified {
+		rule := s.deps.Policy.For(s.clientPort(), remoteAddress(c).Addr().IsLoopback())
+		if unified := s.cfg.Unified || rule.Exists() || s.members.Load(); s.deps.TLS == nil || !unified {
 			return c, nil
 		}
 		return detectTLS(ctx, c, s.tls)
@@ -71,7 +83,7 @@ func NewListener(cfg listen.Config, bounds limits.ZooKeeper, o *observe.Observer
 
 // NewSecureListener creates a client listener that requires TLS.
 func NewSecureListener(cfg listen.Config, bounds limits.ZooKeeper, o *observe.Observer, server func() *Server) *listen.Listener {
-	return newListener(cfg, bounds, o, server, func(ctx context.Context, s *Server, c net.Conn) (net.Conn, error) {
+	return newListener(cfg, bounds, o, server, func(*Server) policy.Port { return SecurePort }, func(ctx context.Context, s *Server, c net.Conn) (net.Conn, error) {
 		if s.deps.TLS == nil {
 			return nil, errors.New("TLS is not configured: this server has no certificate")
 		}
@@ -80,7 +92,7 @@ func NewSecureListener(cfg listen.Config, bounds limits.ZooKeeper, o *observe.Ob
 }
 
 func newListener(cfg listen.Config, bounds limits.ZooKeeper, o *observe.Observer, server func() *Server,
-	greet func(context.Context, *Server, net.Conn) (net.Conn, error),
+	port func(*Server) policy.Port, greet func(context.Context, *Server, net.Conn) (net.Conn, error),
 ) *listen.Listener {
 	rejected := o.Metrics.Counter(metricRejected)
 	cfg.What, cfg.Log = "ZooKeeper connection", o.Log
@@ -89,7 +101,9 @@ func newListener(cfg listen.Config, bounds limits.ZooKeeper, o *observe.Observer
 	}
 	cfg.Refused = func(listen.Reason) { rejected.Inc() }
 	cfg.HandshakeTimeout = handshakeTimeoutDefault
-	cfg.Closed = func() bool { return server().deps.Policy.Get().Check(false, false) != nil }
+	cfg.Closed = func(from netip.Addr) bool {
+		return server().deps.Policy.For(port(server()), from.IsLoopback()).Check(false, false) != nil
+	}
 	cfg.Handshake = func(ctx context.Context, c net.Conn) (net.Conn, *x509.Certificate, error) {
 		s := server()
 		c, err := greet(ctx, s, c)
@@ -105,6 +119,7 @@ func newListener(cfg listen.Config, bounds limits.ZooKeeper, o *observe.Observer
 		s := server()
 		c := newConn(s, g.Conn, remoteAddress(g.Conn))
 		c.belongs, c.budget = g.Known, g.Login
+		c.declared = port(s).Declared
 		s.serve(c)
 	})
 }
@@ -313,7 +328,7 @@ func (c *conn) acceptSASL(r *jute.Reader) (last bool, err error) {
 		return false, r.Err()
 	}
 	response := &slot{request: c.request, state: slotDone, body: jute.AppendBuffer(nil, nil), noZxid: true}
-	if !c.s.servesSASL() {
+	if !c.servesSASL() {
 		c.park(response)
 		return false, nil
 	}
@@ -368,9 +383,11 @@ func (c *conn) acceptSASL(r *jute.Reader) (last bool, err error) {
 	return false, nil
 }
 
-// servesSASL reports whether SASL logins are enabled.
-func (s *Server) servesSASL() bool {
-	return s.deps.Users != nil && (s.cfg.SASL || s.cfg.Passwords != nil || s.deps.Users.Any())
+// servesSASL reports whether SASL logins are enabled. The generated admin alone enables them only
+// where a login is required, so that it changes nothing for the clients of an open port.
+func (c *conn) servesSASL() bool {
+	s := c.s
+	return s.deps.Users != nil && (s.cfg.SASL || s.cfg.Passwords != nil || s.deps.Users.Any() || (c.enforced() && s.deps.Users.AnyLogin()))
 }
 
 // schemes returns the flags for a write's raft entry that say whether its ACLs may use the sasl and

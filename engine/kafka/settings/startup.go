@@ -12,6 +12,7 @@ import (
 	"cairn/engine/auth"
 	"cairn/engine/auth/acl"
 	"cairn/engine/auth/authority"
+	"cairn/engine/auth/policy"
 )
 
 // Startup holds the settings that a broker is started with. They are validated by the same method,
@@ -63,6 +64,20 @@ type ServedListener struct {
 	// CertificateLogin means that a cluster user's certificate can replace SASL. It is set for the
 	// listener of Startup.Secure, which is the node's only one.
 	CertificateLogin bool
+	// Declared means that Kafka's setting listeners has the listener's protocol and address.
+	Declared bool
+}
+
+// Port returns the listener's kind for the network rule.
+func (l ServedListener) Port() policy.Port {
+	port := policy.Port{Protocol: policy.Kafka}
+	switch {
+	case l.Declared && l.Open():
+		port.Declared = policy.Plaintext
+	case l.Declared:
+		port.Declared = policy.Protected
+	}
+	return port
 }
 
 // resolver holds the state of one call to Resolve.

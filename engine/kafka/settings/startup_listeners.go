@@ -31,6 +31,7 @@ func (k *resolver) refuse(listeners error) error {
 // listen determines the listeners to open and their advertised addresses, from Kafka's listener
 // settings and from cairn's own kafka-listen and kafka-advertise.
 func (k *resolver) listen(configured []Listener) error {
+	declared := slices.Clone(configured)
 	switch {
 	case len(configured) > 0 && configured[0].Listen != "":
 		if k.AdvertisedHost != "" && !k.implicitSecure && !slices.ContainsFunc(configured, Listener.Open) {
@@ -56,7 +57,8 @@ func (k *resolver) listen(configured []Listener) error {
 		k.listenOpen(&configured[i])
 	}
 	for _, l := range configured {
-		d := ServedListener{Listener: l}
+		same := func(own Listener) bool { return own.Name == l.Name && own.Listen == l.Listen }
+		d := ServedListener{Listener: l, Declared: !k.implicitSecure && slices.ContainsFunc(declared, same)}
 		if l.Login() {
 			var err error
 			if d.Mechanisms, err = mechanismsOf(l.For(k.Settings)); err != nil {

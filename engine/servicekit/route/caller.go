@@ -6,9 +6,7 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
-	"net/url"
 	"strconv"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -93,7 +91,7 @@ func ZooKeeperSession(ctx context.Context) (*host.Session, error) {
 // identify authenticates the request, checks the access rule, and sets c.caller.
 func (a *API) identify(c *call, rule Access, claim httpserver.Claim) error {
 	r := c.request.Clone(c.request.Context()) // the gate removes the password
-	claim.Proxied = isProxied(r)
+	claim.Proxied = httpserver.IsProxied(r)
 	token := ""
 	if _, _, basic := r.BasicAuth(); !basic && claim.Name == "" {
 		token = a.claimSession(r, &claim)
@@ -116,23 +114,4 @@ func (a *API) identify(c *call, rule Access, claim httpserver.Claim) error {
 	}
 	c.caller, c.token, c.rescue = Caller{p, login.Role}, token, claim.Rescue
 	return nil
-}
-
-// isProxied reports whether a request shows signs of a reverse proxy. A local client that forges them
-// is treated like a client on an unknown machine. The addresses in such headers are never trusted.
-func isProxied(r *http.Request) bool {
-	for name := range r.Header {
-		if name == "Forwarded" || name == "Via" || name == "X-Real-Ip" || strings.HasPrefix(name, "X-Forwarded-") {
-			return true
-		}
-	}
-	if !r.ProtoAtLeast(1, 1) {
-		return true // by default, nginx adds no header but uses HTTP/1.0
-	}
-	// A tunnel or a TCP proxy adds nothing, but its clients name a host other than the loopback address.
-	from, _ := netip.ParseAddrPort(r.RemoteAddr)
-	name := strings.TrimSuffix(strings.ToLower((&url.URL{Host: r.Host}).Hostname()), ".")
-	named, err := netip.ParseAddr(name)
-	local := name == "localhost" || strings.HasSuffix(name, ".localhost") || err == nil && (named.IsLoopback() || named.IsUnspecified())
-	return from.Addr().IsLoopback() && !local
 }

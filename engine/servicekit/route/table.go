@@ -27,7 +27,7 @@ type Access uint8
 
 // The access rules. The zero value is the strictest.
 const (
-	// Admins requires the admin role or, until the first user exists, a client on the node's machine.
+	// Admins requires the admin role or, until the first user exists, a local account that may open the Unix socket.
 	Admins Access = iota
 	// Viewers requires the viewer or the admin role.
 	Viewers
@@ -48,8 +48,7 @@ func (a Access) String() string {
 func (a Access) section() *httpserver.Section {
 	switch a {
 	case Admins:
-		return &httpserver.Section{For: httpserver.Admins, Here: "the cluster has no users yet, so it accepts this request only from the node's own machine, " +
-			"at localhost and without a proxy; or run the command there without --http, and with CAIRN_DATA set to the node's data directory"}
+		return &httpserver.Section{For: httpserver.Admins}
 	case Viewers:
 		return &httpserver.Section{For: httpserver.Viewers}
 	case Public:

@@ -30,7 +30,7 @@ func (t *Table[T]) Validate(z archive.Znode) error {
 // Merge implements ownstate.Part.
 func (t *Table[T]) Merge(s *ownstate.State, m *archive.Manifest, tree *znode.Tree) error {
 	saved := ownstate.RowsOf(m.State, t.Path)
-	if !saved.Any() {
+	if len(saved) == 0 {
 		return nil
 	}
 	if t.RestoreNote != "" {

@@ -46,6 +46,9 @@ type Identity struct {
 	// HTTPData means that the release that created the directory served data on its HTTP port. In any
 	// other directory, that port may have been opened on the assumption that it serves none.
 	HTTPData bool
+	// NetworkRule means that the release that created the directory required a login of clients on
+	// other machines. Any other directory may have clients that have none.
+	NetworkRule bool
 }
 
 // File is the name of the identity file in the data directory, and fileBytesMax is its maximum
@@ -122,6 +125,8 @@ func parse(text string) (Identity, error) {
 			id.Strict = value == "strict"
 		case "http":
 			id.HTTPData = value == "data"
+		case "network":
+			id.NetworkRule = value == "login"
 		}
 	}
 	switch {
@@ -134,8 +139,8 @@ func parse(text string) (Identity, error) {
 }
 
 func makeIdentity(fs vfs.FS, dir string, number int32) (Identity, error) {
-	id := Identity{format: Format, Number: number, Cluster: newClusterID(), Strict: true, HTTPData: true}
-	text := fmt.Sprintf("# Who this node is. Written once by cairn; do not copy it to another node.\nformat = %d\nid = %d\ncluster = %q\nsettings = \"strict\"\nhttp = \"data\"\n",
+	id := Identity{format: Format, Number: number, Cluster: newClusterID(), Strict: true, HTTPData: true, NetworkRule: true}
+	text := fmt.Sprintf("# Who this node is. Written once by cairn; do not copy it to another node.\nformat = %d\nid = %d\ncluster = %q\nsettings = \"strict\"\nhttp = \"data\"\nnetwork = \"login\"\n",
 		id.format, id.Number, id.Cluster)
 	return id, Protected.Write(fs, dir, []byte(text))
 }

@@ -15,6 +15,7 @@ import (
 
 	"cairn/cmd/cairn/cli"
 	"cairn/configs"
+	"cairn/engine/auth/policy"
 	"cairn/engine/base/limits"
 	"cairn/engine/broker"
 	"cairn/engine/ensemble/zkserver/zoocfg"
@@ -101,9 +102,9 @@ func Node(cfg *configs.Config, log *slog.Logger) (node.Config, error) {
 		return node.Config{}, err
 	}
 	nc := node.Config{
-		Version: cli.Version, Data: data, HTTP: cfg.HTTPListen, HTTPHosts: cfg.HTTPHosts, HTTPData: cfg.HTTPData, HTTPLogin: cfg.RequiresLogin("http-listen"), PublicMetrics: cfg.PublicMetrics, EnforceSettings: cfg.EnforceSettings,
-		SchemaRegistry: cfg.SchemaRegistryListen,
-		Limits:         bounds, CPUs: facts.CPUs, ClockTrusted: cfg.Clock == "trusted", SlowRequests: slow, ConnectorFile: cfg.ConnectorFile(),
+		Version: cli.Version, Data: data, HTTP: cfg.HTTPListen, HTTPHosts: cfg.HTTPHosts, HTTPData: cfg.HTTPData, HTTPLogin: cfg.LocalLogin(policy.HTTP), PublicMetrics: cfg.PublicMetrics, EnforceSettings: cfg.EnforceSettings,
+		SchemaRegistry: cfg.SchemaRegistryListen, Anonymous: cfg.Anonymous, GenerateCredentials: true,
+		Limits: bounds, CPUs: facts.CPUs, ClockTrusted: cfg.Clock == "trusted", SlowRequests: slow, ConnectorFile: cfg.ConnectorFile(),
 	}
 	if nc.DiskTimeout, err = cfg.StalledFrom(); err != nil {
 		return nc, err
@@ -111,7 +112,7 @@ func Node(cfg *configs.Config, log *slog.Logger) (node.Config, error) {
 	if nc.Connectors, err = cfg.ConnectorSettings(); err != nil {
 		return nc, err
 	}
-	nc.MQTT = node.MQTT{Listen: cfg.MQTTListen, Login: cfg.MQTTRequiresLogin(), Origins: cfg.MQTTOrigins, Certificate: cfg.MQTTCertificate, Key: cfg.MQTTKey}
+	nc.MQTT = node.MQTT{Listen: cfg.MQTTListen, Login: cfg.LocalLogin(policy.MQTT), Origins: cfg.MQTTOrigins, Certificate: cfg.MQTTCertificate, Key: cfg.MQTTKey}
 	if nc.MQTT.KeepAliveMax, err = cfg.MQTTKeepAlive(); err != nil {
 		return nc, err
 	}
@@ -124,7 +125,7 @@ func Node(cfg *configs.Config, log *slog.Logger) (node.Config, error) {
 	}
 	if cfg.HasRole(configs.RoleZooKeeper) && cfg.ZooKeeperListen != "" {
 		nc.ZooKeeper = &node.ZooKeeper{
-			Listen: cfg.ZooKeeperListen, Login: cfg.RequiresLogin("zookeeper-listen"), LinearizableReads: cfg.LinearizableReads,
+			Listen: cfg.ZooKeeperListen, Login: cfg.LocalLogin(policy.ZooKeeper), LinearizableReads: cfg.LinearizableReads,
 		}
 	}
 	if cfg.Witness {

@@ -116,6 +116,9 @@ func showSecret(c *cobra.Command, _ []string) error {
 	if err != nil {
 		return err
 	}
+	if secret.Standalone {
+		cli.Note(c, "this node is standalone: run `cairn cluster invite` before other machines join with this secret")
+	}
 	return printSecret(cli.NewPrinter(c), secret)
 }
 

@@ -18,8 +18,8 @@ func securityEnable() *cobra.Command {
 	c := &cobra.Command{
 		Use: "enable", Short: "Require authentication, TLS and ACLs on all nodes, without a restart", Args: cobra.NoArgs,
 		Long: "Set the cluster's security policy: every Kafka, ZooKeeper, MQTT and HTTP client must authenticate\n" +
-			"and use TLS, and ACLs are enforced. The ports stay the same, and nodes that join later adopt\n" +
-			"the policy. The cluster must have an admin user.\n\n" +
+			"and use TLS, and ACLs are enforced, also on loopback and despite the setting anonymous. The\n" +
+			"ports stay the same, and nodes that join later adopt the policy. The cluster must have an admin.\n\n" +
 			"The command first lists the clients that the policy would refuse. If there are any, it asks for\n" +
 			"confirmation. To reconfigure them without downtime, use --transition: each port then accepts\n" +
 			"both old and reconfigured clients, until you run the command again without --transition.",
@@ -67,9 +67,9 @@ func enableSecurity(c *cobra.Command, q api.SecurityEnabling) error {
 func securityDisable() *cobra.Command {
 	return &cobra.Command{
 		Use: "disable", Short: "Turn off all requirements of the security policy", Args: cobra.NoArgs,
-		Long: "Turn off all requirements of the security policy, so that only each node's own settings apply.\n" +
-			"Clients that use TLS and a login keep working. Users and ACLs are kept, and the HTTP port\n" +
-			"requires a login for as long as the cluster has users.",
+		Long: "Turn off all requirements of the security policy. Clients on other machines still need TLS, a\n" +
+			"login and an ACL, unless the setting anonymous opens their protocol. Users and ACLs are kept,\n" +
+			"and the HTTP port requires a login for as long as the cluster has users.",
 		Example: "  cairn security disable",
 		RunE: func(c *cobra.Command, _ []string) error {
 			got, err := changePolicy(c, http.MethodDelete, nil)
@@ -87,7 +87,7 @@ func printRefused(out cli.Printer, got policyChange, q api.SecurityEnabling) err
 	case out.JSON:
 		return nil
 	case len(got.Refused) == 0:
-		out.Line("The policy refuses none of the clients that the nodes have seen since their last start, within the last 25 hours.")
+		out.Line("The change refuses none of the clients that the nodes have seen since their last start, within the last 25 hours.")
 	case q.Transition:
 		out.Line("These clients will be refused when the transition period ends:")
 	case got.Applied:
@@ -132,11 +132,19 @@ func printChange(out cli.Printer, got policyChange) error {
 		out.Line("The nodes now authenticate each other. To add a node or replace a disk, use `cairn cluster invite` and `cairn join`.")
 	}
 	if p.InTransition() {
-		out.Line("The cluster is not protected yet. Reconfigure the clients with `cairn client-config` and `cairn acl allow`,")
+		out.Line("The policy refuses no client yet. Reconfigure the clients with `cairn client-config` and `cairn acl allow`,")
 		out.Line("and then run this command again without --transition.")
 	}
-	if err := cli.PrintJSON(out, got); err != nil || len(got.Unconfirmed) == 0 || !p.Active() {
+	if err := cli.PrintJSON(out, got); err != nil || !p.Active() {
 		return err
 	}
-	return fmt.Errorf("the policy is set, but these nodes have not confirmed it: %s; run `cairn security status`", strings.Trim(fmt.Sprint(got.Unconfirmed), "[]"))
+	return unconfirmed(got)
+}
+
+// unconfirmed returns an error if an online node has not confirmed a change.
+func unconfirmed(got policyChange) error {
+	if len(got.Unconfirmed) == 0 {
+		return nil
+	}
+	return fmt.Errorf("the change is stored, but these nodes have not confirmed it: %s; run `cairn security status`", strings.Trim(fmt.Sprint(got.Unconfirmed), "[]"))
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"cairn/cmd/cairn/cli"
+	"cairn/engine/auth/policy"
 	"cairn/engine/control/doctor"
 	"cairn/engine/control/security"
 )
@@ -18,8 +19,8 @@ func securityStatus() *cobra.Command {
 	return &cobra.Command{
 		Use: "status", Short: "Show the security policy and every listener of every node; exit code 1 if there is a problem", Args: cobra.NoArgs,
 		Long: "Show the cluster's security policy, and what each listener of each node requires of clients. A\n" +
-			"listener requires whatever the policy or the node's own settings require. The exit code is 1 if\n" +
-			"the nodes differ in security, or if a node may not enforce the policy.",
+			"listener on the network is shown as other machines see it. The exit code is 1 if the nodes\n" +
+			"differ in security, or if a node may not enforce the policy.",
 		Example: "  cairn security status",
 		RunE: func(c *cobra.Command, _ []string) error {
 			var got security.Status
@@ -39,6 +40,23 @@ func securityStatus() *cobra.Command {
 	}
 }
 
+func describeWaivers(waivers policy.Waivers) string {
+	var all []string
+	for _, protocol := range policy.Protocols {
+		var lacks []string
+		w := waivers[protocol]
+		for i, waived := range []bool{w.Login, w.TLS, w.ACLs} {
+			if waived {
+				lacks = append(lacks, [...]string{"logins", "TLS", "ACLs"}[i])
+			}
+		}
+		if lacks != nil {
+			all = append(all, protocol+" without "+strings.Join(lacks, ", "))
+		}
+	}
+	return strings.Join(all, "; ")
+}
+
 func printSecurity(out cli.Printer, got security.Status) error {
 	if out.JSON {
 		return out.Object(got)
@@ -46,7 +64,10 @@ func printSecurity(out cli.Printer, got security.Status) error {
 	if p := got.Policy; p != nil {
 		out.Line(fmt.Sprintf("Policy: authentication %s, TLS %s, ACLs %s", p.Authentication, p.TLS, p.ACLs))
 	} else {
-		out.Line("Policy: none, so only each node's own settings apply; `cairn security enable` sets a policy")
+		out.Line("Policy: none; `cairn security enable` applies the same requirements to every port, also on loopback")
+	}
+	if got.Inherited != nil {
+		out.Line("Kept from before the upgrade: " + describeWaivers(got.Inherited.Waivers) + "; `cairn security access end` ends that")
 	}
 	var rows [][]any
 	var notes []string
@@ -57,7 +78,7 @@ func printSecurity(out cli.Printer, got security.Status) error {
 				l.Name = "" // it repeats the protocol
 			}
 			if l.Service == "kafka" || l.Service == "mqtt" {
-				acls = cmp.Or(string(n.ACLs), "unknown")
+				acls = cmp.Or(string(l.ACLs), string(n.ACLs), "unknown")
 			}
 			rows = append(rows, []any{n.ID, strings.TrimSpace(l.Service + " " + l.Name), l.Address, cmp.Or(string(l.Authentication), "unknown"), l.TLS, acls})
 		}

@@ -30,12 +30,12 @@ func UserCommand() *cobra.Command {
 		Use: "user", Short: "Manage users and their passwords, roles and certificates",
 		Long: "Manage users. On a node's machine, root and members of the group cairn can do this without a\n" +
 			"login. From another machine, log in as a user with the admin role and use --ca.\n\n" +
-			"Kafka clients authenticate on listeners that require it, such as SASL_SSL://:9093 in\n" +
-			"`listeners`. Once a user exists, the HTTP port also requires a login.",
+			"A client on another machine needs a user, and an ACL unless that user is an admin. Once you have\n" +
+			"created a user, the HTTP port requires a login on loopback too.",
 	}
 	cli.AddHTTP(c)
 	cli.Group(c)
-	c.AddCommand(userWithPassword("create", "Create a user"), userWithPassword("passwd", "Change a user's password"), userRole(), userCertificate(), userList(), userDelete())
+	c.AddCommand(userWithPassword("create", "Create a user"), userWithPassword("passwd", "Change a user's password"), userInitialPassword(), userRole(), userCertificate(), userList(), userDelete())
 	return c
 }
 

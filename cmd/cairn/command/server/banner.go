@@ -12,12 +12,13 @@ import (
 
 	"cairn/cmd/cairn/cli"
 	"cairn/configs"
+	"cairn/engine/auth/policy"
 	"cairn/engine/node"
 	"cairn/platform/discovery"
 )
 
 // printBanner prints the node's listen addresses and example commands for trying it.
-func printBanner(out io.Writer, cfg *configs.Config, n *node.Node) {
+func printBanner(out io.Writer, cfg *configs.Config, n *node.Node, data string) {
 	at := n.Addresses()
 	own := discovery.OwnAddresses()
 	var b strings.Builder
@@ -46,7 +47,7 @@ func printBanner(out io.Writer, cfg *configs.Config, n *node.Node) {
 		}
 	}
 	var try []string
-	if a := at["kafka"]; a != nil || (cfg.RequiresLogin("kafka-listen") && !cfg.Witness) || (n.Secured() && at[node.KafkaLogin] != nil) {
+	if a := at["kafka"]; a != nil || (cfg.LocalLogin(policy.Kafka) && !cfg.Witness) || (n.Secured() && at[node.KafkaLogin] != nil) {
 		flag := ""
 		if a != nil {
 			flag = clientFlag("bootstrap", a, "9092")
@@ -59,39 +60,8 @@ func printBanner(out io.Writer, cfg *configs.Config, n *node.Node) {
 	if len(try) > 0 && !onImage {
 		b.WriteString("Try:\n  " + strings.Join(try, "\n  ") + "\n")
 	}
-	printExposure(&b, cfg, n)
+	newAccessNotice(cfg, n, data, own).print(&b)
 	_, _ = io.WriteString(out, b.String())
-}
-
-// printExposure says which clients can connect.
-func printExposure(b *strings.Builder, cfg *configs.Config, n *node.Node) {
-	at, onImage, exposed := n.Addresses(), machine != nil, false
-	for _, key := range slices.Sorted(maps.Keys(at)) {
-		t, ok := at[key].(*net.TCPAddr)
-		exposed = exposed || (ok && !t.IP.IsLoopback())
-		switch {
-		case !ok || t.IP.IsLoopback() || strings.HasPrefix(key, node.KafkaLogin):
-		case strings.HasPrefix(key, "mqtt"):
-			if !cfg.MQTTRequiresLogin() && !n.Secured() {
-				fmt.Fprintf(b, "Note: MQTT on port %d is open to the network without a login.\n", t.Port)
-			}
-		case cfg.RequiresLogin(key+"-listen") || n.Secured():
-		case key == "schema-registry":
-			b.WriteString("Note: the schema registry admits the same clients as the Kafka listeners.\n")
-		case key == "http":
-			b.WriteString("Note: http is open to the network, and requires a login once a user exists.\n")
-		default:
-			fmt.Fprintf(b, "Note: %s is open to the network without a login.\n", key)
-			if cfg.Lan && cfg.SecretFile != "" {
-				b.WriteString("An explicit address turns the login of secret-file off. `cairn security enable` requires a login at any address.\n")
-			}
-		}
-	}
-	if !exposed && !cfg.Lan {
-		b.WriteString("Only this machine can connect. To serve others, start with --lan, or set lan = true in cairn.toml.\n")
-	} else if (cfg.RequiresLogin("kafka-listen") || n.Secured()) && !onImage {
-		b.WriteString("Clients on other machines must log in. Create a user with: cairn user create NAME\n")
-	}
 }
 
 // reachableAddress replaces a listener's wildcard with the first of the machine's own addresses that

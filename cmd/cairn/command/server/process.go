@@ -121,7 +121,7 @@ func (l *process) runNode(ctx context.Context, nodeConfig node.Config) error {
 		})
 	})
 	err = l.serve(ctx, n, busy, func() {
-		printBanner(l.out, l.cfg, n)
+		printBanner(l.out, l.cfg, n, nodeConfig.Data)
 		if err := service.Notify("READY=1\nSTATUS=" + serviceStatus(n, busy)); err != nil {
 			l.log.Warn("failed to notify the service manager", "error", err)
 		}

@@ -198,6 +198,9 @@ func (s *State) mergeUsers(have, want Rows, usersMax int) error {
 	}
 	if len(merged.admins()) == 0 {
 		for _, key := range have.admins() {
+			if auth.IsGenerated(have[key]) { // it gives way to any user of its name
+				continue
+			}
 			delete(want, key)
 			s.Notes = append(s.Notes, fmt.Sprintf("user %q was not restored, because the cluster would have been left without an admin", key))
 		}
@@ -289,8 +292,8 @@ func (r Rows) Get(key string) (auth.Entry, bool) {
 // Keys implements auth.Tree.
 func (r Rows) Keys() []string { return slices.Sorted(maps.Keys(r)) }
 
-// Any implements auth.Tree.
-func (r Rows) Any() bool { return len(r) > 0 }
+// AnyExcept implements auth.Tree.
+func (r Rows) AnyExcept(key string) bool { return len(r) > 1 || (len(r) == 1 && r[key] == nil) }
 
 // Put implements auth.Tree. It always fails.
 func (r Rows) Put(context.Context, string, []byte, *auth.Entry) error { return errors.ErrUnsupported }

@@ -120,7 +120,7 @@ func (n *routes) rotateSecret(ctx context.Context, _ *struct{}) (v1.JoinSecret, 
 
 func (n *routes) describeSecret(secret identity.Secret) (v1.JoinSecret, error) {
 	unstarted, err := n.Cluster.Unstarted()
-	return v1.JoinSecret{Secret: secret.Text(), Unstarted: nodeIDs(unstarted)}, route.ChangeProblem(err)
+	return v1.JoinSecret{Secret: secret.Text(), Unstarted: nodeIDs(unstarted), Standalone: n.Cluster.Standalone()}, route.ChangeProblem(err)
 }
 
 func nodeIDs(ids []uint64) []int32 {

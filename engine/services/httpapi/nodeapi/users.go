@@ -28,12 +28,27 @@ func (n *routes) addUserRoutes(t *route.Table) {
 	r = newRoute("issueCertificate", http.MethodPost, "/{name}/certificates", "Issue a client certificate")
 	r.Status = http.StatusCreated
 	route.Handle(t, r, n.issueCertificate)
+	r = newRoute("getInitialPassword", http.MethodGet, "", "Get the password of the generated admin")
+	r.Path, r.Description = "/initial-password", "Only on a node's own machine, without a login, and until the password is changed."
+	route.Handle(t, r, n.initialPassword)
+}
+
+// initialPassword refuses users, so that one who is deleted later has not learned a second login.
+func (n *routes) initialPassword(ctx context.Context, _ *struct{}) (v1.InitialPassword, error) {
+	if caller := route.CallerOf(ctx); caller.User != nil || !caller.Local() {
+		return v1.InitialPassword{}, route.Errorf(http.StatusForbidden, "forbidden", "run `cairn user initial-password` on a node's machine, without --user")
+	}
+	password, err := n.Accounts.GeneratedPassword()
+	if errors.Is(err, accounts.ErrNoGeneratedPassword) {
+		return v1.InitialPassword{}, route.Errorf(http.StatusNotFound, "not_found", "%v", err)
+	}
+	return v1.InitialPassword{User: auth.GeneratedAdmin, Password: password}, route.ChangeProblem(err)
 }
 
 func userOf(u auth.User) v1.User {
 	return v1.User{
 		Name: u.Name, Role: cmp.Or(string(u.Role()), v1.NoRole), Mechanisms: append([]string{}, u.Mechanisms()...),
-		ZooKeeper: u.ZooKeeper(), Certificate: u.Certificate() != "", MQTTOnly: u.MQTTOnly(),
+		ZooKeeper: u.ZooKeeper(), Certificate: u.Certificate() != "", MQTTOnly: u.MQTTOnly(), Generated: u.Generated(),
 	}
 }
 

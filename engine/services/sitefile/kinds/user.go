@@ -38,6 +38,9 @@ func isAdmin(v resource.Values) bool { return v[roleKey] == string(auth.Admin) }
 func (u users) read(context.Context) (map[string]resource.Values, error) {
 	all := map[string]resource.Values{}
 	for _, user := range u.accounts.All() {
+		if user.Generated() { // the file may define a user of that name, and need not list this one
+			continue
+		}
 		all[user.Name] = resource.Compact(resource.Values{passwordKey: resource.Hidden, roleKey: string(user.Role())})
 		if user.ZooKeeper() {
 			all[user.Name][zookeeperKey] = "true"
@@ -77,7 +80,7 @@ func (u users) isMQTTOnly(name string) bool {
 // a login, so a mismatch does not count as a guess.
 func (u users) hasPassword(name, password string) bool {
 	user, same := u.accounts.Find(name)
-	same = same && !user.MQTTOnly() // a password in the file replaces an imported one
+	same = same && !user.MQTTOnly() && !user.Generated() // a password in the file replaces these
 	for _, mechanism := range user.Mechanisms() {
 		stored, _ := user.Credential(mechanism)
 		hash := sha256.New
@@ -109,6 +112,9 @@ func (u users) check(_ context.Context, run *resource.Run, c *resource.Change) e
 
 func (u users) put(ctx context.Context, _ *resource.Run, c *resource.Change) error {
 	return u.accounts.Alter(ctx, c.Name, func(user auth.User) (_ auth.User, err error) {
+		if user.Generated() {
+			user = auth.User{Name: user.Name}
+		}
 		if c.Changed(passwordKey) {
 			user, err = user.WithPassword(c.Want[passwordKey])
 		}

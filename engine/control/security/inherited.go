@@ -1,0 +1,191 @@
+package security
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"cairn/engine/auth/policy"
+	"cairn/engine/base/feature"
+	"cairn/engine/control/doctor"
+	"cairn/engine/control/metastore"
+	"cairn/engine/ensemble"
+	"cairn/engine/ensemble/jute"
+	"cairn/engine/ensemble/quorum"
+	"cairn/engine/kafka/catalog"
+)
+
+// A cluster from a release without the network rule keeps its access:
+//
+//  1. Until the migration, each node applies only its own settings (policy.Unmigrated).
+//  2. Once all nodes run this release and no update is on trial, a node asks every member what its
+//     clients need, and stores the union as the cluster's policy.Inheritance (migrate).
+//  3. From then on the network rule applies, except for what the Inheritance waives. A port that
+//     is opened later is therefore protected.
+//  4. The owner confirms the inherited access, or ends it.
+
+// lineage is what this node knows about the origin of its cluster.
+type lineage struct {
+	// upgraded means that a release without the network rule has created the cluster.
+	upgraded bool
+	// stored is nil until the tree has an Inheritance.
+	stored *policy.Inheritance
+}
+
+func (l lineage) unmigrated() bool { return l.upgraded && l.stored == nil }
+
+// waivers returns what the network rule does not require on this node. The caller holds mu.
+func (s *Service) waivers() policy.Waivers {
+	switch l := s.lineage; {
+	case l.stored != nil:
+		return l.stored.Waivers
+	case l.upgraded:
+		return policy.Unmigrated(s.cfg.HTTPLogin)
+	}
+	return nil
+}
+
+func (s *Service) currentLineage() lineage {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.lineage
+}
+
+// followLineage reads the Inheritance and the ensemble's identity. It runs on the ensemble's
+// goroutine.
+func (s *Service) followLineage(b ensemble.Batch) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, c := range b.Changes {
+		switch {
+		case len(c.Data) == 0:
+		case c.Path == policy.InheritedPath:
+			stored, err := policy.ParseInheritance(c.Data)
+			if err != nil {
+				s.deps.Log.Error("cannot read the inherited access, so clients on other machines need TLS, a login and an ACL", "error", err)
+			}
+			s.lineage.stored = &stored
+		case c.Path == quorum.PathIdentity:
+			if identity, err := quorum.ParseIdentity(c.Data); err == nil {
+				s.lineage.upgraded = !identity.NetworkRule
+			}
+		}
+	}
+	s.enforce(false)
+}
+
+// migrate stores the cluster's Inheritance, unless another node has done so.
+func (s *Service) migrate(ctx context.Context, l lineage) error {
+	inheritance := policy.Inheritance{Waivers: policy.Waivers{}}
+	if l.upgraded {
+		if err := s.collectWaivers(ctx, inheritance.Waivers); err != nil {
+			return err
+		}
+		inheritance.StoredMs = s.deps.Clock.Now().UnixMilli()
+	}
+	create := jute.Op{Type: jute.OpCreate2, Path: policy.InheritedPath, Data: inheritance.Marshal(), ACL: metastore.OpenACL}
+	err := s.store.WriteIdempotent(ctx, create)
+	if err == nil && inheritance.Waivers.OnNetwork() {
+		s.deps.Log.Info("stored the access that clients had before the upgrade; `cairn security status` shows it")
+	}
+	if err == nil || errors.Is(err, catalog.ErrNodeExists) {
+		s.store.PersistCommit(ctx, policy.InheritedPath)
+		return s.store.Sync(ctx) // so that followLineage has seen it
+	}
+	return err
+}
+
+// collectWaivers adds what the clients of every member need.
+func (s *Service) collectWaivers(ctx context.Context, all policy.Waivers) error {
+	if err := s.deps.Features.Require(feature.NetworkRule, feature.AllNodes); err != nil {
+		return err
+	}
+	nodes, err := s.survey(ctx, plan{})
+	if err != nil {
+		return err
+	}
+	for _, n := range nodes {
+		if n.report.Inheritable == nil {
+			return fmt.Errorf("node %d is offline or starting, so its listeners are unknown", n.ID)
+		}
+		for protocol, w := range *n.report.Inheritable {
+			all.Add(protocol, w)
+		}
+	}
+	return nil
+}
+
+var errNothingInherited = errors.New("the cluster has inherited no access from an earlier release; `cairn security status` shows what each listener requires")
+
+// storedInheritance returns the Inheritance, if it has anything for the owner to decide about.
+func (s *Service) storedInheritance(ctx context.Context) (policy.Inheritance, error) {
+	if err := s.store.Sync(ctx); err != nil {
+		return policy.Inheritance{}, err
+	}
+	if l := s.currentLineage(); l.unmigrated() {
+		if err := s.migrate(ctx, l); err != nil {
+			return policy.Inheritance{}, fmt.Errorf("the upgrade is not complete: %w", err)
+		}
+	}
+	if stored := s.currentLineage().stored; stored != nil && len(stored.Waivers) > 0 {
+		return *stored, nil
+	}
+	return policy.Inheritance{}, errNothingInherited
+}
+
+// ConfirmInherited records that the owner keeps the inherited access.
+func (s *Service) ConfirmInherited(ctx context.Context) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, metastore.RequestTimeout, ErrNoQuorum)
+	defer cancel()
+	inheritance, err := s.storedInheritance(ctx)
+	if err != nil || inheritance.Confirmed {
+		return err
+	}
+	inheritance.Confirmed = true
+	// Only the first version is unconfirmed, so this write cannot undo a concurrent EndInherited.
+	err = s.store.WriteIdempotent(ctx, jute.Op{Type: jute.OpSetData, Path: policy.InheritedPath, Data: inheritance.Marshal(), Version: 0})
+	if err == nil || errors.Is(err, catalog.ErrBadVersion) {
+		_, err = s.storedInheritance(ctx)
+	}
+	return err
+}
+
+// Ending is a request to end the inherited access. Its fields are those of Enabling.
+type Ending struct{ DryRun, Force bool }
+
+// EndInherited applies the network rule without waivers. It changes nothing if clients would be
+// refused and the request does not allow that.
+func (s *Service) EndInherited(ctx context.Context, q Ending) (Change, error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, metastore.RequestTimeout, ErrNoQuorum)
+	defer cancel()
+	if _, err := s.storedInheritance(ctx); err != nil {
+		return Change{}, err
+	}
+	change := Change{Policy: s.stored.Get(), Refused: []Refused{}, ZooCfg: s.cfg.ZooCfg}
+	if _, err := s.listRefused(ctx, &change, plan{EndsInherited: true}); err != nil {
+		return change, err
+	}
+	if q.DryRun || (len(change.Refused) > 0 && !q.Force) {
+		return change, nil
+	}
+	ended := jute.Op{Type: jute.OpSetData, Path: policy.InheritedPath, Data: policy.Inheritance{}.Marshal(), Version: -1}
+	if err := s.store.WriteIdempotent(ctx, ended); err != nil {
+		return change, err
+	}
+	change.Applied = true
+	s.store.PersistCommit(ctx, policy.InheritedPath)
+	s.awaitNodes(ctx, &change, func(r *report) bool { return r.Access != nil && len(r.Access.Inherited) == 0 })
+	return change, s.settle(ctx) // the clients now need an admin who creates their users
+}
+
+// inheritedFacts describes the inherited access for doctor. It returns nil if the owner has confirmed it.
+func (s *Service) inheritedFacts() *doctor.InheritedAccess {
+	switch l := s.currentLineage(); {
+	case l.unmigrated():
+		return &doctor.InheritedAccess{}
+	case l.stored != nil && !l.stored.Confirmed:
+		return &doctor.InheritedAccess{Stored: true, Age: s.deps.Clock.Now().Wall.Sub(time.UnixMilli(l.stored.StoredMs))}
+	}
+	return nil
+}
