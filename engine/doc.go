@@ -82,6 +82,7 @@
 //	LSO             last stable offset: no transaction before this offset is undecided
 //	machine         the hardware or virtual machine on which a node runs
 //	marker          a control record that commits or aborts a transaction in one partition
+//	network rule    a client on another machine needs TLS, a login and an ACL (auth/policy)
 //	node            one cairn process; it can be both a Kafka broker and a ZooKeeper server
 //	offset          the number of a record in its partition
 //	owner           the event loop that alone changes a piece of state

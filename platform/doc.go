@@ -28,7 +28,7 @@
 //	sockio       sends byte slices and file ranges on a connection
 //	netconn      looks through the wrappers of a connection
 //	httpupgrade  switches an HTTP connection to another protocol
-//	unixsocket   the socket for local programs
+//	unixsocket   the socket for local programs, and which TCP peers may open it
 //	identity     the keys with which machines authenticate each other
 //	discovery    multicast DNS
 //	floating     adds a floating address to an interface

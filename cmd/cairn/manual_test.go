@@ -89,6 +89,7 @@ func TestReferenceIsCurrent(t *testing.T) {
 		"reference/metrics.md":  metricsPage(t, requested.metrics),
 		"reference/findings.md": findingsPage(t),
 		"reference/apis.md":     apisPage(requested),
+		"reference/access.md":   accessPage(t),
 		"reference/limits.md":   withTable(t, "reference/limits.md", limitsTable()),
 	} {
 		path = filepath.Join(manual, path)

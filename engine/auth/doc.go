@@ -12,6 +12,7 @@
 //   - credential.go: SCRAM credentials, computed and encoded as Kafka does
 //   - user.go: a user, and the rules for names and passwords
 //   - users.go: the user store in the replicated tree
+//   - generated.go: the admin that a cluster generates, which is not the owner's first user
 //   - imported.go: passwords from Mosquitto, which are valid only for MQTT
 //   - change.go: which credentials a password change removes
 //   - login.go, scram.go: SCRAM (RFC 5802, RFC 7677) and PLAIN (RFC 4616)
@@ -27,7 +28,7 @@
 //
 //	acl        Kafka's ACL rules; pure
 //	quota      Kafka's client quotas
-//	policy     the security policy, and the comparison of nodes' settings; pure
+//	policy     what a client needs: the network rule and the security policy; pure
 //	authority  the cluster's CA, and the mapping of certificates to users; pure
 //	bearer     OAuth bearer tokens (JWT)
 //	oauth      downloads the keys that verify those tokens

@@ -18,7 +18,7 @@
 // Security and listeners:
 //
 //	accounts   stores users, delegation tokens and the CA
-//	security   stores and changes the security policy; checks joining nodes
+//	security   the security policy, inherited access and first credentials; checks joining nodes
 //	listener   the listeners of services: TLS, logins and the security policy
 //	bind       opens listeners that a reconfiguration can move
 //	local      the Unix socket
@@ -99,7 +99,7 @@
 // # Changing the security policy
 //
 //  1. The node that receives the request asks every node for its settings and for the clients that
-//     the new policy would refuse (security/change.go:plan).
+//     the new policy would refuse (security/change.go:check).
 //  2. It makes the nodes authenticate each other, and writes the policy to /cairn/security.
 //  3. Every node publishes the policy to its servers (security/service.go:follow), which
 //     check each request against it (kafkaserver/policy.go:checkPolicy).

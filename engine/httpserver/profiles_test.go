@@ -1,9 +1,12 @@
 package httpserver
 
 import (
+	"context"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
+	"net/netip"
 	"strings"
 	"testing"
 	"time"
@@ -48,8 +51,9 @@ func TestProfilesForThisMachine(t *testing.T) {
 func TestNoProfilesForOthers(t *testing.T) {
 	for from, want := range map[string]int{"127.0.0.1:5": 200, "[::1]:5": 200, "[::ffff:127.0.0.1]:5": 200, "10.0.0.2:5": 403, "[fe80::1%eth0]:5": 403, "": 403} {
 		s := Profiles()
-		h := newGuard(&Config{}).protect(&s, s.Handler)
-		r := httptest.NewRequest(http.MethodGet, profilesPath, nil)
+		h := newGuard(&Config{Passwords: users(t, nil), IsOperator: func(_, _ netip.AddrPort) bool { return true }}).protect(&s, s.Handler)
+		r := httptest.NewRequest(http.MethodGet, "http://localhost"+profilesPath, nil)
+		r = r.WithContext(context.WithValue(r.Context(), http.LocalAddrContextKey, &net.TCPAddr{}))
 		r.RemoteAddr = from
 		w := httptest.NewRecorder()
 		h.ServeHTTP(w, r)

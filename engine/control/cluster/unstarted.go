@@ -15,6 +15,9 @@ const revokeBatchMax = 100
 // Unstarted returns the IDs of the nodes that have a valid key but are not members. Such a node has
 // joined with the join secret and has not started since. It needs no secret to become a member.
 func (m *Manager) Unstarted() ([]uint64, error) {
+	if m.Standalone() {
+		return nil, nil
+	}
 	a, err := m.LookUp(identity.Public{}) // only the keys and the members are needed
 	if err != nil {
 		return nil, err

@@ -59,8 +59,10 @@ func (s *Service) settleUntilDone(attempted chan<- struct{}) {
 	}
 	err := attempt()
 	close(attempted)
+	if err != nil && s.ctx.Err() == nil {
+		s.deps.Log.Info("cannot store the cluster's access or its first credentials yet; retrying", "reason", err)
+	}
 	for err != nil && backoff.Sleep(s.ctx, settleInterval) {
-		s.deps.Log.Debug("cannot store the cluster's access or credentials yet; retrying", "error", err)
 		err = attempt()
 	}
 }

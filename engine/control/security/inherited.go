@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path"
 	"time"
 
 	"cairn/engine/auth/policy"
@@ -13,6 +14,7 @@ import (
 	"cairn/engine/ensemble"
 	"cairn/engine/ensemble/jute"
 	"cairn/engine/ensemble/quorum"
+	"cairn/engine/ensemble/znode"
 	"cairn/engine/kafka/catalog"
 )
 
@@ -85,7 +87,7 @@ func (s *Service) migrate(ctx context.Context, l lineage) error {
 		inheritance.StoredMs = s.deps.Clock.Now().UnixMilli()
 	}
 	create := jute.Op{Type: jute.OpCreate2, Path: policy.InheritedPath, Data: inheritance.Marshal(), ACL: metastore.OpenACL}
-	err := s.store.WriteIdempotent(ctx, create)
+	err := s.store.WriteIdempotent(ctx, jute.Op{Type: znode.OpEnsure, Path: path.Dir(policy.InheritedPath)}, create)
 	if err == nil && inheritance.Waivers.OnNetwork() {
 		s.deps.Log.Info("stored the access that clients had before the upgrade; `cairn security status` shows it")
 	}

@@ -12,7 +12,8 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	harness.Main(m, harness.Tool{Command: "ip", Package: "iproute2"}, harness.Tool{Command: "kcat", Package: "kcat"}, harness.Tool{Command: "curl", Package: "curl"})
+	harness.Main(m, harness.Tool{Command: "ip", Package: "iproute2"}, harness.Tool{Command: "kcat", Package: "kcat"}, harness.Tool{Command: "curl", Package: "curl"},
+		harness.Tool{Command: "openssl", Package: "openssl"}, harness.Tool{Command: "mosquitto_sub", Package: "mosquitto-clients"})
 }
 
 type cluster struct {

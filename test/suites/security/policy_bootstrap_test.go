@@ -22,7 +22,7 @@ func TestPolicyRefusalDuringBootstrap(t *testing.T) {
 	secret := l.file("secret", l.run(1, "cluster secret new"))
 	l.start(1, harness.Binary(t), "--lan", "--secret-file", secret, "--expect", "1")
 	l.awaitReady(1)
-	l.start(2, harness.Binary(t), "--lan", "--secret-file", secret, "--kafka-listen", ":9093")
+	l.start(2, harness.Binary(t), "--lan", "--secret-file", secret, "--anonymous=kafka")
 	harness.Eventually(t, "doctor names the refusal and the remedy", func() error {
 		if out, err := l.try(2, "", "doctor"); err == nil || !strings.Contains(out, "Run `cairn security enable` on a member") {
 			return fmt.Errorf("%s (%w)", out, err)

@@ -263,6 +263,12 @@ func TestPolicyFromEmptyMachines(t *testing.T) {
 
 	start(2, "kafka-listen = \":9094\"\n")
 	l.awaitReady(2)
+	if policyMetadata(l.host(2)+":9094") == nil {
+		t.Error("a changed port serves an anonymous client")
+	}
+	produceWithCertificate()
+	start(2, "kafka-listen = \":9094\"\nanonymous = \"kafka\"\n")
+	l.awaitReady(2)
 	policyFails(t, "does not require authentication on all Kafka listeners")(l.try(1, "", "doctor"))
 	harness.Must(t, policyMetadata(l.host(2)+":9094"))
 	l.run(1, "security enable --yes")
