@@ -9,6 +9,7 @@
 //	timefield   the times in records' fields; the days and shifts of a zone
 //	sitefile    parses and formats site files, and sends them to a node
 //	stephelp    describes the types of a transform's steps, for help
+//	kafkatopic  the rule for the names of Kafka's topics
 //	mqtttopic   MQTT's topic names and filters, and their indexes
 //	charset     the names of character encodings
 //	properties  Java's properties files

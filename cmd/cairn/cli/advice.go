@@ -56,7 +56,7 @@ func Advice(err error) string {
 	case is(kerr.GroupIDNotFound):
 		return "`cairn group list` shows the existing groups. Names are case-sensitive."
 	case is(kerr.SecurityDisabled):
-		return "ACLs are disabled. `cairn security enable` enforces them on all nodes. To create ACLs before they are enforced, run `cairn security enable --transition`."
+		return "No client of this node needs an ACL, because Kafka listens only on loopback or is open to anonymous clients. `cairn security enable` enforces ACLs on all ports. To create ACLs before they are enforced, run `cairn security enable --transition`."
 	case is(kerr.DelegationTokenAuthDisabled):
 		return "Delegation tokens require delegation.token.secret.key on every node, and a clock that is synchronized by NTP or marked as correct with --clock trusted."
 	case is(kerr.DelegationTokenRequestNotAllowed):

@@ -1,6 +1,7 @@
 package acl
 
 import (
+	"cairn/engine/format/kafkatopic"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -50,8 +51,8 @@ func (b Binding) CheckEffective() error {
 		return fmt.Errorf("no request needs %s on a %s: use %s or all", word(b.Operation), word(b.Type), strings.Join(allowed, ", "))
 	case b.Pattern == Prefixed && b.Name == Wildcard:
 		return fmt.Errorf("the prefix * matches only names that begin with *: to match every %s, use the literal name *", word(b.Type))
-	case b.Type == Topic && b.Name != Wildcard && !canBeginTopic(b.Name):
-		return fmt.Errorf("no topic matches %.100q: a name has up to %d letters, digits, '.', '_' and '-', and each topic needs its own ACL", b.Name, topicBytesMax)
+	case b.Type == Topic && b.Name != Wildcard && !kafkatopic.ValidPrefix(b.Name):
+		return fmt.Errorf("no topic matches %.100q: a name has up to %d letters, digits, '.', '_' and '-', and each topic needs its own ACL", b.Name, kafkatopic.NameBytesMax)
 	}
 	return checkHost(b.Host)
 }
@@ -68,14 +69,4 @@ func checkHost(host string) error {
 		return fmt.Errorf("hosts are compared as text, so write %s as %s", host, HostOf(addr))
 	}
 	return nil
-}
-
-// topicBytesMax and topicBytes are Kafka's rule for the names of topics (Topic.validate).
-const (
-	topicBytesMax = 249
-	topicBytes    = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
-)
-
-func canBeginTopic(text string) bool {
-	return len(text) <= topicBytesMax && strings.Trim(text, topicBytes) == ""
 }

@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"cairn/engine/auth/acl"
+	"cairn/engine/format/kafkatopic"
 	"cairn/engine/kafka/catalog"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -94,7 +95,7 @@ func (s *Server) metadataTopic(r *request, snap *catalog.Snapshot, in *kmsg.Meta
 	case out.ErrorCode == kerr.TopicAuthorizationFailed.Code:
 	case create && !r.mayCreate(name):
 		out.ErrorCode = kerr.TopicAuthorizationFailed.Code
-	case !validTopicName(name):
+	case !kafkatopic.Valid(name):
 		out.ErrorCode = kerr.InvalidTopicException.Code
 	case create && !catalog.IsProtected(name): // it would get the wrong settings
 		if err := s.deps.AutoCreator.AutoCreate(strings.Clone(name)); err != nil {
@@ -124,23 +125,4 @@ func (r *request) describeTopic(snap *catalog.Snapshot, t *catalog.Topic, reques
 		out.Partitions = append(out.Partitions, m)
 	}
 	return out
-}
-
-// topicNameMax is the maximum length of a topic name (Topic.java).
-const topicNameMax = 249
-
-// validTopicName applies Kafka's rule for names (Topic.validate).
-func validTopicName(name string) bool {
-	if name == "" || name == "." || name == ".." || len(name) > topicNameMax {
-		return false
-	}
-	for i := range len(name) {
-		c := name[i]
-		switch {
-		case 'a' <= c && c <= 'z', 'A' <= c && c <= 'Z', '0' <= c && c <= '9', c == '.', c == '_', c == '-':
-		default:
-			return false
-		}
-	}
-	return true
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"cairn/engine/auth/acl"
+	"cairn/engine/format/kafkatopic"
 	"cairn/engine/kafka/catalog"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -91,7 +92,7 @@ func (g *topicPage) topic(name string, t *catalog.Topic, code int16, from int) b
 	out.Topic = &name
 	if t == nil {
 		out.AuthorizedOperations = notRequested
-		if out.ErrorCode = code; code == kerr.UnknownTopicOrPartition.Code && !validTopicName(name) {
+		if out.ErrorCode = code; code == kerr.UnknownTopicOrPartition.Code && !kafkatopic.Valid(name) {
 			out.ErrorCode = kerr.InvalidTopicException.Code
 		}
 		g.left-- // unknown topics count against the page size too

@@ -10,6 +10,7 @@ import (
 
 	"cairn/engine/base/limits"
 	"cairn/engine/broker/replica"
+	"cairn/engine/format/kafkatopic"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -215,7 +216,7 @@ func (f *fetchSessions) forget(s *fetchSession, req *kmsg.FetchRequest) {
 func (f *fetchSessions) update(s *fetchSession, req *kmsg.FetchRequest) bool {
 	for i := range req.Topics {
 		t := &req.Topics[i]
-		if len(t.Topic) > topicNameMax {
+		if len(t.Topic) > kafkatopic.NameBytesMax {
 			return false // no real topic has so long a name, and storing it would evade the cache's limits
 		}
 		name := "" // a copy of t.Topic, which points into the request's reusable buffer

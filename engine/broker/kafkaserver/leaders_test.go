@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"cairn/engine/base/limits"
+	"cairn/engine/format/kafkatopic"
 	"cairn/engine/kafka/batch"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -186,12 +187,12 @@ func counting() func() int32 {
 // counted, their names are not.
 func TestSessionNamesAreShort(t *testing.T) {
 	f := newFetchSessions(limits.Kafka{FetchSessionsMax: 2, FetchSessionPartitionsMax: 5000}, counting())
-	long := fetchRequest(strings.Repeat("x", topicNameMax+1), 0, 0, 1)
+	long := fetchRequest(strings.Repeat("x", kafkatopic.NameBytesMax+1), 0, 0, 1)
 	long.Version = 12
 	if f.begin(0, long) != nil {
 		t.Error("a session of a name that cannot be a topic's")
 	}
-	name := strings.Repeat("x", topicNameMax)
+	name := strings.Repeat("x", kafkatopic.NameBytesMax)
 	var many []int32
 	for p := range int32(1000) {
 		many = append(many, p)

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"cairn/engine/format/kafkatopic"
 	"cairn/engine/kafka/catalog"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -160,7 +161,7 @@ func TestTopicNames(t *testing.T) {
 		"a": true, "A.b_c-9": true, "": false, ".": false, "..": false, "...": true, "a b": false, "ä": false, "a/b": false,
 		strings.Repeat("x", 249): true, strings.Repeat("x", 250): false,
 	} {
-		if validTopicName(name) != want {
+		if kafkatopic.Valid(name) != want {
 			t.Errorf("%q: %v", name, !want)
 		}
 	}

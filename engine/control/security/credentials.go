@@ -37,6 +37,8 @@ type Summary struct {
 	Listeners []policy.Listener
 	// GeneratedAdmin means that the generated admin still has its password.
 	GeneratedAdmin bool
+	// NoUsers means that no client can log in.
+	NoUsers bool
 	// CAFingerprint is empty while the cluster has no CA.
 	CAFingerprint string
 }
@@ -44,7 +46,7 @@ type Summary struct {
 // Summary describes how clients connect to this node.
 func (s *Service) Summary() Summary {
 	_, err := s.deps.Accounts.GeneratedPassword()
-	summary := Summary{Listeners: s.Own().Listeners, GeneratedAdmin: err == nil}
+	summary := Summary{Listeners: s.Own().Listeners, GeneratedAdmin: err == nil, NoUsers: !s.deps.Accounts.Users.AnyLogin()}
 	if ca := s.deps.Accounts.CA.Authority(); ca != nil {
 		summary.CAFingerprint = ca.Fingerprint()
 	}

@@ -1,6 +1,7 @@
 package kafkaadmin
 
 import (
+	"cairn/engine/auth/acl"
 	"cmp"
 	"context"
 	"fmt"
@@ -71,6 +72,14 @@ func AlterSettings(ctx context.Context, client kmsg.Requestor, kind kmsg.ConfigR
 	resp, err := req.RequestWith(ctx, client)
 	r, err := Only(valueOf(resp).Resources, err)
 	return cmp.Or(err, ResponseError(r.ErrorCode, r.ErrorMessage))
+}
+
+// ACLCreation returns an ACL as CreateACLs and DeleteACL take it.
+func ACLCreation(b acl.Binding) kmsg.CreateACLsRequestCreation {
+	return kmsg.CreateACLsRequestCreation{
+		ResourceType: kmsg.ACLResourceType(b.Type), ResourceName: b.Name, ResourcePatternType: kmsg.ACLResourcePatternType(b.Pattern),
+		Principal: b.Principal, Host: b.Host, Operation: kmsg.ACLOperation(b.Operation), PermissionType: kmsg.ACLPermissionType(b.Permission),
+	}
 }
 
 // DeleteACL deletes exactly the given ACL, and reports whether it existed.

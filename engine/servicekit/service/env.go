@@ -1,6 +1,7 @@
 package service
 
 import (
+	"context"
 	"net/netip"
 	"slices"
 	"time"
@@ -142,6 +143,12 @@ func (e *Env) Schemas() lookup.Registry {
 		return registry
 	}
 	return lookup.None{}
+}
+
+// DeleteUser deletes a user with the user's Kafka and MQTT ACLs.
+func (e *Env) DeleteUser(ctx context.Context, name string) error {
+	_, allowEveryone := e.Security.Effective()
+	return e.Accounts.DeleteUser(ctx, accounts.Deletion{Name: name, AllowEveryone: allowEveryone, OtherACLs: offer.Find[RemoveUserACLs](e.Offers)})
 }
 
 // Members returns the cluster's nodes as this node last knew them.

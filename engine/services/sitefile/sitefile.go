@@ -49,7 +49,7 @@ func Open(cfg service.Config, env *service.Env) (service.Service, error) {
 	s.lock, s.access = newLock(cfg.NodeID, s.store, env.Host), kinds.Access{NodeID: cfg.NodeID, Env: env}
 	opened := service.Service{Routes: s.addRoutes, Backup: backup{recordPath}, Offers: s.offers()}
 	if env.Broker != nil {
-		opened.Kinds, opened.Findings = kinds.All(env.Broker.Catalog, env.Accounts.Users, cfg.Limits.Storage.PartitionsMax, offer.Find[service.SetReplicationFactor](env.Offers)), s.findings
+		opened.Kinds, opened.Findings = kinds.All(env.Broker.Catalog, env.Accounts.Users, env.DeleteUser, cfg.Limits.Storage.PartitionsMax, offer.Find[service.SetReplicationFactor](env.Offers)), s.findings
 	}
 	return opened, nil
 }

@@ -9,6 +9,7 @@ import (
 	"cairn/cmd/cairn/cli"
 	"cairn/cmd/cairn/cli/kafkaops"
 	"cairn/engine/auth/acl"
+	"cairn/engine/kafka/kafkaadmin"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -47,10 +48,7 @@ func (o aclResourceFlags) expand(template acl.Binding, operations []kadm.ACLOper
 func createACLs(ctx context.Context, client *kgo.Client, verb string, acls []acl.Binding) (created int, _ error) {
 	req := kmsg.NewPtrCreateACLsRequest()
 	for _, b := range acls {
-		req.Creations = append(req.Creations, kmsg.CreateACLsRequestCreation{
-			ResourceType: kmsg.ACLResourceType(b.Type), ResourcePatternType: kmsg.ACLResourcePatternType(b.Pattern), ResourceName: b.Name,
-			Principal: b.Principal, Host: b.Host, Operation: kmsg.ACLOperation(b.Operation), PermissionType: kmsg.ACLPermissionType(b.Permission),
-		})
+		req.Creations = append(req.Creations, kafkaadmin.ACLCreation(b))
 	}
 	resp, err := req.RequestWith(ctx, client)
 	if err != nil {

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"maps"
@@ -46,21 +47,20 @@ func printBanner(out io.Writer, cfg *configs.Config, n *node.Node, data string) 
 			fmt.Fprintf(&b, "  %-10s https://%s/ui/ from another computer\n", "", remote)
 		}
 	}
+	notice := newAccessNotice(cfg, n, data, own)
 	var try []string
-	if a := at["kafka"]; a != nil || (cfg.LocalLogin(policy.Kafka) && !cfg.Witness) || (n.Secured() && at[node.KafkaLogin] != nil) {
-		flag := ""
-		if a != nil {
-			flag = clientFlag("bootstrap", a, "9092")
-		}
-		try = append(try, "cairn produce hello 'first record'"+flag, "cairn consume hello --from start --max 1"+flag)
+	if a := cmp.Or(at["kafka"], at[node.KafkaLogin]); a != nil {
+		command, flag := notice.local(policy.Kafka, clientFlag("bootstrap", a, "9092"))
+		try = append(try, command+" produce hello 'first record'"+flag, command+" consume hello --from start --max 1"+flag)
 	}
 	if a := at["zookeeper"]; a != nil {
-		try = append(try, "cairn zk ls /"+clientFlag("servers", a, "2181"))
+		command, flag := notice.local(policy.ZooKeeper, clientFlag("servers", a, "2181"))
+		try = append(try, command+" zk ls /"+flag)
 	}
 	if len(try) > 0 && !onImage {
 		b.WriteString("Try:\n  " + strings.Join(try, "\n  ") + "\n")
 	}
-	newAccessNotice(cfg, n, data, own).print(&b)
+	notice.print(&b)
 	_, _ = io.WriteString(out, b.String())
 }
 

@@ -59,6 +59,15 @@ func shellWord(text string) string {
 	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
 }
 
+// local returns the program and the flag of a command on this machine. If the protocol requires a
+// login anywhere, they select the Unix socket, which also reaches the other nodes.
+func (a accessNotice) local(protocol, addressFlag string) (command, flag string) {
+	if slices.ContainsFunc(a.Listeners, func(l policy.Listener) bool { return l.Protocol == protocol && l.Authentication == policy.Required }) {
+		return a.command, a.flags
+	}
+	return "cairn", addressFlag
+}
+
 func (a accessNotice) print(b *strings.Builder) {
 	open, closed := a.protocols(false), a.protocols(true)
 	if len(open)+len(closed) == 0 {
@@ -71,6 +80,9 @@ func (a accessNotice) print(b *strings.Builder) {
 	if len(closed) > 0 {
 		fmt.Fprintf(b, "Clients on other machines must log in to %s.\n", plural.List(closed))
 	}
+	if a.NoUsers && a.onImage && len(closed) > 0 {
+		b.WriteString("Without an [admin] in cairn.toml, only the join secret can create the first user.\n")
+	}
 	if a.GeneratedAdmin {
 		fmt.Fprintf(b, "To print the password of the user %s, run on this machine:\n  %s user initial-password%s\n", auth.GeneratedAdmin, a.command, a.flags)
 	}
@@ -82,11 +94,16 @@ func (a accessNotice) print(b *strings.Builder) {
 	}
 }
 
+var protocolNames = map[string]string{
+	policy.Kafka: "Kafka", policy.ZooKeeper: "ZooKeeper", policy.MQTT: "MQTT", policy.HTTP: "HTTP", policy.SchemaRegistry: "the schema registry",
+}
+
 // protocols returns the protocols that have a listener on the network with, or without, a login.
 func (a accessNotice) protocols(login bool) (names []string) {
 	for _, l := range a.Listeners {
-		if l.OnNetwork() && (l.Authentication == policy.Required) == login && !slices.Contains(names, l.Protocol) {
-			names = append(names, l.Protocol)
+		name := protocolNames[l.Protocol]
+		if l.OnNetwork() && (l.Authentication == policy.Required) == login && !slices.Contains(names, name) {
+			names = append(names, name)
 		}
 	}
 	return names

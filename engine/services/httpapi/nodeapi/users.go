@@ -168,11 +168,7 @@ func (n *routes) deleteUser(ctx context.Context, in *UserName) (route.None, erro
 	if err := in.check(); err != nil {
 		return route.None{}, err
 	}
-	_, allowEveryone := n.Security.Effective()
-	deletion := accounts.Deletion{
-		Name: in.Name, AllowEveryone: allowEveryone, OtherACLs: offer.Find[service.RemoveUserACLs](n.Offers),
-	}
-	return route.None{}, route.ChangeProblem(n.Accounts.DeleteUser(ctx, deletion))
+	return route.None{}, route.ChangeProblem(n.DeleteUser(ctx, in.Name))
 }
 
 func (n *routes) issueCertificate(ctx context.Context, in *struct {

@@ -137,10 +137,7 @@ func changeACL(ctx context.Context, run *resource.Run, c *resource.Change) error
 	if err != nil {
 		return err
 	}
-	a := kmsg.CreateACLsRequestCreation{
-		ResourceType: kmsg.ACLResourceType(b.Type), ResourceName: b.Name, ResourcePatternType: kmsg.ACLResourcePatternType(b.Pattern),
-		Principal: b.Principal, Host: b.Host, Operation: kmsg.ACLOperation(b.Operation), PermissionType: kmsg.ACLPermissionType(b.Permission),
-	}
+	a := kafkaadmin.ACLCreation(b)
 	if c.Want == nil {
 		_, err := kafkaadmin.DeleteACL(ctx, run.Kafka, a)
 		return err

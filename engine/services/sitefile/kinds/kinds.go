@@ -5,6 +5,7 @@
 package kinds
 
 import (
+	"context"
 	"errors"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -19,8 +20,8 @@ import (
 const requestMillis = 30_000
 
 // All returns the package's kinds. partitionsMax is the cluster's limit.
-func All(metadata func() *catalog.Snapshot, accounts *auth.Users, partitionsMax int, setFactor service.SetReplicationFactor) []*resource.Kind {
-	return []*resource.Kind{topics{metadata, partitionsMax, setFactor}.kind(), acls{metadata}.kind(), quotas{metadata}.kind(), users{accounts}.kind()}
+func All(metadata func() *catalog.Snapshot, accounts *auth.Users, deleteUser func(context.Context, string) error, partitionsMax int, setFactor service.SetReplicationFactor) []*resource.Kind {
+	return []*resource.Kind{topics{metadata, partitionsMax, setFactor}.kind(), acls{metadata}.kind(), quotas{metadata}.kind(), users{accounts, deleteUser}.kind()}
 }
 
 // asFault turns a broker's refusal of a dry run into a mistake in the file.

@@ -20,15 +20,18 @@ const (
 	zookeeperKey = "zookeeper"
 )
 
-type users struct{ accounts *auth.Users }
+type users struct {
+	accounts *auth.Users
+	delete   func(ctx context.Context, name string) error
+}
 
 func (u users) kind() *resource.Kind {
 	return &resource.Kind{
 		Name: "user", Stage: resource.Users, Read: u.read, Resolve: u.resolve, First: isAdmin, Check: u.check, Put: u.put,
 		Secret: func(_ resource.Values, key string) bool { return key == passwordKey },
-		Loss:   resource.OnDeletion("deletes the password, and revokes the user's certificates"),
+		Loss:   resource.OnDeletion("deletes the password and the user's ACLs, and revokes the user's certificates"),
 		Delete: func(ctx context.Context, _ *resource.Run, c *resource.Change) error {
-			return u.accounts.Delete(ctx, c.Name)
+			return u.delete(ctx, c.Name)
 		},
 	}
 }
