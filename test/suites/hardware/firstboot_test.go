@@ -101,7 +101,7 @@ uplink-only = true
 func TestReleaseWithOldPartitions(t *testing.T) {
 	t.Parallel()
 	settings, bundle := managed(t), bundled(t, built("cairn-amd64.img"))
-	file := seenByWindows(t, flashedFile(t, built("previous.img"), settings))
+	file := seenByWindows(t, flashedFile(t, built("previous.img"), forEarlierRelease(settings)))
 	v := newVM(t, machine.Config{More: []string{"-drive", "if=virtio,format=raw,cache=unsafe,file=" + file}})
 	v.on()
 	v.await("created the first admin")

@@ -21,7 +21,7 @@ func TestReleaseBelowTheFloor(t *testing.T) {
 	s, file := newShop(t, 2), bundled(t, built("cairn-amd64.img"))
 	var all []*vm
 	for range 2 {
-		v := newVM(t, machine.Config{Disk: diskOf(t, flashedFile(t, built("below-floor.img"), s.settings), gigabyte)})
+		v := newVM(t, machine.Config{Disk: diskOf(t, flashedFile(t, built("below-floor.img"), forEarlierRelease(s.settings)), gigabyte)})
 		v.on()
 		all = append(all, v)
 	}

@@ -56,7 +56,7 @@ func TestReleaseWithOldLoader(t *testing.T) {
 	t.Parallel()
 	const oldKernel, journal = "Linux version 6.1.", "started the commit journal"
 	settings, file := managed(t), bundled(t, built("cairn-amd64.img"))
-	v := newVM(t, machine.Config{Memory: 384, Disk: diskOf(t, flashedFile(t, built("release.img"), settings), gigabyte)})
+	v := newVM(t, machine.Config{Memory: 384, Disk: diskOf(t, flashedFile(t, built("release.img"), forEarlierRelease(settings)), gigabyte)})
 	v.on()
 	wantText(t, v.await("Linux version"), oldKernel)
 	v.serves()
@@ -115,7 +115,7 @@ func TestReleaseWithEncryption(t *testing.T) {
 	t.Parallel()
 	s, file := newShop(t, 1, "--tpm"), bundled(t, built("cairn-amd64.img"))
 	options, power := softwareTPM(t)
-	d := diskOf(t, flashedFile(t, built("encrypting.img"), s.settings), gigabyte)
+	d := diskOf(t, flashedFile(t, built("encrypting.img"), forEarlierRelease(s.settings)), gigabyte)
 	v := newVM(t, machine.Config{Disk: d, More: options})
 	boot := func() { cutAll(v); power(); v.on(); v.await("Linux version") }
 	boot()

@@ -28,7 +28,12 @@ const (
 )
 
 // open are settings with which Kafka and ZooKeeper clients need no login.
-const open = "lan = true\nkafka-listen = \":9092\"\nzookeeper-listen = \":2181\"\n"
+const open = "lan = true\nanonymous = true\n"
+
+// forEarlierRelease replaces open with the settings that had its effect before the network rule.
+func forEarlierRelease(settings string) string {
+	return strings.Replace(settings, open, "lan = true\nkafka-listen = \":9092\"\nzookeeper-listen = \":2181\"\n", 1)
+}
 
 func check(t testing.TB, err error) {
 	t.Helper()

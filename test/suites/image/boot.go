@@ -74,7 +74,7 @@ func (s *suite) startOnce(ctx context.Context, dir string, one start) error {
 	if board == "armv7" {
 		board = "arm64" // it has no image of its own, and only the data partition counts
 	}
-	image, err := s.flashed(board, dir, "lan = true\n")
+	image, err := s.flashed(board, dir, open)
 	if err != nil {
 		return err
 	}

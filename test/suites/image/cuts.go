@@ -19,7 +19,7 @@ const (
 )
 
 // open are settings by which clients need no login; how clients log in is shown elsewhere.
-const open = "lan = true\nkafka-listen = \":9092\"\nzookeeper-listen = \":2181\"\n"
+const open = "lan = true\nanonymous = true\n"
 
 func (s *suite) rounds(short, long int) int {
 	if s.long {

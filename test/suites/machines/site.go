@@ -129,7 +129,7 @@ func (m *machine) loseMulticast(percent int) error {
 func (m *machine) on() error {
 	m.started = time.Now()
 	args := append([]string{"ip", "netns", "exec", m.network, m.site.cairn, "start", "--data", m.data, "--memory", "64MiB",
-		"--lan", "--kafka-listen", ":9092", "--zookeeper-listen", ":2181", "--http-listen", ":9600", // chosen: clients need no login
+		"--lan", "--anonymous",
 	}, m.flags...)
 	return m.Start(m.data+".log", nil, args...)
 }

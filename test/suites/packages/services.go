@@ -14,7 +14,7 @@ const floating = "192.0.2.50"
 // enableServices gives the machine a link, and follows the manual. Its argument is the settings.
 const enableServices = `ip link add lan type veth peer name switch; ip address add 192.0.2.2/24 dev lan
 ip link set lan up; ip link set switch up
-printf 'data = "/var/lib/cairn"\nlan = true\n%s' "$0" >/etc/cairn/cairn.toml
+printf 'data = "/var/lib/cairn"\nlan = true\nanonymous = true\n%s' "$0" >/etc/cairn/cairn.toml
 install -D -m 644 -t /etc/systemd/system/cairn.service.d /usr/share/cairn/floating-ip.conf
 systemctl daemon-reload; systemctl restart cairn`
 

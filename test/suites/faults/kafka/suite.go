@@ -117,7 +117,7 @@ func (s *Suite) begin(ctx context.Context, binary string, again bool) (err error
 		return err
 	}
 	s.cluster.Flags = func(nodeID int) []string {
-		return []string{"--kafka-listen", s.kafka(nodeID), "--log-level", "debug"}
+		return []string{"--kafka-listen", s.kafka(nodeID), "--anonymous=kafka", "--log-level", "debug"}
 	}
 	for nodeID := 1; nodeID <= boxes.Count; nodeID++ {
 		if err := s.cluster.Start(nodeID); err != nil {
