@@ -35,18 +35,19 @@ var quotedSources = []string{
 
 // notOnImage gives, for "PACKAGE: ADVICE", the reason why no finding of an image has that advice.
 var notOnImage = map[string]string{
-	"doctor: --status":                   "it is Remedy.Command, for which the console shows Remedy.Page",
-	"doctor: cairn's user":               "the image has no disk quotas",
-	"files: cairn's user":                "cairn runs as root",
-	"files: chown":                       "the image has no other users",
-	"connect: chmod o-r":                 "the image writes the node's settings with mode 0600",
-	"collect: sudo systemctl edit cairn": "cairn runs as root, without systemd's sandbox",
-	"journal: journalctl --vacuum-time":  "the image has no journal",
-	"security: --no-acls":                "the image has no zoo.cfg",
-	"backups: openssl rand":              "it refuses a setting, and is not a finding",
-	"backups: cairn backup prune":        "it refuses a setting, and is not a finding",
-	"gateway: openssl pkey":              "it refuses a setting, and is not a finding",
-	"appliance: --force":                 "it refuses a reset, whose dialog has that choice",
+	"doctor: --status":                      "it is Remedy.Command, for which the console shows Remedy.Page",
+	"doctor: cairn's user":                  "the image has no disk quotas",
+	"files: cairn's user":                   "cairn runs as root",
+	"files: chown":                          "the image has no other users",
+	"connect: chmod o-r":                    "the image writes the node's settings with mode 0600",
+	"collect: sudo systemctl edit cairn":    "cairn runs as root, without systemd's sandbox",
+	"journal: journalctl --vacuum-time":     "the image has no journal",
+	"security: --no-acls":                   "the image has no zoo.cfg",
+	"security: cairn user initial-password": "the image generates no admin",
+	"backups: openssl rand":                 "it refuses a setting, and is not a finding",
+	"backups: cairn backup prune":           "it refuses a setting, and is not a finding",
+	"gateway: openssl pkey":                 "it refuses a setting, and is not a finding",
+	"appliance: --force":                    "it refuses a reset, whose dialog has that choice",
 }
 
 // offTheConsole lists the only advice that may lack a control, each with the reason.

@@ -88,6 +88,14 @@ func ZooKeeperSession(ctx context.Context) (*host.Session, error) {
 	return nil, errNoLease
 }
 
+// isOperator reports whether the routes for admins would serve the request without its credentials.
+func (c *call) isOperator() bool {
+	r := c.request.Clone(c.request.Context())
+	r.Header.Del("Authorization")
+	_, no := c.gate(Admins.section(), r, httpserver.Claim{Proxied: httpserver.IsProxied(r)})
+	return no == nil
+}
+
 // identify authenticates the request, checks the access rule, and sets c.caller.
 func (a *API) identify(c *call, rule Access, claim httpserver.Claim) error {
 	r := c.request.Clone(c.request.Context()) // the gate removes the password

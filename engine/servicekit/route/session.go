@@ -144,6 +144,7 @@ type Session struct {
 	Role      string `json:"role,omitempty" enum:"viewer,admin"`
 	Method    string `json:"method" enum:"anonymous,password,certificate,cookie,socket" doc:"How the caller has authenticated."`
 	Local     bool   `json:"local" doc:"Whether the caller counts as running on the node's machine."`
+	Operator  bool   `json:"operator,omitempty" doc:"Whether an anonymous caller may use the routes for admins, because its account may open the Unix socket."`
 	Node      int32  `json:"node" doc:"The ID of the node that serves the request."`
 	Appliance bool   `json:"appliance,omitempty" doc:"Whether that node runs the cairn image."`
 	Rescue    bool   `json:"rescue,omitempty" doc:"Whether the caller has logged in with the join secret."`
@@ -235,6 +236,7 @@ func (a *API) describeSession(c *call) Session {
 		s.Method = "socket"
 	case p.User == nil:
 		s.Method = "anonymous"
+		s.Operator = c.isOperator()
 	case p.Certified:
 		s.Method = "certificate"
 	case c.token != "":

@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict'
+import type { SecurityChange, SecurityStatus } from '../src/api/schema'
 import { test, testAlsoDegraded } from './harness'
 import { createReadings } from './kafka'
 import { environment } from './tester'
@@ -20,7 +21,7 @@ testAlsoDegraded('site: an admin names it, and every user sees the name as text'
   await t.until('the title has no name', async () => (await t.page.title()) === 'Overview · cairn')
 })
 
-test('policy: see the open ports, pass a transition, enable and disable', async (t) => {
+test('policy: see the ports, pass a transition, enable and disable', async (t) => {
   t.allow(0, 401)
   const kafka = (modes: RegExp) =>
     t
@@ -38,12 +39,11 @@ test('policy: see the open ports, pass a transition, enable and disable', async 
   await t.button('Create').click()
   await t.see('Log in to cairn')
   await t.logIn('admin')
-  await t.see('Kafka and ZooKeeper accept clients without a login')
-  await t.check('users-open-ports')
 
   await t.control('/kafka/legacy', { id: '<b>gauge' })
-  await t.link('security policy').click()
+  await t.link('Security policy').click()
   await kafka(/OffOff/)
+  await t.gone('without a login') // the ports are on loopback
   await t.check('policy')
   await t.button('Enable policy').click()
   await t.row('<b>gauge').getByText('Not authenticated').waitFor()
@@ -54,7 +54,6 @@ test('policy: see the open ports, pass a transition, enable and disable', async 
   await t.field('These clients').selectOption('force')
   await t.submit('Enable and disconnect')
   await kafka(/RequiredRequiredRequired/)
-  await t.gone('clients without a login')
   await t.check('policy-enabled')
   await t.choose('More actions', 'Disable policy')
   await t.submit('Disable policy')
@@ -63,6 +62,54 @@ test('policy: see the open ports, pass a transition, enable and disable', async 
   await t.open('/security', { user: 'viewer' })
   await t.see('Node 3')
   assert.equal(await t.button('Enable policy').count(), 0)
+})
+
+// The test's nodes are new and listen on loopback, so the browser gets an upgraded cluster from a stand-in.
+test('policy: confirm and end the access from before an upgrade', async (t) => {
+  const inherited = { without_login: ['kafka'], without_tls: ['kafka', 'mqtt'], without_acls: ['kafka'], confirmed: false }
+  const listeners = [{ service: 'kafka', address: ':9092', authentication: 'off', tls: 'off', acls: 'off' }]
+  const status: SecurityStatus = { inherited, findings: [], nodes: [{ id: 1, state: 'online', listeners }] }
+  const gauge = { node: 1, service: 'kafka', address: '192.0.2.7', client_id: 'gauge', connections: 1, reason: 'not authenticated' }
+  await t.open('/')
+  await t.page.route(/\/api\/v1\/security$/, (route) => route.fulfill({ json: status }))
+  await t.page.route(/\/security\/access\/confirm$/, (route) => {
+    inherited.confirmed = true
+    return route.fulfill({ status: 204 })
+  })
+  await t.page.route(/\/security\/access\/end$/, (route) => {
+    const applied = !!route.request().postDataJSON().force
+    if (applied) status.inherited = undefined
+    const policy = { authentication: 'off', tls: 'off', acls: 'off' } as const
+    return route.fulfill({ json: { policy, applied, refused: [gauge], offline: [], unconfirmed: [] } satisfies SecurityChange })
+  })
+  await t.link('Security policy').click()
+  await t.see('Kafka accepts clients on other machines without a login')
+  await t.see('Other machines can use Kafka and MQTT without TLS')
+  await t.check('inherited')
+  await t.button('Confirm access').click()
+  await t.submit('Keep access')
+  await t.see('An admin has confirmed this access')
+  await t.button('End access').click()
+  await t.row('gauge').getByText('Not authenticated').waitFor()
+  await t.check('inherited-end')
+  await t.submit('End and disconnect')
+  await t.gone('Access from before the upgrade')
+})
+
+test('login: an anonymous visitor reaches the form, and returns', async (t) => {
+  t.allow(409)
+  await t.control('/spare')
+  await t.open('/', { node: 4, user: '' })
+  await t.button('Log in').click()
+  await t.page.getByText('First login?').click()
+  await t.see('cairn user initial-password')
+  await t.field('User').fill('admin')
+  await t.field('Password').fill(environment.password)
+  await t.button('Log in').click()
+  await t.see('The cluster has no user of this name')
+  await t.check('login-optional')
+  await t.button('Continue without a login').click()
+  await t.link('Users').waitFor()
 })
 
 test('scrub: run one, and accept a loss', async (t) => {

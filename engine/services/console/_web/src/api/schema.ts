@@ -1,5 +1,6 @@
 // Code generated from the OpenAPI document by TestReferenceTypesOfTheConsole. DO NOT EDIT.
 
+export type AccessEnding = { dry_run?: boolean; force?: boolean }
 export type AdoptedNode = { node: number }
 export type Adoption = { machine: SelectedMachine; replaces?: number; settings?: string }
 export type ApplianceDisk = { bus: string; bytes: string; data: boolean; erase_code?: string; holds: string; model: string; name: string; serial: string; system: boolean }
@@ -82,7 +83,9 @@ export type GroupMember = { assignment: Array<TopicPartitions>; client_id: strin
 export type GroupPartition = { committed_offset?: string; deleted_unread?: string; end_offset?: string; lag?: string; member?: string; members?: Array<string>; partition: number; start_offset?: string; topic: string }
 export type GuessedPeriod = { correction_ms: string; from_ms: string; until_ms: string }
 export type HangingTransaction = { partition: number; start_offset: string | number }
-export type JoinSecret = { secret: string; unstarted?: Array<number> }
+export type InheritedAccess = { confirmed: boolean; without_acls: Array<string>; without_login: Array<string>; without_tls: Array<string> }
+export type InitialPassword = { password: string; user: string }
+export type JoinSecret = { secret: string; standalone?: boolean; unstarted?: Array<number> }
 export type KafkaACL = { host?: string; operation: "all" | "read" | "write" | "create" | "delete" | "alter" | "describe" | "cluster_action" | "describe_configs" | "alter_configs" | "idempotent_write" | "create_tokens" | "describe_tokens" | "two_phase_commit"; pattern?: "literal" | "prefixed"; permission?: "allow" | "deny"; principal: string; resource_name?: string; resource_type: "topic" | "group" | "cluster" | "transactional_id" | "delegation_token" | "user" }
 export type KafkaACLs = { acls: Array<KafkaACL> }
 export type KeyHistory = { items: Array<Record>; next?: string }
@@ -91,7 +94,7 @@ export type LagHistory = { interval_seconds: number; now: number; peak_interval_
 export type LagSeries = { topic: string; values: Array<number | null> }
 export type LeaderlessPartition = { lost: boolean; partition: number; replicas: Array<number>; stranded?: boolean; topic: string }
 export type LeaderlessPartitions = { partitions: Array<LeaderlessPartition> }
-export type ListenerSecurity = { address: string; authentication: string; name?: string; service: string; tls: string }
+export type ListenerSecurity = { acls?: string; address: string; authentication: string; name?: string; service: string; tls: string }
 export type LogEntry = { app?: string; fields?: { [key: string]: string }; host?: string; message: Bytes; offset: string; partition: number; pid?: string; severity?: string; timestamp_ms: string; truncated?: boolean; unreadable?: string }
 export type LogPage = { incomplete?: string; items: Array<LogEntry>; next?: string; remaining: string; scanned_records: string; tail?: string; warnings?: Array<string> }
 export type LogTailEvent = { entries: Array<LogEntry>; incomplete?: string; next: string }
@@ -207,12 +210,12 @@ export type ScrubStatus = { nodes: Array<NodeScrub> }
 export type SecurityChange = { applied: boolean; offline: Array<number>; omitted?: number; policy: SecurityPolicy; refused: Array<RefusedClient>; secured_node_port?: boolean; unconfirmed: Array<number>; zoo_cfg?: boolean }
 export type SecurityEnabling = { dry_run?: boolean; force?: boolean; no_acls?: boolean; no_authentication?: boolean; no_tls?: boolean; open_node_port?: boolean; transition?: boolean }
 export type SecurityPolicy = { acls: "off" | "transition" | "required"; authentication: "off" | "transition" | "required"; open_node_port?: boolean; tls: "off" | "transition" | "required" }
-export type SecurityStatus = { findings: Array<Finding>; node_port_authentication?: string; nodes: Array<NodeSecurity>; policy?: SecurityPolicy }
+export type SecurityStatus = { findings: Array<Finding>; inherited?: InheritedAccess; node_port_authentication?: string; nodes: Array<NodeSecurity>; policy?: SecurityPolicy }
 export type SelectedMachine = { address: string; code?: string; fingerprint: string }
 export type Series = { incomplete?: string; interval_ms: string; jq_failures?: FilterFailures; lines?: Array<SeriesLine>; more_fields?: Array<FieldSeries>; omitted_keys?: Array<Bytes>; omitted_values?: string; points: Array<SeriesPoint>; sampled: boolean; scanned_records: string; skipped_records: string }
 export type SeriesLine = { interval_ms: string; key?: Bytes; points: Array<SeriesPoint> }
 export type SeriesPoint = { count: string; max: number; mean: number; min: number; timestamp_ms: string }
-export type Session = { appliance?: boolean; local: boolean; method: "anonymous" | "password" | "certificate" | "cookie" | "socket"; node: number; rescue?: boolean; role?: "viewer" | "admin"; secret?: string; user?: string }
+export type Session = { appliance?: boolean; local: boolean; method: "anonymous" | "password" | "certificate" | "cookie" | "socket"; node: number; operator?: boolean; rescue?: boolean; role?: "viewer" | "admin"; secret?: string; user?: string }
 export type Setting = { doc?: string; has_effect: boolean; inherited?: string; name: string; read_only: boolean; sensitive: boolean; source: "topic" | "group" | "node" | "cluster" | "file" | "default"; type: string; value?: string }
 export type Settings = { node?: number; settings: Array<Setting> }
 export type SettingsChange = { dry_run?: boolean; set?: { [key: string]: string }; unset?: Array<string> }
@@ -258,7 +261,7 @@ export type TrimResult = { partitions: Array<TrimmedPartition> }
 export type TrimmedPartition = { deleted: string; partition: number; start_offset: string }
 export type UnlockRevocation = { node: number; pending: Array<number> }
 export type UpdateFile = { board: string; bytes: string | number; sha256: string; version: string }
-export type User = { certificate: boolean; ignored_mqtt_logins?: MQTTIgnoredLogins; mechanisms: Array<string>; mqtt_only?: boolean; name: string; role: "none" | "viewer" | "admin"; zookeeper: boolean }
+export type User = { certificate: boolean; generated?: boolean; ignored_mqtt_logins?: MQTTIgnoredLogins; mechanisms: Array<string>; mqtt_only?: boolean; name: string; role: "none" | "viewer" | "admin"; zookeeper: boolean }
 export type UserCertificate = { ca: string; key: string }
 export type UserCreation = { name: string; password?: string; password_hash?: string; role?: "none" | "viewer" | "admin"; zookeeper?: boolean }
 export type UserUpdate = { password?: string; password_hash?: string; role?: "none" | "viewer" | "admin"; zookeeper?: boolean }
@@ -369,6 +372,7 @@ export interface Routes {
   "POST /groups/{group}/reset": { args: { path: { group: string }; body: OffsetReset }; result: OffsetResetResult }
   "GET /groups/{group}/settings": { args: { path: { group: string } }; result: Settings }
   "PATCH /groups/{group}/settings": { args: { path: { group: string }; body: SettingsChange }; result: undefined }
+  "GET /initial-password": { args: {  }; result: InitialPassword }
   "GET /leaderless-partitions": { args: {  }; result: LeaderlessPartitions }
   "POST /leaderless-partitions/recovery": { args: { body: PartitionRecovery }; result: LeaderlessPartitions }
   "POST /lockouts/{user}/acknowledge": { args: { path: { user: string } }; result: undefined }
@@ -425,6 +429,8 @@ export interface Routes {
   "GET /scrub": { args: {  }; result: ScrubStatus }
   "POST /scrub": { args: { body?: ScrubRequest }; result: ScrubStatus }
   "GET /security": { args: {  }; result: SecurityStatus }
+  "POST /security/access/confirm": { args: {  }; result: undefined }
+  "POST /security/access/end": { args: { body: AccessEnding }; result: SecurityChange }
   "DELETE /security/policy": { args: {  }; result: SecurityChange }
   "PUT /security/policy": { args: { body: SecurityEnabling }; result: SecurityChange }
   "DELETE /session": { args: {  }; result: undefined }

@@ -6,8 +6,8 @@ import type { Session } from '../api/schema'
 export type Caller = Session & { admin: boolean; viewer: boolean }
 
 export function callerOf(session: Session): Caller {
-  const open = session.method === 'anonymous' // the cluster has no users
-  return { ...session, admin: session.role === 'admin' || (open && session.local), viewer: open || session.role !== undefined }
+  const open = session.method === 'anonymous' // the owner has created no user
+  return { ...session, admin: session.role === 'admin' || !!session.operator, viewer: open || session.role !== undefined }
 }
 
 export const SessionContext = createContext<Caller | undefined>(undefined)

@@ -15,11 +15,14 @@ export function App() {
   useEffect(() => setWaiting(!!state.data?.waiting), [state.data])
   const session = state.data?.session
   const [expired, setExpired] = useState(false)
+  // An anonymous visitor has asked for the login form.
+  const [loggingIn, setLoggingIn] = useState(false)
   // A logout closes the page at once, or its polls would use the ended session until the next state arrives.
   const [beforeLogout, setBeforeLogout] = useState<typeof state.data>()
   const refusals = useStore(unauthenticated)
   useEffect(() => void (refusals > 0 && state.reload()), [refusals])
   useEffect(() => void (session?.user && setExpired(true)), [session?.user])
+  useEffect(() => setLoggingIn(false), [session?.method])
   useEffect(() => {
     addEventListener('storage', state.reload) // a login or logout in another tab
     return () => removeEventListener('storage', state.reload)
@@ -42,18 +45,18 @@ export function App() {
     <>
       {session && state.data === beforeLogout ? (
         <Gate title="Logging out">{state.error !== undefined && <ErrorNotice error={state.error} retry={state.reload} />}</Gate>
-      ) : session ? (
+      ) : session && !loggingIn ? (
         <SessionContext.Provider value={callerOf(session)}>
           {state.data?.waiting ? (
             <Rescue waiting={state.data.waiting} silent={state.error !== undefined} onLogOut={logOut} />
           ) : session.rescue ? (
             <NewPassword onDone={state.reload} onLogOut={logOut} />
           ) : (
-            <Shell key={session.user} onLogOut={logOut} />
+            <Shell key={session.user} onLogIn={() => setLoggingIn(true)} onLogOut={logOut} />
           )}
         </SessionContext.Provider>
       ) : state.data ? (
-        <Login expired={expired} state={state.data} onDone={state.reload} />
+        <Login expired={expired && !session} state={state.data} onDone={state.reload} onCancel={() => setLoggingIn(false)} />
       ) : (
         state.error !== undefined && (
           <Gate title="The console cannot start">

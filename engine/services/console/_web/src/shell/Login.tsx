@@ -53,19 +53,39 @@ function ForgottenPassword({ onDone }: { onDone: () => void }) {
   )
 }
 
-export function Login({ expired, state, onDone }: { expired: boolean; state: LoginState; onDone: () => void }) {
-  const { error: refusal, waiting } = state
+function FirstLogin() {
+  return (
+    <details>
+      <summary>First login?</summary>
+      <p>
+        <Message text="A new cluster has the user `admin`. To print its password, run `cairn user initial-password` on a node's machine. With a package, use `sudo`." />
+      </p>
+    </details>
+  )
+}
+
+type Props = { expired: boolean; state: LoginState; onDone: () => void; onCancel: () => void }
+
+/** The login form. If the state has a session, the visitor is anonymous, and may go back to it. */
+export function Login({ expired, state, onDone, onCancel }: Props) {
+  const { error: refusal, waiting, session } = state
+  const cancel = session && <Button onClick={onCancel}>Continue without a login</Button>
   const [user, setUser] = useState('')
   const [password, setPassword] = useState('')
   const login = useAction(async () => {
-    await logIn(user.trim(), password)
+    try {
+      await logIn(user.trim(), password)
+    } catch (error) {
+      throw error instanceof ApiError && error.code === 'no_login_needed' ? new Error('the cluster has no user of this name') : error
+    }
     onDone()
   })
-  if (refusal?.status === 403) {
+  const unencrypted = session && !session.local && location.protocol === 'http:'
+  if (refusal?.status === 403 || unencrypted) {
     // The node would refuse a password, but only after it has crossed the network unencrypted.
     return (
       <Gate title="This connection accepts no login">
-        <ErrorNotice error={new ApiError(refusal)} />
+        {refusal ? <ErrorNotice error={new ApiError(refusal)} /> : <p>Plain HTTP would expose the password on the network.</p>}
         {location.protocol === 'http:' && (
           <>
             <a class="button primary" href={location.href.replace('http:', 'https:')}>
@@ -74,6 +94,7 @@ export function Login({ expired, state, onDone }: { expired: boolean; state: Log
             <p class="hint">Your browser warns about the cluster's certificate until you add an exception.</p>
           </>
         )}
+        {cancel}
       </Gate>
     )
   }
@@ -104,7 +125,8 @@ export function Login({ expired, state, onDone }: { expired: boolean; state: Log
           Log in
         </Button>
       </form>
-      {state.appliance && <ForgottenPassword onDone={onDone} />}
+      {cancel}
+      {state.appliance || session?.appliance ? <ForgottenPassword onDone={onDone} /> : <FirstLogin />}
     </Gate>
   )
 }

@@ -25,7 +25,9 @@ function useSiteName() {
   return useStore(siteName)
 }
 
-export function Shell({ onLogOut }: { onLogOut: () => Promise<void> }) {
+type Props = { onLogIn: () => void; onLogOut: () => Promise<void> }
+
+export function Shell({ onLogIn, onLogOut }: Props) {
   const { segments } = useStore(place)
   const { appliance, viewer } = useSession()
   const site = useSiteName()
@@ -64,7 +66,7 @@ export function Shell({ onLogOut }: { onLogOut: () => Promise<void> }) {
           <Button kind="quiet" icon={menuOpen ? 'close' : 'menu'} label="Menu" expanded={menuOpen} onClick={() => setMenuOpen(!menuOpen)} />
         </div>
         <Navigation current={segments[0] ?? ''} onChoose={() => setMenuOpen(false)} />
-        <Account onLogOut={onLogOut} />
+        <Account onLogIn={onLogIn} onLogOut={onLogOut} />
       </header>
       <main ref={main} tabIndex={-1}>
         {appliance && viewer && <Rollback />}
@@ -104,7 +106,7 @@ function Navigation({ current, onChoose }: { current: string; onChoose: () => vo
   )
 }
 
-function Account({ onLogOut }: { onLogOut: () => Promise<void> }) {
+function Account({ onLogIn, onLogOut }: Props) {
   const caller = useSession()
   const dark = useStore(theme) === 'dark'
   return (
@@ -124,6 +126,7 @@ function Account({ onLogOut }: { onLogOut: () => Promise<void> }) {
         label={dark ? 'Use the light theme' : 'Use the dark theme'}
         onClick={toggleTheme}
       />
+      {caller.method === 'anonymous' && <Button kind="quiet" small icon="lock" label="Log in" onClick={onLogIn} />}
       {caller.method === 'cookie' && <Button kind="quiet" small icon="logout" label="Log out" onClick={onLogOut} />}
     </div>
   )

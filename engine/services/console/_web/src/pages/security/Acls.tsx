@@ -58,7 +58,7 @@ export function Acls() {
         <AclTabs current="kafka" />
         <Card>
           <Empty icon="shield" title="This cluster does not enforce ACLs">
-            <Message text="Every client that can connect may use every topic and group. `cairn security enable` turns ACLs on." />
+            <Message text="Every client that can connect may use every topic and group. ACLs apply once a node listens on the network without `anonymous`, or after `cairn security enable`." />
           </Empty>
         </Card>
       </Page>

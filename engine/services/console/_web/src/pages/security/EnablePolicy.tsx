@@ -11,9 +11,14 @@ import { serviceName, stageOf } from './protection'
 const nodeList = (ids: number[]) => `${ids.length === 1 ? 'node' : 'nodes'} ${ids.join(', ')}`
 
 /** Announces an applied change. */
-export function report({ policy, unconfirmed }: SecurityChange) {
-  const done = { off: 'Disabled the policy', transition: 'Started the transition', required: 'Enabled the policy' }[stageOf(policy)]
+export function reportApplied(done: string, { unconfirmed }: SecurityChange) {
   toast(unconfirmed.length > 0 ? `${done}, but there is no confirmation from ${nodeList(unconfirmed)} yet` : done)
+}
+
+/** Announces an applied policy. */
+export function report(change: SecurityChange) {
+  const done = { off: 'Disabled the policy', transition: 'Started the transition', required: 'Enabled the policy' }
+  reportApplied(done[stageOf(change.policy)], change)
 }
 
 type Props = { current?: SecurityPolicy; onChange: () => void; onClose: () => void }
@@ -30,7 +35,7 @@ export function EnablePolicy({ current, onChange, onClose }: Props) {
     no_acls: !wanted.acls,
     open_node_port: current?.open_node_port,
   }
-  const noUsers = useSession().method === 'anonymous'
+  const noUsers = useSession().method === 'anonymous' // the policy would end this caller's access
   const possible = !noUsers && Object.values(wanted).includes(true)
   const plan = useLoad(
     async (signal) => (possible ? api('PUT /security/policy', { body: { ...body, dry_run: true }, signal }) : null),
@@ -66,10 +71,10 @@ export function EnablePolicy({ current, onChange, onClose }: Props) {
       {requirement('acls', 'Enforce ACLs', 'Users other than admins may do only what an ACL allows.')}
       {noUsers && (
         <Notice tone="warn">
-          The policy needs an admin. Create one under <a href={href(['users'])}>Users</a> first.
+          The policy needs an admin. Log in, or create one under <a href={href(['users'])}>Users</a> first.
         </Notice>
       )}
-      {possible && <Load query={plan}>{(change) => change && <Plan change={change} />}</Load>}
+      {possible && <Load query={plan}>{(change) => change && <Plan subject="The policy" change={change} />}</Load>}
       {refuses && (
         <Select
           label="These clients"
@@ -81,7 +86,7 @@ export function EnablePolicy({ current, onChange, onClose }: Props) {
           ]}
           hint={
             handling === 'transition' &&
-            'The cluster is not protected until you end the transition. Give each client a user, ACLs and new settings first.'
+            'The policy protects nothing until you end the transition. Give each client a user, ACLs and new settings first.'
           }
         />
       )}
@@ -91,13 +96,15 @@ export function EnablePolicy({ current, onChange, onClose }: Props) {
 
 const identity = (c: RefusedClient) => [c.client_id, c.user && `user ${c.user}`, c.address].filter(Boolean).join(', ')
 
-function Plan({ change: { refused, omitted = 0, offline, secured_node_port } }: { change: SecurityChange }) {
+/** Lists the clients that a change would refuse. */
+export function Plan({ subject, change }: { subject: string; change: SecurityChange }) {
+  const { refused, omitted = 0, offline, secured_node_port } = change
   return (
     <>
       <Notice tone={refused.length > 0 ? 'warn' : 'ok'}>
         {refused.length > 0
-          ? `The policy would refuse ${plural(refused.length + omitted, 'client')}.`
-          : 'The policy refuses no known client.'}
+          ? `${subject} would refuse ${plural(refused.length + omitted, 'client')}.`
+          : `${subject} refuses no known client.`}
         {omitted > 0 && ` The list leaves out ${omitted}.`}
         {offline.length > 0 && ` The clients of offline ${nodeList(offline)} are unknown.`}
         {secured_node_port && ' The nodes will also authenticate each other.'}

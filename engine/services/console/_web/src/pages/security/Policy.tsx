@@ -1,14 +1,15 @@
 import { useState } from 'preact/hooks'
 import { api } from '../../api/client'
 import { useQuery } from '../../api/hooks'
-import type { SecurityStatus } from '../../api/schema'
+import type { ListenerSecurity, SecurityStatus } from '../../api/schema'
 import { capitalize, missing } from '../../lib/format'
 import { href } from '../../lib/router'
 import { useSession } from '../../lib/session'
 import { Badge, Button, Card, confirm, Load, Menu, Message, Notice, Page, Table, Text } from '../../ui'
 import { Authority } from './Authority'
 import { EnablePolicy, report } from './EnablePolicy'
-import { openServices, portName, stageOf } from './protection'
+import { EndInherited, Inherited } from './Inherited'
+import { listOf, onNetwork, openServices, portName, stageOf } from './protection'
 
 const refreshMs = 10_000
 
@@ -21,11 +22,12 @@ const stages = {
 export function Policy() {
   const status = useQuery('GET /security', {}, refreshMs)
   const [enabling, setEnabling] = useState(false)
+  const [ending, setEnding] = useState(false)
   const stage = stageOf(status.data?.policy)
   const disable = () =>
     confirm({
       title: 'Disable the security policy?',
-      body: "Kafka and ZooKeeper then require only what each node's own settings require. Users and ACLs are kept.",
+      body: 'Clients on other machines still need TLS, a login and an ACL, unless a port was opened for them. Users and ACLs are kept.',
       action: 'Disable policy',
       run: () => api('DELETE /security/policy').then(report).finally(status.reload),
     })
@@ -41,13 +43,15 @@ export function Policy() {
   return (
     <Page
       title="Security policy"
-      description="The policy makes every node require authentication, TLS and ACLs, without a restart."
+      description="By default, clients on other machines need TLS, a login and an ACL. The policy extends that to loopback and to every open port."
       badge={status.data && <Badge tone={stages[stage].tone}>{stages[stage].label}</Badge>}
       actions={actions}
     >
+      {status.data && <Inherited status={status.data} admin={admin} onChange={status.reload} onEnd={() => setEnding(true)} />}
       <Load query={status}>{(data) => <Ports status={data} />}</Load>
       {admin && status.data && <Authority rotating={status.data.findings.some((f) => f.code === 'ca-rotating')} onChange={status.reload} />}
       {enabling && <EnablePolicy current={status.data?.policy} onChange={status.reload} onClose={() => setEnabling(false)} />}
+      {ending && <EndInherited onChange={status.reload} onClose={() => setEnding(false)} />}
     </Page>
   )
 }
@@ -58,10 +62,14 @@ const modes: Record<string, preact.JSX.Element> = {
   required: <Badge tone="ok">Required</Badge>,
 }
 
-const modeOf = (mode = '') => modes[mode] ?? <Badge>Unknown</Badge>
+/** A requirement that is off is no cause for a warning on loopback. */
+function modeOf(l: ListenerSecurity, mode = '') {
+  if (mode === 'off' && !onNetwork(l)) return <Badge>Off</Badge>
+  return modes[mode] ?? <Badge>Unknown</Badge>
+}
 
 const openText = (services: string[]) =>
-  `${new Intl.ListFormat('en-GB').format(services)} ${services.length === 1 ? 'accepts' : 'accept'} clients without a login.`
+  `${listOf(services)} ${services.length === 1 ? 'accepts' : 'accept'} clients on other machines without a login.`
 
 function Ports({ status }: { status: SecurityStatus }) {
   const open = openServices(status)
@@ -104,16 +112,16 @@ function Ports({ status }: { status: SecurityStatus }) {
                   </span>
                 ),
               },
-              { title: 'Login', cell: (l) => modeOf(l.authentication) },
-              { title: 'TLS', cell: (l) => modeOf(l.tls) },
-              { title: 'Kafka ACLs', cell: (l) => (l.service === 'kafka' ? modeOf(node.acls) : missing) },
+              { title: 'Login', cell: (l) => modeOf(l, l.authentication) },
+              { title: 'TLS', cell: (l) => modeOf(l, l.tls) },
+              { title: 'ACLs', cell: (l) => (['kafka', 'mqtt'].includes(l.service) ? modeOf(l, l.acls ?? node.acls) : missing) },
             ]}
           />
         </Card>
       ))}
       <p class="muted">
-        {between && `The nodes ${between === 'required' ? '' : 'do not '}authenticate each other. `}
-        HTTP needs no TLS on a node's own machine, and its Unix socket needs no login.
+        {between && `The nodes ${between === 'required' ? '' : 'do not '}authenticate each other. `}A port on the network is shown as other
+        machines see it. HTTP needs no TLS on a node's own machine, and its Unix socket needs no login.
       </p>
     </>
   )

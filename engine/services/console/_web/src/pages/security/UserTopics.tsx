@@ -3,6 +3,7 @@ import { useQuery } from '../../api/hooks'
 import type { KafkaACL, MQTTACL } from '../../api/schema'
 import { Row, TextField } from '../../ui'
 import { resourceOf } from './aclParts'
+import { enforcesAcls } from './protection'
 
 export const noTopics = { publish: '', subscribe: '', produce: '', consume: '', groups: '' }
 
@@ -37,7 +38,7 @@ export async function allowTopics(user: string, topics: Topics) {
 export function UserTopics({ value, onChange }: { value: Topics; onChange: (value: Topics) => void }) {
   const security = useQuery('GET /security', {}).data
   const bind = (key: keyof Topics) => ({ mono: true, value: value[key], onInput: (text: string) => onChange({ ...value, [key]: text }) })
-  if (security?.nodes.every((node) => (node.acls ?? 'off') === 'off')) {
+  if (security && !enforcesAcls(security)) {
     return <p class="hint">This cluster does not enforce ACLs, so the user may use every topic.</p>
   }
   return (

@@ -43,6 +43,7 @@ export function Users() {
   const users = useLoad((signal) => all('GET /users', { signal }), [], 10_000)
   const [filter, setFilter] = useParam('filter')
   const [dialog, setDialog] = useState<{ kind: 'edit'; user?: User } | { kind: 'certificate'; user: User }>()
+  const own = users.data?.filter((u) => !u.generated) // the owner's users
   function close() {
     setDialog(undefined)
     users.reload()
@@ -56,8 +57,10 @@ export function Users() {
             The user's connections are closed, and its certificates and tokens stop working.
             {name === caller.user && ' This is your own user.'}
           </p>
-          {users.data?.length === 1 && (
-            <Notice tone="warn">This is the last user. Without users, the console and the HTTP port need no login.</Notice>
+          {own?.length === 1 && own[0]?.name === name && (
+            <Notice tone="warn">
+              This is the last user that you have created. Without it, the HTTP port needs no login on a node's own machine.
+            </Notice>
           )}
         </>
       ),
@@ -87,7 +90,7 @@ export function Users() {
   )
   const none = (
     <Empty icon="users" title="No users yet">
-      Without users, the console needs no login. Create an admin first.
+      Without users, the console needs no login on a node's own machine. Create an admin first.
     </Empty>
   )
   return (
@@ -115,7 +118,7 @@ export function Users() {
                         <b class="wrap">
                           <Text value={u.name} />
                         </b>{' '}
-                        {u.name === caller.user && <span class="muted">(you)</span>}
+                        {u.name === caller.user && <span class="muted">(you)</span>} {u.generated && <Badge>Generated password</Badge>}
                       </>
                     ),
                   },
@@ -136,13 +139,28 @@ export function Users() {
           </>
         )}
       </Load>
-      {dialog?.kind === 'edit' && <EditUser user={dialog.user} first={users.data?.length === 0} onClose={close} />}
+      {dialog?.kind === 'edit' && (
+        <EditUser
+          user={dialog.user}
+          first={own?.length === 0 && (!dialog.user || !!dialog.user.generated)}
+          hasAdmin={!!users.data?.some((u) => u.role === 'admin')}
+          onClose={close}
+        />
+      )}
       {dialog?.kind === 'certificate' && <IssueCertificate user={dialog.user} onClose={close} />}
     </Page>
   )
 }
 
-function EditUser({ user, first, onClose }: { user?: User; first: boolean; onClose: () => void }) {
+type EditProps = {
+  user?: User
+  /** The owner has no user yet. The generated admin does not count until its password is changed. */
+  first: boolean
+  hasAdmin: boolean
+  onClose: () => void
+}
+
+function EditUser({ user, first, hasAdmin, onClose }: EditProps) {
   const own = useSession().user === user?.name && !!user
   const [name, setName] = useState('')
   const [role, setRole] = useState<User['role']>(user?.role ?? (first ? 'admin' : 'none'))
@@ -174,7 +192,7 @@ function EditUser({ user, first, onClose }: { user?: User; first: boolean; onClo
         label="Role"
         value={role}
         onChange={setRole}
-        disabled={first}
+        disabled={first && !hasAdmin}
         hint={roles[role].hint}
         options={(['none', 'viewer', 'admin'] as const).map((r) => [r, roles[r].label] as const)}
       />
@@ -195,7 +213,11 @@ function EditUser({ user, first, onClose }: { user?: User; first: boolean; onClo
       />
       {asksTopics && <UserTopics value={topics} onChange={setTopics} />}
       {created && <Notice tone="warn">The user was created, but still lacks some of its topics.</Notice>}
-      {first && <Notice tone="warn">Once a user exists, the console and the HTTP port require a login, also for metrics.</Notice>}
+      {first && (
+        <Notice tone="warn">
+          Once you set a user's password, the console and the HTTP port require a login on every machine, also for metrics.
+        </Notice>
+      )}
       {first && <IgnoredLogins />}
       {own && role !== 'admin' && <Notice tone="warn">You will no longer be able to manage users.</Notice>}
     </FormDialog>

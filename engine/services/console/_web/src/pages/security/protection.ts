@@ -2,7 +2,13 @@
 
 import type { ListenerSecurity, SecurityPolicy, SecurityStatus } from '../../api/schema'
 
-const services: Record<string, string> = { kafka: 'Kafka', zookeeper: 'ZooKeeper', http: 'HTTP', mqtt: 'MQTT' }
+const services: Record<string, string> = {
+  kafka: 'Kafka',
+  zookeeper: 'ZooKeeper',
+  http: 'HTTP',
+  mqtt: 'MQTT',
+  'schema-registry': 'the schema registry',
+}
 
 export const serviceName = (service: string) => (Object.hasOwn(services, service) ? services[service] : undefined) ?? service
 
@@ -22,9 +28,32 @@ export function serviceListeners(listeners: ListenerSecurity[]): [string, string
   return all.filter(([, list]) => list !== '')
 }
 
-/** Returns the services with a port that accepts clients without a login. */
+export const onNetwork = (l: ListenerSecurity) => !/^(127\.[\d.]+|\[::1\]|localhost):\d+$/.test(l.address)
+
+export const listOf = (names: string[]) => new Intl.ListFormat('en-GB').format(names)
+
+/** Reports whether any client needs ACLs. */
+export const enforcesAcls = ({ nodes }: SecurityStatus) =>
+  nodes.flatMap((n) => [n, ...n.listeners]).some(({ acls }) => (acls ?? 'off') !== 'off')
+
+/** Returns a sentence for each requirement that the inherited access lifts. The policy overrides that access. */
+export function inheritedLines({ inherited, policy }: SecurityStatus): string[] {
+  if (!inherited) return []
+  const requirements = [
+    { lacks: 'a login', protocols: inherited.without_login, mode: policy?.authentication },
+    { lacks: 'TLS', protocols: inherited.without_tls, mode: policy?.tls },
+    { lacks: 'ACLs', protocols: inherited.without_acls, mode: policy?.acls },
+  ]
+  return requirements
+    .filter(({ protocols, mode }) => protocols.length > 0 && mode !== 'required')
+    .map(({ lacks, protocols }) => `Other machines can use ${listOf(protocols.map(serviceName))} without ${lacks}.`)
+}
+
+/** Returns the services that other machines can use without a login. */
 export function openServices({ nodes }: SecurityStatus): string[] {
-  const open = nodes.flatMap((n) => n.listeners).filter((l) => l.authentication === 'off' || l.authentication === 'transition')
+  const open = nodes
+    .flatMap((n) => n.listeners.filter(onNetwork))
+    .filter((l) => l.authentication === 'off' || l.authentication === 'transition')
   return [...new Set(open.map((l) => serviceName(l.service)))]
 }
 
