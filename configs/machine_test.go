@@ -2,6 +2,7 @@ package configs
 
 import (
 	"crypto/rand"
+	"errors"
 	"slices"
 	"strings"
 	"testing"
@@ -98,5 +99,18 @@ func TestForMachineRefuses(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), machineSecret) || strings.Contains(err.Error(), "hunter") {
 			t.Errorf("%s\n%v\nwant: %s", text, err, want)
 		}
+	}
+}
+
+func TestMachinePassesAnonymousToTheNode(t *testing.T) {
+	for value, want := range map[string]int{"true": 5, "false": 0, `"mqtt"`: 1, `["mqtt", "kafka"]`: 2} {
+		s, err := ForMachine([]byte("anonymous = " + value + "\n"))
+		c := Defaults()
+		if err := errors.Join(err, c.read(string(s.Node)), c.Finish()); err != nil || len(c.Anonymous) != want {
+			t.Errorf("anonymous = %s opens %v, want %d protocols: %v", value, c.Anonymous, want, err)
+		}
+	}
+	if _, err := ForMachine([]byte("anonymous = \"mqt\"\n")); err == nil {
+		t.Error("an unknown protocol is accepted")
 	}
 }

@@ -74,6 +74,7 @@ secret = %q
 
 # Add node settings, such as memory or log-level, here: a line below [admin] belongs to that table.
 # For MQTT devices, add mqtt-listen = ":1883", and floating-ip if they should have one address.
+# Clients need TLS, a login and an ACL. For devices that cannot do that, add anonymous = "mqtt".
 # With only two machines for data, add witness = true on the small third machine.
 # Add Kafka settings at the end of the file, below a line that says [kafka].
 

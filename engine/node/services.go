@@ -14,7 +14,7 @@ import (
 func (c *Config) services() service.Config {
 	return service.Config{
 		Version: c.Version, Limits: c.Limits, Data: c.Data, SchemaRegistry: c.SchemaRegistry, MQTT: c.MQTT, FloatingIP: c.FloatingIP,
-		History: c.HTTP != "", HTTPData: c.HTTPData, Connectors: c.Connectors, ConnectorFile: c.ConnectorFile,
+		History: c.HTTP != "", Anonymous: c.Anonymous, HTTPData: c.HTTPData, Connectors: c.Connectors, ConnectorFile: c.ConnectorFile,
 	}
 }
 

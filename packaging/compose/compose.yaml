@@ -1,8 +1,9 @@
-# One cairn node that clients on other machines can reach, with TLS and authentication. For a cluster,
-# run this file on each machine. docs/start/install.md lists the steps and the variables.
+# One cairn node that clients on other machines can reach, with TLS, a login and an ACL. For a
+# cluster, run this file on each machine. docs/start/install.md lists the steps and the variables.
 #
 #   cairn cluster secret new > secret
 #   ADVERTISED_HOST=host.lan docker compose up -d
+#   docker compose exec cairn /cairn user initial-password
 name: cairn
 services:
   cairn:

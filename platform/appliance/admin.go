@@ -39,7 +39,8 @@ func (m *machine) makeAdmin() error {
 
 func (l *local) hasAdmin() (bool, error) {
 	type user struct {
-		Role string `json:"role"`
+		Role      string `json:"role"`
+		Generated bool   `json:"generated"` // such an admin gives way to that of the settings
 	}
 	query := url.Values{"limit": {"1000"}}
 	for {

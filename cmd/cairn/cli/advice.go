@@ -45,7 +45,8 @@ func Advice(err error) string {
 	case strings.Contains(err.Error(), "remote error: tls: bad certificate"), strings.Contains(err.Error(), "remote error: tls: unknown certificate authority"):
 		return "The server rejected the certificate in --cert. `cairn user certificate NAME` issues a new one."
 	case errors.As(err, &exit) && exit.Code == ExitUnready && is(io.EOF, errConnectionReset):
-		return "The server closed the connection. If the cluster's security policy requires TLS, use --ca with the cluster's CA certificate, and --user or --cert."
+		return "The server closed the connection. A client on another machine needs TLS and a login, as does every client under a security policy: " +
+			"use --ca, and --user or --cert. On a node's machine, `cairn cluster ca` prints the CA certificate."
 	// The client library has no error value for a connection that is closed after the version handshake.
 	case strings.Contains(err.Error(), "is SASL missing?"):
 		return "If the listener requires a login, use --user. A broker also closes connections until `cairn restore` has completed; `cairn doctor` reports that."

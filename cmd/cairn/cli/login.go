@@ -135,11 +135,12 @@ func loginRefused(c *cobra.Command, addresses string, err error) error {
 		return fmt.Errorf("Kafka at %s closed the connection; a SASL_SSL listener requires a password even from a client with a certificate: "+
 			"use --user, or set --bootstrap to an SSL listener that accepts certificates", addresses)
 	case ca != "":
-		return fmt.Errorf("Kafka at %s closed the connection; use --user if it requires authentication, and omit --ca if it does not use TLS", addresses)
+		return fmt.Errorf("Kafka at %s closed the connection; use --user if it requires a login, as it does of other machines by default, and omit --ca if it does not use TLS", addresses)
 	case user == "":
-		return fmt.Errorf("Kafka at %s closed the connection; use --user if it requires authentication, and --ca if it uses TLS", addresses)
+		return fmt.Errorf("Kafka at %s closed the connection; use --user if it requires authentication, and --ca if it uses TLS; "+
+			"by default, a client on another machine needs both", addresses)
 	default: // a restarting node also closes connections
-		return &ExitError{ExitUnready, fmt.Errorf("Kafka at %s closed the connection; if it uses TLS, use --ca with the cluster's CA certificate", addresses)}
+		return &ExitError{ExitUnready, fmt.Errorf("Kafka at %s closed the connection; if it uses TLS, as it does with other machines by default, use --ca with the cluster's CA certificate", addresses)}
 	}
 }
 

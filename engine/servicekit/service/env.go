@@ -55,6 +55,8 @@ type Config struct {
 	History bool
 	// SchemaRegistry is the listen address of the schema registry; empty disables it.
 	SchemaRegistry string
+	// Anonymous is the setting anonymous, as a list of protocols.
+	Anonymous []string
 	// HTTPData is the setting http-data. NewDirectory is datadir.Identity.HTTPData.
 	HTTPData     string
 	NewDirectory bool

@@ -35,6 +35,7 @@ func (c *collector) node(context.Context) ([]byte, error) {
 		"settings": map[string]any{
 			"data": cfg.Data, "memory": cfg.Limits.Memory, "mqtt-listen": cfg.MQTT.Listen, "mqtt-login": cfg.MQTT.Login,
 			"floating-ip": cfg.FloatingIP, "schema-registry-listen": cfg.SchemaRegistry, "http-data": cfg.HTTPData,
+			"anonymous": cfg.Anonymous,
 		},
 	}
 	if c.env.Appliance != nil {

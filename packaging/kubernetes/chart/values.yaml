@@ -17,6 +17,7 @@ image:
 
 security:
   # Require TLS and authentication from all clients. Nodes always authenticate each other.
+  # false sets anonymous = true, unless settings.anonymous names only some protocols.
   # enabled, acls and admin apply at the installation. Use `cairn security` and `cairn user` later.
   enabled: true
   acls: true

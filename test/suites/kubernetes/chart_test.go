@@ -82,6 +82,19 @@ func TestChartOpensOptionalPorts(t *testing.T) {
 	}
 }
 
+// A variable overrides the file, so the chart must not set it beside settings.anonymous.
+func TestChartIsAnonymousOnlyWithoutSecurity(t *testing.T) {
+	for values, want := range map[string]bool{
+		"security.acls=false": false, "security.enabled=false": true, "security.enabled=false,settings.anonymous=mqtt": false,
+	} {
+		out, err := render("--set", values)
+		must(t, err)
+		if got := strings.Contains(out, "CAIRN_ANONYMOUS"); got != want {
+			t.Errorf("%s: CAIRN_ANONYMOUS is set: %t, want %t", values, got, want)
+		}
+	}
+}
+
 // A pod that clients could not reach must not start, so it must not have a configuration file.
 func TestChartConfiguresOnlyReachablePods(t *testing.T) {
 	for values, want := range map[string]int{

@@ -4,7 +4,7 @@
 {{- end }}
 {{- if and .Values.security.enabled .Values.replicas }}
 {{- $name := include "cairn.name" . }}
-# Creates the admin and enables the security policy. Until then, no client can authenticate.
+# Replaces the generated admin with the Secret's, and enables the security policy.
 apiVersion: batch/v1
 kind: Job
 metadata:

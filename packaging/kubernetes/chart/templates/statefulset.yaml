@@ -56,17 +56,11 @@ spec:
             - {name: CAIRN_SECRET_FILE, value: /etc/cairn-secret/join-secret}
             # Everything that depends on replicas is in this file, so scaling restarts no pod.
             - {name: CAIRN_CONFIG, value: "/etc/cairn/$(POD).toml"}
-            {{- if not .Values.security.enabled }}
-            # A listener with an explicit address does not require authentication.
-            - {name: CAIRN_KAFKA_LISTEN, value: ":9092"}
-            - {name: CAIRN_ZOOKEEPER_LISTEN, value: ":2181"}
-            - {name: CAIRN_HTTP_LISTEN, value: ":9600"}
+            {{- if not (or .Values.security.enabled (hasKey .Values.settings "anonymous")) }}
+            - {name: CAIRN_ANONYMOUS, value: "true"}
             {{- end }}
             {{- if (.Values.mqtt).enabled }}
             - {name: CAIRN_MQTT_LISTEN, value: ":1883"}
-            {{- if not (or .Values.security.enabled (hasKey .Values.settings "mqtt-login")) }}
-            - {name: CAIRN_MQTT_LOGIN, value: optional}
-            {{- end }}
             {{- end }}
             {{- if (.Values.schemaRegistry).enabled }}
             - {name: CAIRN_SCHEMA_REGISTRY_LISTEN, value: ":8081"}
