@@ -12,7 +12,7 @@ type MQTTACL struct {
 // MQTTACLs lists the ACLs that a request has found, created or deleted.
 type MQTTACLs struct {
 	ACLs     []MQTTACL `json:"acls"`
-	Enforced bool      `json:"enforced" doc:"Whether this node enforces ACLs."`
+	Enforced bool      `json:"enforced" doc:"Whether any MQTT client of this node needs an ACL. Without a security policy, only clients on other machines do."`
 }
 
 // NewMQTTACLs is a request to create ACLs.

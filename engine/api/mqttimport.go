@@ -3,9 +3,12 @@ package api
 // MQTTImportTarget describes a cluster to a program that plans an import from Mosquitto.
 type MQTTImportTarget struct {
 	Listening       bool             `json:"listening" doc:"Whether any node accepts MQTT clients."`
-	AllowsAnonymous bool             `json:"allows_anonymous" doc:"Whether any MQTT listener accepts clients without a login."`
-	RequiresTLS     bool             `json:"requires_tls" doc:"Whether any MQTT listener refuses clients without TLS."`
-	EnforcesACLs    bool             `json:"enforces_acls" doc:"Whether all nodes enforce ACLs."`
+	AllowsAnonymous bool             `json:"allows_anonymous" doc:"Whether any MQTT listener accepts clients without a login, at least from its own machine."`
+	RequiresTLS     bool             `json:"requires_tls" doc:"Whether any MQTT listener refuses clients without TLS, even from its own machine."`
+	EnforcesACLs    bool             `json:"enforces_acls" doc:"Whether all nodes enforce ACLs, even for clients on their own machines."`
+	Network         MQTTNetworkRule  `json:"network,omitzero" doc:"What any node with an MQTT listener requires of clients on other machines."`
+	HasPolicy       bool             `json:"has_policy,omitempty" doc:"Whether a security policy is active."`
+	Caller          string           `json:"caller,omitempty" doc:"The user as which the caller has logged in."`
 	OpenWithoutACLs bool             `json:"open_without_acls" doc:"Whether a node allows everything while there is no MQTT ACL."`
 	OwnCertificate  bool             `json:"own_certificate" doc:"Whether this node has the setting mqtt-certificate."`
 	LocksCallerOut  bool             `json:"locks_caller_out" doc:"Whether the caller has no login, and so loses access with the first user."`
@@ -15,11 +18,19 @@ type MQTTImportTarget struct {
 	MessageBytesMax int32            `json:"message_bytes_max"`
 }
 
+// MQTTNetworkRule says what an MQTT client on another machine needs.
+type MQTTNetworkRule struct {
+	Login bool `json:"login"`
+	TLS   bool `json:"tls"`
+	ACLs  bool `json:"acls"`
+}
+
 // MQTTTargetUser is an existing user.
 type MQTTTargetUser struct {
-	Name     string `json:"name"`
-	Admin    bool   `json:"admin"`
-	Imported string `json:"imported,omitempty" doc:"If the user still has an imported password, its hash without the digest."`
+	Name      string `json:"name"`
+	Admin     bool   `json:"admin"`
+	Generated bool   `json:"generated,omitempty" doc:"Whether the user is the generated admin, which an imported user of that name replaces."`
+	Imported  string `json:"imported,omitempty" doc:"If the user still has an imported password, its hash without the digest."`
 }
 
 // MQTTImportUsers is a request to create users who can use only MQTT.

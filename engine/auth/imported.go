@@ -118,10 +118,11 @@ func (u User) importedPassword() (_ Credential, _ MosquittoHash, ok bool) {
 // changes nothing.
 func (u *Users) Import(ctx context.Context, name string, h MosquittoHash) error {
 	return u.Alter(ctx, name, func(now User) (User, error) {
-		if now.Exists() {
-			return now, ErrExists
+		now, err := now.vacate()
+		if err != nil {
+			return now, err
 		}
 		c, err := FromPassword(ScramSHA256, string(h.digest))
-		return User{Name: name}.with(importedKey, h.Parameters()+" "+c.text()), err
+		return now.with(importedKey, h.Parameters()+" "+c.text()), err
 	})
 }

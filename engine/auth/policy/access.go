@@ -15,6 +15,9 @@ type Port struct {
 	Protocol string `json:"protocol,omitempty"`
 	// Declared is empty unless Kafka's or ZooKeeper's own configuration defines the listener.
 	Declared Declaration `json:"declared,omitempty"`
+	// Closed means that the node which has the listener does not open it with the setting anonymous.
+	// It is for a node that decides about the clients of other nodes, whose settings may differ.
+	Closed bool `json:"-"`
 }
 
 // Declaration is the kind of listener that Kafka's or ZooKeeper's own configuration defines. Such a
@@ -76,7 +79,7 @@ func (a *Access) For(port Port, local bool) Rule {
 
 // waiver returns the requirements that a port is exempt from.
 func (a *Access) waiver(port Port) Waiver {
-	if port.Declared == Plaintext || a.Opens(port.Protocol) {
+	if port.Declared == Plaintext || (a.Opens(port.Protocol) && !port.Closed) {
 		return waiveAll
 	}
 	w := a.Inherited[port.Protocol]

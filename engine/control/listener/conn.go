@@ -165,6 +165,12 @@ func (c *Conn) Rule() policy.Rule {
 	return c.server.deps.Policy.For(c.server.spec.port(), c.accepted.From.IsLoopback())
 }
 
+// UnderNetworkRule reports whether the client is on another machine, and the setting anonymous does
+// not open its port. The rest of its Rule is the same on all nodes of the cluster.
+func (c *Conn) UnderNetworkRule() bool {
+	return !c.accepted.From.IsLoopback() && !c.server.deps.Policy.Access().Opens(c.server.spec.port().Protocol)
+}
+
 func (c *Conn) abort() { listen.Abort(c.Conn) }
 
 func (c *Conn) describe() policy.Client {

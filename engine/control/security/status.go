@@ -55,6 +55,9 @@ type Node struct {
 	report report
 }
 
+// Settings returns what an online node requires by its own settings alone.
+func (n *Node) Settings() policy.Node { return n.report.Settings }
+
 // peerRequest asks another node for its report.
 type peerRequest struct {
 	Security bool `json:"security"`

@@ -138,7 +138,7 @@ func (l *lockouts) find(ctx context.Context) map[string]lockout {
 // refused returns the merged entries of the keys that any node has refused. It does without a node
 // that fails to respond, which has a finding of its own.
 func (l *lockouts) refused(ctx context.Context) map[activity.Key]activity.Entry {
-	if p, _ := l.env.Security.Effective(); p.ACLs != policy.Required && !l.env.Accounts.Users.Any() {
+	if !l.env.Accounts.Users.Any() && !l.enforcesACLs() {
 		return nil
 	}
 	all, nodes := map[activity.Key]activity.Entry{}, l.online()
@@ -160,6 +160,12 @@ func (l *lockouts) refused(ctx context.Context) map[activity.Key]activity.Entry 
 		gather(l.log.Find(keys), findQuery, keys)
 	}
 	return all
+}
+
+// enforcesACLs reports whether any client of this node needs an ACL.
+func (l *lockouts) enforcesACLs() bool {
+	own := l.env.Security.Own()
+	return own.ACLs == policy.Required || slices.ContainsFunc(own.Listeners, func(l policy.Listener) bool { return l.ACLs == policy.Required })
 }
 
 func (l *lockouts) online() (nodes []int32) {

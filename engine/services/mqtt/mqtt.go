@@ -30,7 +30,7 @@ func Entries() []service.Entry {
 	return []service.Entry{
 		{Name: "MQTT", Open: open(srv), Offers: offer.Set{srv}},
 		{Name: "MQTT listeners", Open: gateway.Open(srv), Offers: offer.Set{service.Check(gateway.Check)}},
-		{Name: "MQTT ACLs", Open: acls.Open},
+		{Name: "MQTT ACLs", Open: acls.Open(srv)},
 		{Name: "MQTT API", Open: mqttapi.Open(srv)},
 		{Name: "MQTT import", Open: importapi.Open(srv)},
 	}

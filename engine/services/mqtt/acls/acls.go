@@ -11,21 +11,22 @@ import (
 	"slices"
 
 	v1 "cairn/engine/api"
-	"cairn/engine/auth/policy"
 	"cairn/engine/servicekit/offer"
 	"cairn/engine/servicekit/resource"
 	"cairn/engine/servicekit/route"
 	"cairn/engine/servicekit/service"
 	"cairn/engine/servicekit/table"
 	"cairn/engine/services/mqtt/rights"
+	"cairn/engine/services/mqtt/server"
 )
 
 // CountMax limits the table. One ACL with {user} serves any number of devices.
 const CountMax = 4096
 
 type acls struct {
-	env   *service.Env
-	store *table.Table[v1.MQTTACL]
+	env    *service.Env
+	server *server.Server
+	store  *table.Table[v1.MQTTACL]
 }
 
 // selection is a query for ACLs. An empty field matches all.
@@ -36,9 +37,13 @@ type selection struct {
 	Filter     string `query:"filter" maxLength:"1000" doc:"Only the ACLs with exactly this filter."`
 }
 
-// Open implements service.Open.
-func Open(_ service.Config, env *service.Env) (service.Service, error) {
-	t := acls{env, &table.Table[v1.MQTTACL]{
+// Open returns the function that opens the service.
+func Open(s *server.Server) service.Open {
+	return func(_ service.Config, env *service.Env) (service.Service, error) { return open(env, s), nil }
+}
+
+func open(env *service.Env, s *server.Server) service.Service {
+	t := acls{env, s, &table.Table[v1.MQTTACL]{
 		Ensemble: env.Ensemble, Path: rights.TablePath, Encode: table.EncodeJSON[v1.MQTTACL], Decode: rights.Decode,
 		CountMax: CountMax, RestoreReplaces: true, // as for Kafka's ACLs
 		TooMany: func(count int) error {
@@ -48,7 +53,7 @@ func Open(_ service.Config, env *service.Env) (service.Service, error) {
 	return service.Service{
 		Routes: t.addRoutes, Backup: t.store, Kinds: []*resource.Kind{t.kind()},
 		Offers: offer.Set{service.RemoveUserACLs(removeUser)},
-	}, nil
+	}
 }
 
 func (t acls) addRoutes(routes *route.Table) {
@@ -112,18 +117,14 @@ func (t acls) remove(ctx context.Context, s *selection) (result v1.MQTTACLs, _ e
 
 // change is table.Table.Update for an authorized caller.
 func (t acls) change(ctx context.Context, plan func(table.Rows) (table.Change[v1.MQTTACL], error)) error {
-	// In a cluster without users, the routes for admins accept any local client.
-	if t.enforced() && route.LacksAdminRole(ctx) {
+	// Until the owner has a user, the routes for admins accept a local operator without a login. That
+	// client must not lift the ACLs that apply to itself, but may write those for other machines.
+	if enforcedLocally(t.env) && route.LacksAdminRole(ctx) {
 		return route.Errorf(http.StatusForbidden, "forbidden", "ACLs are enforced, so changing them requires the role admin or the Unix socket")
 	}
 	return route.ChangeProblem(t.store.Update(ctx, plan))
 }
 
-func (t acls) enforced() bool {
-	p, _ := t.env.Security.Effective()
-	return p.ACLs == policy.Required
-}
-
 func (t acls) newResult() v1.MQTTACLs {
-	return v1.MQTTACLs{ACLs: []v1.MQTTACL{}, Enforced: t.enforced()}
+	return v1.MQTTACLs{ACLs: []v1.MQTTACL{}, Enforced: Enforced(t.env, t.server)}
 }

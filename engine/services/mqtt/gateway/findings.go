@@ -11,6 +11,7 @@ import (
 	"cairn/engine/auth/policy"
 	"cairn/engine/base/plural"
 	"cairn/engine/control/doctor"
+	"cairn/engine/services/mqtt/acls"
 )
 
 const (
@@ -108,12 +109,24 @@ func (g *gateway) findings() (all []doctor.Finding) {
 			report(doctor.Note, codeRefused, "refused %s since the start, the latest from %s: %s", count, r.from, reasons[r.why].text+r.cause)
 		}
 	}
-	p, _ := g.env.Security.Effective()
+	access := g.env.Security.Access()
 	switch valid, unreadable := g.authorizer.Count(); {
 	case unreadable > 0:
 		report(doctor.Bad, codeUnreadable, "cannot read %s, so only admins pass the ACL check; upgrade this node", plural.Count(unreadable, "MQTT ACL"))
-	case valid > 0 && p.Final().ACLs != policy.Required:
-		report(doctor.Note, codeUnenforced, "the cluster has %s, but ACLs are not enforced; run `cairn security enable`", plural.Count(valid, "MQTT ACL"))
+	case valid > 0 && access.Policy.ACLs != policy.Transition && !acls.Enforced(g.env, g.server):
+		report(doctor.Note, codeUnenforced, "the cluster has %s, but ACLs are not enforced for this node's clients; %s", plural.Count(valid, "MQTT ACL"), enforcementRemedy(access))
 	}
 	return slices.Concat(all, certificateFindings(g.keys, g.env.Clock.Now().Wall), g.ignoredFindings())
+}
+
+func enforcementRemedy(a *policy.Access) string {
+	switch {
+	case a.Policy.Active():
+		return "run `cairn security enable` without --no-acls"
+	case a.Opens(policy.MQTT):
+		return "the setting anonymous, or mqtt-login = \"optional\", opens MQTT: remove it, or run `cairn security enable`"
+	case a.Inherited[policy.MQTT].ACLs:
+		return "run `cairn security access end` for clients on other machines, or `cairn security enable` for all"
+	}
+	return "they apply to clients on other machines, and after `cairn security enable` to all"
 }

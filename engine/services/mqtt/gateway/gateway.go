@@ -15,6 +15,7 @@ import (
 	"net"
 	"time"
 
+	"cairn/engine/auth"
 	"cairn/engine/auth/policy"
 	"cairn/engine/control/listener"
 	"cairn/engine/servicekit/offer"
@@ -56,7 +57,9 @@ func Open(s *server.Server) service.Open {
 		if g.keys, err = openKeys(&g.cfg); err != nil {
 			return service.Service{}, err
 		}
-		g.authorizer, err = rights.Open(rights.Deps{Ensemble: env.Ensemble, Users: env.Accounts.Users, Policy: env.Security.Effective, Now: g.now, Log: env.Observer.Log})
+		g.authorizer, err = rights.Open(rights.Deps{
+			Ensemble: env.Ensemble, Users: env.Accounts.Users, Policy: env.Security.Effective, Access: env.Security.Access, Now: g.now, Log: env.Observer.Log,
+		})
 		if err != nil {
 			return service.Service{}, err
 		}
@@ -105,8 +108,9 @@ func (g *gateway) serve(c *listener.Conn) {
 		defer socket.finish()
 	}
 	conn := server.Conn{
-		Conn: stream, Transport: plain, Invalid: func(err error) { g.refuse(c, "invalid MQTT CONNECT", err) },
-		Login: func(given server.Credentials) (string, int64, error) { return g.login(c, given) },
+		Conn: stream, Transport: plain, NetworkRule: c.UnderNetworkRule(),
+		Invalid: func(err error) { g.refuse(c, "invalid MQTT CONNECT", err) },
+		Login:   func(given server.Credentials) (string, int64, error) { return g.login(c, given) },
 	}
 	if c.Encrypted() {
 		conn.Transport = secure
@@ -130,7 +134,7 @@ func (g *gateway) refuse(c *listener.Conn, message string, err error) {
 // refuseHandshake implements listener.Spec.HandshakeFailed.
 func (g *gateway) refuseHandshake(from net.Addr, err error) {
 	if errors.Is(err, policy.ErrPlaintext) {
-		g.refusals.addCause(refusedPolicy, plaintextCause, from, g.now())
+		g.refusals.addCause(refusedPolicy, ": it sent plain text, but "+err.Error(), from, g.now())
 	} else {
 		g.refusals.addCause(refusedHandshake, handshakeCause(err, g.keys != nil), from, g.now())
 	}
@@ -140,11 +144,11 @@ func (g *gateway) refuseHandshake(from net.Addr, err error) {
 func (g *gateway) login(c *listener.Conn, given server.Credentials) (string, int64, error) {
 	// Many devices cannot omit the user name: neither beside a certificate, nor for an open server.
 	name := given.User
-	if (given.Password == "" && c.Certified()) || !g.env.Accounts.Users.Any() {
+	if (given.Password == "" && c.Certified()) || !g.checksName(c, name) {
 		name = ""
 	}
 	user, err := c.Login(name, given.Password)
-	why := refusedPolicy
+	why, cause := refusedPolicy, ""
 	switch {
 	case err == nil && user == nil:
 		g.ignored.add(c, given, g.now())
@@ -155,21 +159,36 @@ func (g *gateway) login(c *listener.Conn, given server.Credentials) (string, int
 		why, err = refusedCredentials, server.ErrCredentials
 	case errors.Is(err, listener.ErrFull):
 		why, err = refusedLimit, server.ErrQuota
-	case !errors.Is(err, listener.ErrAnonymous) && !errors.Is(err, policy.ErrAnonymous) && !errors.Is(err, policy.ErrPlaintext):
+	case errors.Is(err, listener.ErrAnonymous), errors.Is(err, policy.ErrAnonymous), errors.Is(err, policy.ErrPlaintext):
+		cause = ": " + err.Error()
+	default:
 		return "", 0, server.ErrUnavailable // admission control has closed the connection, and counts that
 	}
-	g.refusals.add(why, c.RemoteAddr(), g.now())
+	g.refusals.addCause(why, cause, c.RemoteAddr(), g.now())
 	return "", 0, err
+}
+
+// checksName reports whether a client's user name counts. Until the owner has a user, names are
+// ignored where no login is required, so that the generated admin locks no device out.
+func (g *gateway) checksName(c *listener.Conn, name string) bool {
+	switch users := g.env.Accounts.Users; {
+	case !users.AnyLogin():
+		return false
+	case users.Any(), g.cfg.Login, c.Rule().Authentication == policy.Required:
+		return true
+	}
+	// A policy may require ACLs without a login, or a login after its transition.
+	return name == auth.GeneratedAdmin && c.Encrypted() && g.env.Security.Access().Policy.Active()
 }
 
 // authorize implements server.Options.Authorize.
 func (g *gateway) authorize(who server.Identity) server.Rights {
 	if who.AnyClient {
-		return g.authorizer.ForAnyClient(who.User)
+		return g.authorizer.ForAnyClient(who.User, who.NetworkRule)
 	}
 	id := policy.Identity{User: who.User, ID: who.ClientID, Address: who.Address, TLS: who.Transport == overTLS || who.Transport == overWSS}
 	if host, _, err := net.SplitHostPort(who.Address); err == nil && who.Transport != "" {
 		id.Service, id.Address = listener.MQTT, host
 	}
-	return g.authorizer.For(id)
+	return g.authorizer.For(id, who.NetworkRule)
 }

@@ -10,8 +10,6 @@ import (
 	"syscall"
 )
 
-const plaintextCause = ": it sent plain text, but the security policy requires TLS"
-
 // handshakeCause explains a failed TLS handshake, as the end of a sentence. own means that the node
 // has the setting mqtt-certificate. crypto/tls has no types for these errors, so a test provokes them.
 func handshakeCause(err error, own bool) string {

@@ -79,7 +79,7 @@ func (g *gateway) addRoutes(t *route.Table) {
 	route.Handle(t, route.Route{
 		ID: "listMQTTIgnoredLogins", Method: http.MethodGet, Path: "/mqtt/ignored-logins", Tag: "MQTT", Access: route.Admins,
 		Summary:     "List the MQTT clients that the first user would lock out",
-		Description: "While the cluster has no users, MQTT logins are ignored. The list is empty once a user exists.",
+		Description: "Until the owner creates a user, MQTT logins are ignored wherever none is required. The list is empty from then on.",
 	}, func(ctx context.Context, _ *struct{}) (v1.MQTTIgnoredLogins, error) {
 		if g.env.Accounts.Users.Any() {
 			return v1.MQTTIgnoredLogins{Clients: []v1.MQTTIgnoredLogin{}}, nil

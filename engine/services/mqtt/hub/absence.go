@@ -74,7 +74,7 @@ func (h *Hub) publishWill(x *state.Session) {
 		return
 	}
 	m := new(state.Message)
-	if !m.Decode(x.Will) || !mayPublish(h.rightsOf(Identity{User: x.User, ClientID: x.ID}), m.Topic) {
+	if !m.Decode(x.Will) || !mayPublish(h.rightsOf(identityOf(x)), m.Topic) {
 		h.deny(x.ID, "will on", m.Topic)
 		return
 	}

@@ -77,7 +77,7 @@ func (hello *Hello) connack() packet.Connack {
 
 // connected returns the record for a new session.
 func (c *Conn) connected(p *packet.Connect) *state.Connected {
-	s := state.Settings{User: c.who.User, UserID: c.who.UserID, KeepAlive: p.KeepAlive, Expiry: p.SessionExpiry, WillDelay: p.WillDelay}
+	s := state.Settings{User: c.who.User, UserID: c.who.UserID, NetworkRule: c.who.NetworkRule, KeepAlive: p.KeepAlive, Expiry: p.SessionExpiry, WillDelay: p.WillDelay}
 	if c.who.Address != "" {
 		s.Address, s.ConnectedAt = c.who.Address, c.hub.log.Timestamp
 	}

@@ -134,7 +134,7 @@ func (d *dispatch) assign(e *state.Entry) bool {
 func (d *dispatch) awaitsAbsentMember(m *state.Message) bool {
 	return m != nil && !m.Expires.Passed(d.hub.now) && slices.ContainsFunc(d.Members, func(member *state.Subscription) bool {
 		x := member.Session
-		return !x.Present && d.hub.mayQueue(x, m.Topic) && d.hub.rightsOf(Identity{User: x.User, ClientID: x.ID}).MayReceive(m.Topic)
+		return !x.Present && d.hub.mayQueue(x, m.Topic) && d.hub.rightsOf(identityOf(x)).MayReceive(m.Topic)
 	})
 }
 

@@ -49,6 +49,9 @@ type Identity struct {
 	Transport string `json:"Transport"`
 	// UserID is state.Settings.UserID. It is set only for connections.
 	UserID int64 `json:"UserID"`
+	// NetworkRule means that the client is on another machine, and that the node to which it has
+	// connected does not open MQTT with the setting anonymous. An earlier release never sets it.
+	NetworkRule bool `json:"NetworkRule,omitempty"`
 	// Owner has all rights.
 	Owner bool `json:"Owner"`
 	// AnyClient asks what the user may receive under at least one client ID.
@@ -59,7 +62,7 @@ type Identity struct {
 }
 
 // Rights authorizes one Identity. Its methods are called for each message, and must not block.
-// What a connection may receive depends only on its user and its client ID.
+// What a connection may receive depends only on its User, ClientID and NetworkRule.
 type Rights interface {
 	MayPublish(topic string) bool
 	// MaySubscribe gets a shared subscription's filter without $share and the group.
@@ -134,7 +137,7 @@ type Hub struct {
 
 // New returns a hub that continues a loaded log.
 func New(cfg Config, effects Effects, loaded *state.Loaded, now Now) *Hub {
-	h := &Hub{cfg: cfg, effects: effects, state: loaded.State, users: users{rights: map[string]Rights{}}}
+	h := &Hub{cfg: cfg, effects: effects, state: loaded.State, users: users{rights: map[subscriber]Rights{}}}
 	last := loaded.Header
 	h.origin = last.Time + 1 - state.Time(now.Mono.Milliseconds())
 	if last.Wall != 0 {

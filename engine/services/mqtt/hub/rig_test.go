@@ -173,9 +173,14 @@ func (r *rig) expectCount(cause state.Cause, want int) {
 func (r *rig) open(p packet.Connect) *wire { return r.openFrom("", p) }
 
 func (r *rig) openFrom(address string, p packet.Connect) *wire {
+	return r.openAs(Identity{Address: address}, p)
+}
+
+func (r *rig) openAs(who Identity, p packet.Connect) *wire {
+	who.User, who.UserID, who.ClientID = p.User, r.users[p.User], p.ClientID
 	w := &wire{rig: r, version: p.Version}
 	r.wires = append(r.wires, w)
-	w.conn = r.hub.Open(w, &Hello{Who: Identity{User: p.User, UserID: r.users[p.User], ClientID: p.ClientID, Address: address}, Connect: p})
+	w.conn = r.hub.Open(w, &Hello{Who: who, Connect: p})
 	r.hub.Flush()
 	return w
 }

@@ -1,6 +1,7 @@
 package hub
 
 import (
+	"net/netip"
 	"slices"
 
 	"cairn/engine/services/mqtt/packet"
@@ -17,31 +18,45 @@ const (
 
 // users is what the hub knows about the users of its sessions.
 type users struct {
-	rights          map[string]Rights // emptied by each review
+	rights          map[subscriber]Rights // emptied by each review
 	version         uint64
 	reviewDue       state.Time
 	allowed, denied []string // reused by audienceOf
 }
 
+// subscriber is what decides whether a message enters a session's queue.
+type subscriber struct {
+	user        string
+	networkRule bool
+}
+
+func subscriberOf(x *state.Session) subscriber { return subscriber{x.User, x.NetworkRule} }
+
+// identityOf returns on whose behalf a session acts while it has no connection.
+func identityOf(x *state.Session) Identity {
+	return Identity{User: x.User, ClientID: x.ID, NetworkRule: x.NetworkRule}
+}
+
 // mayQueue reports whether a session's user may receive a topic. The session need not be connected.
 func (h *Hub) mayQueue(x *state.Session, name string) bool {
-	rights, known := h.users.rights[x.User]
+	rights, known := h.users.rights[subscriberOf(x)]
 	if !known {
-		rights = h.rightsOf(Identity{User: x.User, AnyClient: true})
-		h.users.rights[x.User] = rights
+		rights = h.rightsOf(Identity{User: x.User, NetworkRule: x.NetworkRule, AnyClient: true})
+		h.users.rights[subscriberOf(x)] = rights
 	}
 	return rights.MayReceive(name)
 }
 
 // audienceOf keeps a message out of the queues of users who may not receive it, where it would displace
-// other messages. The result is valid until the next call.
+// other messages. A user stays in the audience if any of its sessions may receive the message. The
+// result is valid until the next call.
 func (h *Hub) audienceOf(name string, targets []state.Target) state.Audience {
 	u := &h.users
 	u.allowed, u.denied = u.allowed[:0], u.denied[:0]
 	var previous *state.Session
 	add := func(x *state.Session) {
 		switch {
-		case previous != nil && previous.User == x.User:
+		case previous != nil && subscriberOf(previous) == subscriberOf(x):
 		case h.mayQueue(x, name):
 			u.allowed = append(u.allowed, x.User)
 		default:
@@ -60,6 +75,14 @@ func (h *Hub) audienceOf(name string, targets []state.Target) state.Audience {
 			}
 		}
 	}
+	if len(u.denied) == 0 {
+		return state.Audience{}
+	}
+	slices.Sort(u.allowed)
+	u.denied = slices.DeleteFunc(u.denied, func(user string) bool {
+		_, allowed := slices.BinarySearch(u.allowed, user)
+		return allowed
+	})
 	a, bytes := state.Audience{Users: u.denied}, 0
 	if len(u.allowed) < len(u.denied) {
 		a = state.Audience{Users: u.allowed, Only: true}
@@ -130,7 +153,12 @@ func (h *Hub) vacate(clientID string, who Identity) {
 	}
 }
 
-// ownedBy is true for any anonymous session, because a device may get its first login.
+// ownedBy is true for an anonymous session, because a device may get its first login. But a program on
+// a node's own machine needs no login, so a user on another machine must not take its session.
 func ownedBy(x *state.Session, who Identity) bool {
-	return x.User == "" || x.User == who.User && x.UserID == who.UserID
+	if x.User != "" {
+		return x.User == who.User && x.UserID == who.UserID
+	}
+	from, _ := netip.ParseAddrPort(x.Address) // an unknown address is not loopback
+	return who.User == "" || !who.NetworkRule || !from.Addr().IsLoopback()
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"cairn/engine/services/mqtt/packet"
 	"cairn/engine/services/mqtt/state"
@@ -42,6 +43,62 @@ func TestForbiddenMessagesDisplaceNothing(t *testing.T) {
 	r.open(as("bob", "member")).expect("CONNACK 0100", "a qos1 #32768", "a qos1 #32769")
 	r.open(as("bob", "late")).expect("CONNACK 0100", "a qos1 #1 dup retained")
 	r.open(as("ann", "ann")).expect("CONNACK 0100", "not-bob qos1 #1 dup retained", "not-bob qos1 #2")
+}
+
+var loopbackClient, networkClient = Identity{Address: "127.0.0.1:1"}, Identity{Address: "192.0.2.7:1", NetworkRule: true}
+
+// withNetworkRule keeps the topic "local" from the clients under the network rule.
+func withNetworkRule(c *Config) {
+	c.Authorize = func(who Identity) Rights {
+		if who.NetworkRule {
+			return except("local")
+		}
+		return allRights{}
+	}
+}
+
+func TestAnAbsentSessionStaysUnderItsRule(t *testing.T) {
+	r := newRig(t, withNetworkRule)
+	leave := func(who Identity, p packet.Connect, filter string) {
+		w := r.openAs(who, p)
+		w.subscribe(filter, 1)
+		w.drain()
+		w.hangUp()
+	}
+	leave(networkClient, as("bob", "far"), "#")
+	leave(loopbackClient, as("bob", "near"), "#")
+	leave(networkClient, as("ann", "sensor"), "#")
+	leave(loopbackClient, as("cat", "member"), "$share/g/#")
+	leave(loopbackClient, as("", "program"), "#")
+	r.settle()
+	r.crash(0)
+	far := r.openAs(networkClient, as("cat", "other member"))
+	far.subscribe("$share/g/#", 1)
+	far.drain()
+	r.publish(1, state.Message{Topic: "local", QoS: 1})
+	r.compareWithReplay()
+	if queued := len(r.hub.state.Session("sensor").Entries); queued > 0 {
+		t.Errorf("the sensor has %d forbidden messages in its queue", queued)
+	}
+	far.expect()
+	r.openAs(networkClient, as("bob", "far")).expect("CONNACK 0100")
+	r.openAs(networkClient, as("bob", "program")).expect("CONNACK 0087")
+	r.openAs(loopbackClient, as("bob", "near")).expect("CONNACK 0100", "local qos1 #1")
+	r.openAs(loopbackClient, as("", "program")).expect("CONNACK 0100", "local qos1 #1")
+	r.openAs(loopbackClient, as("cat", "member")).expect("CONNACK 0100", "local qos1 #32768")
+}
+
+func TestAWillStaysUnderItsRuleAfterAFailover(t *testing.T) {
+	r := newRig(t, withNetworkRule)
+	for id, who := range map[string]Identity{"near": loopbackClient, "far": networkClient} {
+		p := as("bob", id)
+		p.Will = &packet.Publish{Topic: "local"}
+		r.openAs(who, p).drain()
+	}
+	r.crash(0)
+	watcher := r.join(clean("watcher"), 0, "local")
+	r.pass(time.Minute)
+	watcher.expect("local qos0 #0")
 }
 
 func TestSessionsEndWithTheirUser(t *testing.T) {

@@ -2,8 +2,8 @@
 // Mosquitto's users and retained messages to the cluster. The command reads Mosquitto's files and
 // connects to it, so the node does neither.
 //
-// The package starts no goroutine. It must not replace a user, or a message that a client has
-// published.
+// The package starts no goroutine. It must not replace a user other than the generated admin, or a
+// message that a client has published.
 package importapi
 
 import (
@@ -59,35 +59,44 @@ func (r routes) describe(ctx context.Context, _ *struct{}) (v1.MQTTImportTarget,
 		EnforcesACLs: true, OwnCertificate: r.config.Certificate != "", LocksCallerOut: route.LacksAdminRole(ctx),
 		UsersMax: int32(users.Max), ACLsMax: acls.CountMax, MessageBytesMax: server.PacketBytesMax,
 		Users: route.Convert(users.All(), func(u auth.User) v1.MQTTTargetUser {
-			return v1.MQTTTargetUser{Name: u.Name, Admin: u.Role() == auth.Admin, Imported: u.ImportedParameters()}
+			return v1.MQTTTargetUser{Name: u.Name, Admin: u.Role() == auth.Admin, Generated: u.Generated(), Imported: u.ImportedParameters()}
 		}),
 	}
-	status := r.env.Security.Status(ctx)
-	for _, n := range status.Nodes {
-		describeNode(&target, &n, status.Policy)
+	access := r.env.Security.Access()
+	target.HasPolicy, target.Caller = access.Policy.Active(), route.CallerOf(ctx).Name()
+	for _, n := range r.env.Security.Status(ctx).Nodes {
+		describeNode(&target, &n, *access)
 	}
 	return target, nil
 }
 
 // describeNode adds a node's settings. Any node that serves Kafka can become the hub, which checks
 // the ACLs. Of an offline node, only the policy is known.
-func describeNode(target *v1.MQTTImportTarget, n *security.Node, p *policy.Policy) {
+func describeNode(target *v1.MQTTImportTarget, n *security.Node, access policy.Access) {
+	p := access.Policy
 	if n.State != security.Online {
-		p = cmp.Or(p, new(policy.Policy))
 		target.EnforcesACLs = target.EnforcesACLs && p.ACLs == policy.Required
 		target.AllowsAnonymous = target.AllowsAnonymous || p.Authentication != policy.Required
 		return
 	}
-	for _, l := range n.Listeners {
+	own := n.Settings()
+	access.Anonymous = own.Anonymous
+	// A listener on loopback counts too: it may move to Mosquitto's address after the import.
+	network, remote := &target.Network, access.For(policy.Port{Protocol: policy.MQTT}, false)
+	for _, l := range own.Listeners {
 		switch l.Service {
 		case policy.MQTT:
+			login := l.Authentication == policy.Required
 			target.Listening = true
-			target.AllowsAnonymous = target.AllowsAnonymous || l.Authentication != policy.Required
-			target.RequiresTLS = target.RequiresTLS || l.TLS == policy.Required
+			target.AllowsAnonymous = target.AllowsAnonymous || (!login && p.Authentication != policy.Required)
+			target.RequiresTLS = p.TLS == policy.Required
+			network.Login = network.Login || login || remote.Authentication == policy.Required
+			network.TLS = network.TLS || remote.TLS == policy.Required
+			network.ACLs = network.ACLs || own.ACLs == policy.Required || remote.ACLs == policy.Required
 			fallthrough
 		case policy.Kafka:
-			target.EnforcesACLs = target.EnforcesACLs && n.ACLs == policy.Required
-			target.OpenWithoutACLs = target.OpenWithoutACLs || n.AllowEveryone
+			target.EnforcesACLs = target.EnforcesACLs && (own.ACLs == policy.Required || p.ACLs == policy.Required)
+			target.OpenWithoutACLs = target.OpenWithoutACLs || own.AllowEveryone
 		}
 	}
 }
@@ -97,11 +106,8 @@ func (r routes) importUsers(ctx context.Context, in *struct{ Body v1.MQTTImportU
 	for i, u := range in.Body.Users {
 		var err error
 		hashes[i], err = auth.ParseMosquittoHash(u.Hash)
-		if err = cmp.Or(auth.CheckName(u.Name), err); err != nil {
+		if err = cmp.Or(auth.CheckNewName(u.Name), err); err != nil {
 			return none, route.Invalid("user %.200q: %v", u.Name, err)
-		}
-		if u.Name == "*" || u.Name == "ANONYMOUS" {
-			return none, route.Invalid("the name %s has a special meaning in ACLs", u.Name)
 		}
 	}
 	users := r.env.Accounts.Users

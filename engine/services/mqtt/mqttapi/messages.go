@@ -9,6 +9,7 @@ import (
 
 	v1 "cairn/engine/api"
 	"cairn/engine/auth"
+	"cairn/engine/auth/policy"
 	"cairn/engine/servicekit/route"
 	"cairn/engine/services/mqtt/packet"
 	"cairn/engine/services/mqtt/server"
@@ -100,9 +101,13 @@ func (s *Selection) messageOf(m server.Message) v1.MQTTMessage {
 // identityOf returns the caller as the server sees it. It refuses a caller whom no MQTT listener of
 // this node would accept, so that an open HTTP port does not expose a restricted MQTT port.
 func (r routes) identityOf(c *route.Caller) (server.Identity, error) {
-	who := server.Identity{User: c.Name(), Address: c.Host().String(), Owner: c.Owner}
+	access := r.env.Security.Access()
+	who := server.Identity{User: c.Name(), Address: c.Host().String(), Owner: c.Owner, NetworkRule: !c.Local() && !access.Opens(policy.MQTT)}
+	refusal := access.For(policy.Port{Protocol: policy.MQTT}, c.Local()).Check(c.User != nil, c.Confidential())
 	switch {
 	case c.Role == auth.Admin || !r.server.InUse():
+	case refusal != nil:
+		return who, route.Errorf(http.StatusForbidden, "no_listener", "MQTT refuses the caller: %v", refusal)
 	case c.User == nil && r.config.Login:
 		return who, route.Errorf(http.StatusForbidden, "no_listener", "this node requires a login for MQTT; create a user with `cairn user create`")
 	case !slices.ContainsFunc(r.config.Listen, func(address string) bool { return reaches(c, address) }):

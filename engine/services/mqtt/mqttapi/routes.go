@@ -21,12 +21,13 @@ import (
 type routes struct {
 	server *server.Server
 	config service.MQTT
+	env    *service.Env
 }
 
 // Open returns the function that opens the service.
 func Open(s *server.Server) service.Open {
-	return func(cfg service.Config, _ *service.Env) (service.Service, error) {
-		return service.Service{Routes: routes{s, cfg.MQTT}.add}, nil
+	return func(cfg service.Config, env *service.Env) (service.Service, error) {
+		return service.Service{Routes: routes{s, cfg.MQTT, env}.add}, nil
 	}
 }
 

@@ -25,7 +25,8 @@ func (a *Authorizer) setActivityChecks() {
 			if e.User == anonymous {
 				e.User = ""
 			}
-			return a.ForAnyClient(e.User).may(o, e.Example)
+			// The log does not say where a client was. Under the network rule, it had a user.
+			return a.ForAnyClient(e.User, e.User != "").may(o, e.Example)
 		})
 	}
 }

@@ -2,7 +2,8 @@
 //
 // Admins may do everything. While ACLs are enforced, other clients need an ACL that allows the
 // operation, and none that denies it. Otherwise they may do everything, except that viewers may not
-// publish.
+// publish. ACLs are enforced for all clients if the security policy or the settings of the hub's node
+// say so, and otherwise for the clients of which the network rule (policy.Access.For) requires them.
 //
 // The package starts no goroutine and writes nothing. The hub calls it for every message, so it must
 // not block.
@@ -34,6 +35,8 @@ type Deps struct {
 	Users    *auth.Users
 	// Policy is security.Service.Effective.
 	Policy func() (_ policy.Policy, allowEveryone bool)
+	// Access is security.Service.Access. It returns another pointer whenever Policy has changed.
+	Access func() *policy.Access
 	// Now returns the monotonic time.
 	Now func() time.Duration
 	Log *slog.Logger
@@ -78,26 +81,36 @@ func (a *Authorizer) Deleted(user string, created int64) bool {
 }
 
 // For returns the rights of a client, whose ID is its client ID. Unauthorized lists the client only
-// if it has a Service.
-func (a *Authorizer) For(id policy.Identity) *Client {
-	c := &Client{authorizer: a, id: id, who: newSubject(id.User, id.ID)}
-	c.id.ID = "" // as in the listeners' lists of clients
+// if it has a Service. networkRule is hub.Identity.NetworkRule.
+func (a *Authorizer) For(id policy.Identity, networkRule bool) *Client {
+	c := &Client{authorizer: a, id: id, who: newSubject(id.User, id.ID), port: portOf(networkRule)}
 	return c
 }
 
 // ForAnyClient returns what a user may do under at least one client ID.
-func (a *Authorizer) ForAnyClient(user string) *Client {
-	c := a.For(policy.Identity{User: user})
+func (a *Authorizer) ForAnyClient(user string, networkRule bool) *Client {
+	c := a.For(policy.Identity{User: user}, networkRule)
 	c.who.anyClient = true
 	return c
+}
+
+// portOf returns a port whose rule does not depend on this node's setting anonymous, because the
+// client may have connected to another node. A client on loopback has the rule of an open port.
+func portOf(networkRule bool) policy.Port {
+	if networkRule {
+		return policy.Port{Protocol: policy.MQTT, Closed: true}
+	}
+	return policy.Port{Protocol: policy.MQTT, Declared: policy.Plaintext}
 }
 
 // Unauthorized lists the recent clients that would be denied an operation if ACLs were enforced.
 func (a *Authorizer) Unauthorized() (list []policy.Client) {
 	for _, seen := range a.unauthorized.List(nil, a.deps.Now()) {
-		c := a.ForAnyClient(seen.User)
+		c := a.ForAnyClient(seen.User, seen.Port.Closed)
 		c.missing = slices.Clone(seen.Unauthorized)
-		if c.refresh(); len(c.missing) > 0 && c.role != auth.Admin && !c.deleted {
+		c.refresh()
+		if len(c.missing) > 0 && c.role != auth.Admin && !c.deleted && !c.openToEveryone() {
+			seen.ID = "" // as in the listeners' lists of clients
 			seen.MissingACL = fmt.Sprintf("no MQTT ACL allows %s on %q", nameOf(c.missing[0].Operation), c.missing[0].Name)
 			list = append(list, seen)
 		}
@@ -110,6 +123,11 @@ type Client struct {
 	authorizer *Authorizer
 	id         policy.Identity
 	who        subject
+	port       policy.Port
+
+	access        *policy.Access // from which the next two fields were computed
+	required      policy.Policy
+	allowEveryone bool
 
 	version             uint64 // the table.version of the fields below
 	rules               ruleSet
@@ -144,20 +162,19 @@ func (c *Client) request(o acl.Operation, name string) bool {
 	a := c.authorizer
 	if times, due := a.logLimit.Due(nameOf(o), a.deps.Now()); due {
 		a.deps.Log.Warn("MQTT operation denied", "user", cmp.Or(c.id.User, anonymous), "remote", c.id.Address, "operation", nameOf(o),
-			"topic", name[:min(len(name), filterBytesMax)], "times", times)
+			"topic", name[:min(len(name), filterBytesMax)], "times", times, "remedy", "`cairn acl allow USER read|write --mqtt FILTER`")
 	}
 	return false
 }
 
 func (c *Client) may(o acl.Operation, name string) bool {
 	c.refresh()
-	p, allowEveryone := c.authorizer.deps.Policy()
-	switch {
+	switch p := &c.required; {
 	case c.deleted, c.id.User == "" && p.Authentication == policy.Required: // the will of a revoked client
 		return false
 	case c.role == auth.Admin:
 		return true
-	case p.ACLs == policy.Required && !(allowEveryone && c.tableEmpty):
+	case p.ACLs == policy.Required && !c.openToEveryone():
 		allowed := c.rules.allows(&c.who, nameOf(o), name)
 		c.recordActivity(o, name, allowed)
 		return allowed
@@ -165,13 +182,23 @@ func (c *Client) may(o acl.Operation, name string) bool {
 		return false
 	case c.id.Service != "" && (c.id.User != "" || p.ACLs == policy.Transition):
 		c.noteUnenforced(policy.Operation{Operation: o, Name: name})
+		if c.port.Closed && c.id.User != "" { // so that the end of inherited access shows as a lockout
+			c.recordActivity(o, name, true)
+		}
 	}
 	return true
 }
 
-// refresh reads the user and its ACLs again if any has changed.
+func (c *Client) openToEveryone() bool { return c.allowEveryone && c.tableEmpty }
+
+// refresh reads the rule, the user and its ACLs again if they have changed.
 func (c *Client) refresh() {
 	a := c.authorizer
+	if access := a.deps.Access(); access != c.access {
+		c.access, c.decisions = access, 0
+		c.required, c.allowEveryone = a.deps.Policy()
+		c.required = c.required.Union(access.For(c.port, false).Policy)
+	}
 	version := a.Version()
 	if version == c.version {
 		return
@@ -191,7 +218,8 @@ func (c *Client) hasACL(op policy.Operation) bool {
 	return c.rules.allows(&c.who, nameOf(op.Operation), op.Name)
 }
 
-// noteUnenforced remembers an operation that no ACL allows, for `cairn security enable`.
+// noteUnenforced remembers an operation that no ACL allows, for `cairn security enable` and
+// `cairn security access end`.
 func (c *Client) noteUnenforced(op policy.Operation) {
 	if len(c.missing) < limits.UnauthorizedOperationsMax && len(op.Name) <= filterBytesMax && !slices.Contains(c.missing, op) && !c.hasACL(op) {
 		op.Name = strings.Clone(op.Name)
@@ -202,7 +230,9 @@ func (c *Client) noteUnenforced(op policy.Operation) {
 	}
 	if now := c.authorizer.deps.Now(); now >= c.reportAt {
 		c.reportAt = now + reportInterval
-		c.authorizer.unauthorized.Closed(policy.Client{Identity: c.id, Since: now, Unauthorized: slices.Clone(c.missing)}, now)
+		seen := policy.Client{Identity: c.id, Port: c.port, Since: now, Unauthorized: slices.Clone(c.missing)}
+		seen.ID = seen.User // or a user would hide the earlier ones at its address, as if it had replaced them
+		c.authorizer.unauthorized.Closed(seen, now)
 	}
 }
 

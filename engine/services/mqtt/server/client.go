@@ -43,6 +43,8 @@ type Conn struct {
 	net.Conn
 	// Transport is "tcp", "tls", "ws" or "wss".
 	Transport string
+	// NetworkRule is Identity.NetworkRule.
+	NetworkRule bool
 	// Login is called once, after a valid CONNECT. The client is told ErrCredentials, ErrQuota or
 	// ErrUnavailable, and otherwise that it is not authorized.
 	Login func(Credentials) (user string, userID int64, err error)
@@ -184,7 +186,9 @@ func (s *Server) login(conn *Conn, hello *hub.Hello) error {
 	}
 	user, userID, err := conn.Login(Credentials{p.ClientID, p.User, p.Password, p.HasUser, p.HasPassword})
 	p.User, p.Password = "", ""
-	hello.Who = Identity{User: user, UserID: userID, ClientID: p.ClientID, Address: conn.RemoteAddr().String(), Transport: conn.Transport}
+	hello.Who = Identity{
+		User: user, UserID: userID, ClientID: p.ClientID, Address: conn.RemoteAddr().String(), Transport: conn.Transport, NetworkRule: conn.NetworkRule,
+	}
 	return err
 }
 

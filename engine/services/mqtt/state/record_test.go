@@ -11,7 +11,7 @@ func samples() []Record {
 	return []Record{
 		&fence{}, &Header{1, 2, 3, 4, 5},
 		&Publication{Message{Topic: "t", Payload: []byte("p"), QoS: 2, Retain: true, Will: true, Properties: []byte{1, 1}, Expiry: 3, ClientID: "c", User: "u", Time: 4, Expires: 5, PacketID: 6}, Audience{[]string{"u"}, true}},
-		&Copy{1, []byte("m")}, &Connected{"c", Settings{"u", false, true, false, 1, 2, 3, []byte("w"), 4, "", 0}}, &Disconnected{"c", Absence{1, 2, 3, true}, 4, 5, 6, Departure{}},
+		&Copy{1, []byte("m")}, &Connected{"c", Settings{"u", false, true, false, false, 1, 2, 3, []byte("w"), 4, "", 0}}, &Disconnected{"c", Absence{1, 2, 3, true}, 4, 5, 6, Departure{}},
 		&Ended{"c"}, &Subscribed{"c", "#", 1, 2, true, Bits{5}}, &Unsubscribed{"c", "#"}, &Incoming{"c", 1, true}, &Received{"c", 1}, &Completed{"c", 1},
 		&Cut{"c", 1, 2}, &GroupCompleted{"g", 1}, &Retention{"t", true, Retained{3, 4, 5, 1, ""}}, &Feed{"f", []string{"#"}, 1, 2, 3, 4},
 		&Tally{DamagedRecords, 1, 2, "c", 0, 0}, &part{Mark{1, 2}, true, [][]byte{{0}}},
@@ -44,6 +44,7 @@ func TestOptionalFieldsFollowTheReleasedOnes(t *testing.T) {
 		released, added string
 	}{
 		{&Connected{"c", Settings{Stored: true, Resumed: true, Address: "a", ConnectedAt: 1}}, "040263000c0000000000", "026102"},
+		{&Connected{"c", Settings{NetworkRule: true}}, "040263001000000000", ""}, // a further bit of the flags
 		{&Disconnected{ClientID: "c", Left: Departure{ReasonLost, 1}}, "05026300000000000000", "0602"},
 		{&Retention{Topic: "t", Retained: Retained{Publisher: "p"}}, "0e02740000000000", "0270"},
 		{&Tally{DroppedLog, 3, 2, "c", 1, 2}, "100406040263", "0204"},

@@ -41,7 +41,9 @@ type Settings struct {
 	// Stored means that the log has the session.
 	Stored bool
 	// Resumed means that the client has returned to this session at least once.
-	Resumed           bool
+	Resumed bool
+	// NetworkRule is hub.Identity.NetworkRule. An earlier release ignores the flag.
+	NetworkRule       bool
 	KeepAlive         uint16 // seconds
 	Expiry, WillDelay uint32 // seconds
 	Will              []byte // a Message record, or empty
@@ -181,7 +183,7 @@ func (r *Connected) fields(c *codec) {
 	c.kind(kindConnected)
 	text(c, &r.ClientID)
 	text(c, &r.User)
-	c.flags(&r.Persistent, &r.Stored, &r.Resumed)
+	c.flags(&r.Persistent, &r.Stored, &r.Resumed, &r.NetworkRule)
 	number(c, &r.KeepAlive)
 	number(c, &r.Expiry)
 	number(c, &r.WillDelay)

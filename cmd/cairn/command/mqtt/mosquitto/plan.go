@@ -41,7 +41,7 @@ type planner struct {
 	setup   *Setup
 	cluster *Cluster
 	merge   bool
-	// moved has the file's users, and those of an earlier run. existing has all of the cluster's.
+	// moved has the file's users, and those of an earlier run. existing has the cluster's that stay.
 	moved    []string
 	existing map[string]api.MQTTTargetUser
 }
@@ -58,7 +58,7 @@ func (s *Setup) Plan(cluster *Cluster, merge bool) *Plan {
 	p.planACLs()
 	p.planBridges()
 	p.checkCluster()
-	p.checkListeners()
+	p.checkAccess()
 	slices.SortFunc(p.remarks, func(a, b Remark) int {
 		return cmp.Or(cmp.Compare(a.File, b.File), cmp.Compare(a.Line, b.Line), cmp.Compare(a.Text, b.Text))
 	})
@@ -72,6 +72,9 @@ func (p *planner) planUsers() {
 		switch old, exists := p.existing[u.name]; {
 		case !exists:
 			p.Users = append(p.Users, api.MQTTImportUser{Name: u.name, Hash: u.hash})
+		case old.Generated:
+			p.Users = append(p.Users, api.MQTTImportUser{Name: u.name, Hash: u.hash})
+			p.replaceGenerated(u)
 		case old.Imported == u.parameters:
 			p.PresentUsers++
 		default:
@@ -86,6 +89,30 @@ func (p *planner) planUsers() {
 	if p.setup.anonymous {
 		p.moved = append(p.moved, anonymous)
 	}
+}
+
+// replaceGenerated plans that an imported user takes the name of the generated admin.
+func (p *planner) replaceGenerated(u user) {
+	delete(p.existing, u.name)
+	const text = "user %q replaces the generated admin, and has no role%s"
+	switch {
+	case p.cluster.Caller == u.name:
+		p.block(u.Position, text, u.name, ", so this command would lose its login: create an admin with `cairn user create NAME --role admin`, and log in as that user")
+	case p.cluster.HasPolicy && !p.hasAdmin():
+		p.block(u.Position, text, u.name, ", but the security policy needs an admin: first run `cairn user create NAME --role admin`")
+	default:
+		p.note(u.Position, text, u.name, "")
+	}
+}
+
+// hasAdmin reports whether the cluster has an admin that the import keeps.
+func (p *planner) hasAdmin() bool {
+	return slices.ContainsFunc(p.cluster.Users, func(u api.MQTTTargetUser) bool { return p.existing[u.Name].Admin })
+}
+
+// hasOwnUsers reports whether the cluster has a user besides the generated admin.
+func (c *Cluster) hasOwnUsers() bool {
+	return slices.ContainsFunc(c.Users, func(u api.MQTTTargetUser) bool { return !u.Generated })
 }
 
 // reportRemovedUsers names the imported users that Mosquitto no longer accepts.
@@ -154,9 +181,9 @@ func (p *planner) planACLs() {
 }
 
 // rules returns the ACL file's rules. Without that file, Mosquitto allows everything, which takes
-// ACLs in a cluster that enforces them.
+// ACLs wherever the cluster enforces them.
 func (p *planner) rules() []rule {
-	if p.setup.aclFile != (Position{}) || !p.cluster.EnforcesACLs || len(p.moved) == 0 {
+	if p.setup.aclFile != (Position{}) || !p.needsACLs() || len(p.moved) == 0 {
 		return p.setup.rules
 	}
 	p.note(Position{}, "Mosquitto has no acl_file, so its clients get ACLs that allow every topic")
@@ -213,60 +240,22 @@ func (p *planner) planBridges() {
 
 func (p *planner) checkCluster() {
 	c := p.cluster
-	if count := len(c.Users) + len(p.Users); len(p.Users) > 0 && c.UsersMax > 0 && count > int(c.UsersMax) {
+	if count := len(p.existing) + len(p.Users); len(p.Users) > 0 && c.UsersMax > 0 && count > int(c.UsersMax) {
 		p.block(Position{}, "the cluster would have %d users, and the limit is %d: give the nodes more memory with --memory", count, c.UsersMax)
 	}
 	if len(c.ACLs)+len(p.ACLs) > int(c.ACLsMax) {
 		p.block(p.setup.aclFile, "the cluster would have more than %d MQTT ACLs: replace the lines of single users with patterns", c.ACLsMax)
 	}
 	switch {
-	case len(c.Users) > 0 || len(p.Users) == 0:
+	case c.hasOwnUsers() || len(p.Users) == 0:
+	case c.LocksCallerOut && p.hasAdmin():
+		p.block(Position{}, "the HTTP port requires a login once a user exists: log in with --user admin, whose password `cairn user initial-password` prints")
 	case c.LocksCallerOut:
 		p.block(Position{}, "the HTTP port requires a login once a user exists: first run `cairn user create NAME --role admin`, and log in with --user")
+	case p.hasAdmin():
+		p.note(Position{}, "the HTTP port requires a login once a user exists, also on its own machine; `cairn user initial-password` prints the admin's password")
 	default:
 		p.note(Position{}, "the HTTP port requires a login once a user exists, so create an admin with `cairn user create NAME --role admin`")
-	}
-}
-
-// checkListeners compares who can connect, and whether the ACLs would have an effect.
-func (p *planner) checkListeners() {
-	s, c := p.setup, p.cluster
-	plain := func(l *listener) bool { return !l.options["certfile"].isSet() }
-	enable := "`cairn security enable"
-	if slices.ContainsFunc(s.listeners, plain) {
-		enable += " --no-tls"
-	}
-	if s.anonymous {
-		enable += " --no-authentication"
-	}
-	enable += "`"
-	switch {
-	case !c.Listening:
-		p.block(Position{}, "no node accepts MQTT clients: start one with --mqtt-listen, on another port while Mosquitto runs on the same machine")
-		return
-	case s.aclFile == Position{}:
-	case !c.EnforcesACLs:
-		p.block(s.aclFile, "the cluster does not enforce ACLs, so every client could use every topic: create an admin, and run %s", enable)
-	case c.OpenWithoutACLs && len(c.ACLs)+len(p.ACLs) == 0:
-		p.block(s.aclFile, "the file allows nothing, but the cluster allows everything while it has no MQTT ACL: unset allow.everyone.if.no.acl.found")
-	}
-	switch {
-	case c.AllowsAnonymous && !s.anonymous:
-		p.block(Position{}, "Mosquitto refuses clients without a login, but the cluster accepts them: start the nodes with --mqtt-login required, or run %s", enable)
-	case s.anonymous && !c.AllowsAnonymous:
-		p.note(Position{}, "Mosquitto accepts clients without a login, but the cluster refuses them")
-	case s.anonymous && s.passwordFile == (Position{}) && len(c.Users) > 0:
-		p.note(Position{}, "Mosquitto accepts any user name, but the cluster has users, and so refuses clients that send an unknown name")
-	}
-	secure := func(l *listener) bool { return !plain(l) }
-	switch {
-	case c.RequiresTLS && slices.ContainsFunc(s.listeners, plain):
-		p.note(Position{}, "Mosquitto accepts clients without TLS, but the cluster refuses them; to allow them, run %s", enable)
-	case !c.RequiresTLS && !slices.ContainsFunc(s.listeners, plain):
-		p.note(Position{}, "Mosquitto requires TLS, but the cluster also accepts plain text; `cairn security enable` changes that")
-	}
-	if !c.OwnCertificate && slices.ContainsFunc(s.listeners, secure) {
-		p.note(Position{}, "the node has no mqtt-certificate yet, so devices that verify Mosquitto's certificate will reject it")
 	}
 }
 

@@ -32,13 +32,11 @@ func (s *Setup) parsePasswords(file string, content []byte) {
 		u := user{Position: at, name: strings.TrimFunc(name, isBlank), hash: strings.TrimFunc(hash, isBlank)}
 		parsed, invalid := auth.ParseMosquittoHash(u.hash)
 		earlier, repeated := first[u.name]
-		switch err := cmp.Or(auth.CheckName(u.name), invalid); {
+		switch err := cmp.Or(auth.CheckNewName(u.name), invalid); {
 		case !found:
 			s.note(at, "the line is not NAME:HASH, so Mosquitto ignores it too")
 		case err != nil:
 			s.note(at, "user %.200q is left out: %v", u.name, err)
-		case u.name == everyone || u.name == anonymous:
-			s.note(at, "user %q is left out, because that name has a special meaning in cairn's ACLs", u.name)
 		case repeated && earlier.hash != u.hash:
 			s.note(at, "user %q is left out, because line %d gives it another password: delete one of the lines", u.name, earlier.Line)
 			ambiguous[u.name] = true
@@ -67,7 +65,7 @@ func (s *Setup) parseACLs(file string, content []byte) {
 			s.note(at, "the line is left out with its user")
 		case l.key == topicLine:
 			s.parseRule(l, current)
-		case l.value == everyone || l.value == anonymous || strings.Contains(l.value, ":") || auth.CheckName(l.value) != nil:
+		case strings.Contains(l.value, ":") || auth.CheckNewName(l.value) != nil:
 			s.note(at, "no imported user can have the name %.200q", l.value)
 			current = ""
 		default:
