@@ -60,7 +60,7 @@ func newLANOf(t *testing.T, cfg harness.Config) *lan {
 	}
 	for id := 1; id <= nodes; id++ {
 		l.enter = append(l.enter, l.addMachine(id))
-		flags := []string{"--kafka-listen", ":9092", "--http-listen", ":9600", "--floating-ip", floatingIP}
+		flags := []string{"--kafka-listen", ":9092", "--http-listen", ":9600", "--floating-ip", floatingIP, "--anonymous"}
 		if nodes > 1 {
 			flags = append(flags, "--join", strings.Join(members, ","))
 		}
