@@ -89,7 +89,7 @@ func tallyFindings(s *server.Status) (all []doctor.Finding) {
 		{state.EvictedSessions, codeLimit, doctor.Note, "session", "evicted %s (latest: %q), so give clients stable IDs or clean sessions"},
 		{state.ClosedStalled, codeLimit, doctor.Note, "connection", "closed %s that stalled and blocked other clients (latest: %q), so check those clients or raise --memory"},
 		{state.ClosedDenied, codeRefused, doctor.Note, "connection", "closed %s for a denied message (latest: %q)"},
-		{state.RefusedDenied, codeRefused, doctor.Note, "request", "refused %s without permission (latest: %q); `cairn acl allow USER read|write --mqtt FILTER` grants it"},
+		{state.RefusedDenied, codeRefused, doctor.Note, "request", "refused %s without permission (latest: %q), so allow the topic in an MQTT ACL"},
 		{state.RefusedOwner, codeRefused, doctor.Note, "connection", "refused %s to another user's session (latest: %q), so change the client ID or delete that session"},
 		{state.RefusedTooLarge, codeRefused, doctor.Note, "packet", "refused %s above 1 MiB, 1,024 properties or 16 KiB of aliases (latest: %q)"},
 		{state.RefusedMalformed, codeRefused, doctor.Note, "connection", "closed %s that violated the protocol (latest: %q)"},

@@ -122,7 +122,7 @@ func (g *gateway) findings() (all []doctor.Finding) {
 func enforcementRemedy(a *policy.Access) string {
 	switch {
 	case a.Policy.Active():
-		return "run `cairn security enable` without --no-acls"
+		return "the security policy leaves them out: run `cairn security enable`"
 	case a.Opens(policy.MQTT):
 		return "the setting anonymous, or mqtt-login = \"optional\", opens MQTT: remove it, or run `cairn security enable`"
 	case a.Inherited[policy.MQTT].ACLs:
