@@ -65,7 +65,8 @@ type Config struct {
 	// configured by that file.
 	ZooCfg string `toml:"zoo-cfg"`
 	// Join lists the addresses (host:port) of all nodes of the cluster, including this one. Every
-	// node must have the same list in the same order. Empty means a standalone node.
+	// node must have the same list in the same order. Empty means a standalone node. A new cluster
+	// on the network also needs SecretFile.
 	Join AddressList `toml:"join"`
 	// LinkListen is the listen address for the other nodes of the cluster.
 	LinkListen string `toml:"link-listen"`
@@ -355,12 +356,12 @@ func (c *Config) checkJoin() error {
 	return c.checkJoined()
 }
 
-// ErrNodeWithSecret means that node and secret-file are both set. That is valid only for a node that
-// is already a member of a cluster whose members are listed in join.
-var ErrNodeWithSecret = errors.New("node cannot be combined with secret-file: with a join secret, node numbers are assigned automatically")
+// ErrNodeWithSecret means that node is set, although join does not list the members. With expect, node
+// is valid only for a node that is already a member of a static list.
+var ErrNodeWithSecret = errors.New("node cannot be combined with secret-file unless it is a position in join and expect is not set: node numbers are otherwise assigned automatically")
 
 // checkSecret validates the cluster settings of a node that uses a join secret. For such a node,
-// the Join list holds only the addresses at which to look for the cluster.
+// the Join list need not name all nodes, or this one.
 func (c *Config) checkSecret() error {
 	host, port, _ := net.SplitHostPort(c.LinkAdvertise)
 	switch {
@@ -370,6 +371,8 @@ func (c *Config) checkSecret() error {
 		return errors.New("secret-file and zoo-cfg both define the cluster's members: set only one of them")
 	case c.given["box"] && (c.NodeID < 1 || c.NodeID > len(c.Join)):
 		return ErrNodeWithSecret
+	case len(c.Join) > JoinMax:
+		return fmt.Errorf("join lists %d nodes, but a cluster can have at most %d", len(c.Join), JoinMax)
 	case c.Expect < 0 || c.Expect > JoinMax:
 		return fmt.Errorf("expect is %d, want the initial number of machines in the cluster, at most %d", c.Expect, JoinMax)
 	case c.LinkListen == "":

@@ -65,10 +65,10 @@ type Config struct {
 	// The configuration stored in the tree takes precedence. If Servers is empty, there is no
 	// dynamic configuration and the membership never changes.
 	Servers quorum.Config
-	// Admit enables automatic membership. A server that asks to join and supplies its server.N
-	// configuration line is added as an observer, and the leader chooses which members vote
-	// (quorum.Roles). All servers of an ensemble must use the same value. Without Admit, only
-	// reconfig changes the membership.
+	// Admit enables automatic membership. An authenticated server (see Caller) that asks to join and
+	// supplies its server.N configuration line is added as an observer, and the leader chooses which
+	// members vote (quorum.Roles). All servers of an ensemble must use the same value. Without Admit,
+	// only reconfig changes the membership.
 	Admit bool
 	// VoterAwayMax is how long a voter may be unreachable before an observer is promoted to replace
 	// it. It applies only if Admit is set. The promotion copies no data. The default of 5 minutes

@@ -424,7 +424,7 @@ func TestANodeThatDiffersDoesNotVerifyOthers(t *testing.T) {
 	a.createOn(t, 1, "/load", "")
 	_, wrong, right := a.followers(t)
 	state := func(b *node) (s string) {
-		b.HandleRequest(9, []byte(`{"server":9,"disk":"x"}`), func(response []byte) { s = string(response) })
+		b.HandleRequest(Caller{Server: 9}, []byte(`{"server":9,"disk":"x"}`), func(response []byte) { s = string(response) })
 		a.until("an answer", func() bool { return s != "" })
 		return s
 	}

@@ -365,7 +365,7 @@ func (a *inFlight) late(id uint64) {
 	}
 	for other, from := range a.nodes {
 		if other != id {
-			from.HandleRequest(id, request, func(response []byte) {
+			from.HandleRequest(Caller{Server: id}, request, func(response []byte) {
 				b.inbox.Post(message{kind: msgResponse, nodeID: other, extras: &extras{response: response, purpose: membership.ForPromises}})
 			})
 		}

@@ -214,16 +214,20 @@ func (o *owner) change(s quorum.Step) {
 	}
 }
 
+// Caller is what the transport knows about the sender of a membership request.
+type Caller = membership.Caller
+
 // HandleRequest handles another node's membership request (a membership.Request). The done callback
 // is called once, on the ensemble's goroutine or the caller's, and must not block. Its argument is
 // the encoded response, or nil if there is no response.
-func (e *Ensemble) HandleRequest(from uint64, request []byte, done func([]byte)) {
+func (e *Ensemble) HandleRequest(from Caller, request []byte, done func([]byte)) {
 	var q membership.Request
-	if err := json.Unmarshal(request, &q); err != nil || q.Server != from || len(q.Disk) == 0 || len(q.Disk) > 64 {
+	if err := json.Unmarshal(request, &q); err != nil || q.Server != from.Server || len(q.Disk) == 0 || len(q.Disk) > 64 {
 		done(nil)
 		return
 	}
-	if err := e.send(message{kind: msgRequest, nodeID: from, extras: &extras{request: q, reply: done}}); err != nil {
+	q.From = from
+	if err := e.send(message{kind: msgRequest, nodeID: from.Server, extras: &extras{request: q, reply: done}}); err != nil {
 		done(nil)
 	}
 }

@@ -27,7 +27,7 @@ func (p port) request(to uint64, request []byte, done func([]byte, error)) {
 			done(nil, errors.New("not reached"))
 			return
 		}
-		b.HandleRequest(p.from, request, func(response []byte) {
+		b.HandleRequest(Caller{Server: p.from, Authenticated: b.cfg.Admit}, request, func(response []byte) {
 			if n.slow {
 				n.responses = append(n.responses, func() { done(response, nil) })
 				return

@@ -128,7 +128,7 @@ func (n *network) claimsQuorum(t *testing.T, b, requester *node) bool {
 	t.Helper()
 	var response membership.Response
 	done, id := false, requester.cfg.NodeID
-	b.HandleRequest(id, fmt.Appendf(nil, `{"server": %d, "disk": "d", "raft": %d}`, id, requester.RaftID()), func(encoded []byte) {
+	b.HandleRequest(Caller{Server: id}, fmt.Appendf(nil, `{"server": %d, "disk": "d", "raft": %d}`, id, requester.RaftID()), func(encoded []byte) {
 		done = json.Unmarshal(encoded, &response) == nil
 	})
 	n.until(t, "a membership request", &done)

@@ -107,7 +107,7 @@ func (l *Link) serve(in *incoming) {
 		l.serveStream(c, h)
 		return
 	case kindRequest:
-		l.serveRequest(c, h)
+		l.serveRequest(in, h)
 		return
 	case kindPipe:
 		l.servePipe(in, h)

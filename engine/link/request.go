@@ -73,14 +73,42 @@ func writeMessage(c net.Conn, b []byte) error {
 	return err
 }
 
+// Caller describes the connection on which a request has arrived.
+type Caller struct {
+	Node    uint64 // the id that the sender claims
+	Address string // the connection's remote address
+	// Authenticated means that the sender has presented the key that SetKeys lists for Node.
+	Authenticated bool
+}
+
+// CallerHandler is a Handler that needs the Caller of a request. A tunneled request has no
+// connection of its own, and still goes to Handler.HandleRequest.
+type CallerHandler interface {
+	HandleRequestFrom(c Caller, request []byte) []byte
+}
+
+// caller does not use Keys.holds, which accepts any key while none is listed.
+func (l *Link) caller(in *incoming, from uint64) Caller {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	key, listed := l.keys.Of[from]
+	return Caller{Node: from, Address: in.conn.RemoteAddr().String(), Authenticated: listed && in.key != nil && *in.key == key}
+}
+
 // serveRequest handles one request sent by Link.Request.
-func (l *Link) serveRequest(c net.Conn, h hello) {
+func (l *Link) serveRequest(in *incoming, h hello) {
+	c := in.talk
 	_ = c.SetDeadline(time.Now().Add(l.extend(requestTimeout)))
 	request, err := readMessage(c, RequestBytesMax)
 	if err != nil {
 		return
 	}
-	response := l.handlers[h.protocol].HandleRequest(h.from, request)
+	var response []byte
+	if handler, ok := l.handlers[h.protocol].(CallerHandler); ok {
+		response = handler.HandleRequestFrom(l.caller(in, h.from), request)
+	} else {
+		response = l.handlers[h.protocol].HandleRequest(h.from, request)
+	}
 	if len(response) > RequestBytesMax {
 		response = nil
 	}

@@ -2,10 +2,12 @@ package link
 
 import (
 	"errors"
+	"net"
 	"strings"
 	"testing"
 	"testing/synctest"
 
+	"cairn/platform/identity"
 	"cairn/platform/timetest"
 )
 
@@ -126,4 +128,24 @@ func TestAPeerMoves(t *testing.T) {
 			t.Error("the move was taken for the node's end")
 		}
 	})
+}
+
+func TestOnlyTheListedKeyAuthenticatesACaller(t *testing.T) {
+	own, other := newKey(t).Public(), newKey(t).Public()
+	conn, _ := net.Pipe()
+	for name, c := range map[string]struct {
+		listed map[uint64]identity.Public
+		shown  *identity.Public
+		want   bool
+	}{
+		"its key":          {map[uint64]identity.Public{2: own}, &own, true},
+		"plaintext":        {map[uint64]identity.Public{2: own}, nil, false},
+		"another node's":   {map[uint64]identity.Public{2: own, 3: other}, &other, false},
+		"no key is listed": {nil, &own, false},
+	} {
+		l := &Link{keys: Keys{Of: c.listed}}
+		if got := l.caller(&incoming{conn: conn, key: c.shown}, 2); got.Authenticated != c.want {
+			t.Errorf("%s: %+v", name, got)
+		}
+	}
 }

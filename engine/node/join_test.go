@@ -3,6 +3,7 @@ package node
 import (
 	"fmt"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -11,6 +12,7 @@ import (
 	"cairn/engine/broker"
 	"cairn/engine/control/bootstrap/formation"
 	"cairn/engine/ensemble"
+	"cairn/engine/ensemble/jute"
 )
 
 // joined configures node id as one of several that name each other's addresses.
@@ -38,9 +40,19 @@ func (s *servers) cluster(id uint64) ensemble.Cluster {
 	return <-got
 }
 
+// addListed does what `cairn cluster add` does for an open node that is not a member.
+func (s *servers) addListed(id uint64) {
+	s.t.Helper()
+	s.eventually("the node is refused", func() bool { return strings.Contains(s.cluster(id).Problem, "not in the cluster's list") })
+	own, _ := s.configs[id].Ensemble.Servers.Server(int64(id))
+	s.eventually("the node is added", func() bool {
+		return s.nodes[1].store.Reconfigure(jute.ReconfigRequest{Joining: fmt.Sprintf("server.%d=%s", id, own.Text()), CurConfigID: -1}) == nil
+	})
+}
+
 // A node that was alone becomes the first of a cluster and keeps what it has; the second listens,
 // and the third makes both vote. Then any one of them may go.
-func TestNodesJoinByThemselves(t *testing.T) {
+func TestStaticListGrowsByTheNodesThatAnAdminAdds(t *testing.T) {
 	skipIfShort(t)
 	t.Parallel()
 	s := newServers(t, 0)
@@ -68,6 +80,7 @@ func TestNodesJoinByThemselves(t *testing.T) {
 	})
 	s.joined(3, a, b, c)
 	s.open(3)
+	s.addListed(3)
 	s.ready(3)
 	s.eventually("three nodes vote", func() bool {
 		voters := 0
@@ -80,6 +93,7 @@ func TestNodesJoinByThemselves(t *testing.T) {
 	})
 	s.joined(4, a, b, c, d)
 	s.open(4)
+	s.addListed(4)
 	s.ready(4)
 	s.eventually("the fourth listens", func() bool {
 		m := s.cluster(4).Members

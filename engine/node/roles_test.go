@@ -14,7 +14,7 @@ import (
 	"cairn/engine/ensemble/znode"
 )
 
-// taking are servers that take others in by themselves: the first three found the cluster. Each has
+// taking are servers that choose their voters by themselves: the first three found the cluster. Each has
 // a broker, in the rack that is said.
 func taking(t *testing.T, racks ...string) *servers {
 	t.Helper()
@@ -65,6 +65,7 @@ func TestPartitionsMoveOntoANewNode(t *testing.T) {
 		return have
 	}
 	s.open(4)
+	s.addListed(4)
 	s.ready(4)
 	s.eventually("all have as much", func() bool {
 		have := replicas()

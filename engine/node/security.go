@@ -18,6 +18,12 @@ func IsListedMember(fs vfs.FS, data string) bool {
 	return cluster.IsListedMember(fs, data, ensembleDir)
 }
 
+// HasCluster reports whether a data directory records a cluster that the node has formed or joined.
+func HasCluster(fs vfs.FS, data string) bool { return cluster.HasMembership(fs, data) }
+
+// OriginOf is cluster.OriginOf for a node's data directory.
+func OriginOf(fs vfs.FS, data string) cluster.Origin { return cluster.OriginOf(fs, data, ensembleDir) }
+
 // openSecurity loads the security policy. It must precede every step that serves clients.
 func (n *Node) openSecurity() (err error) {
 	n.listeners = n.newListeners()

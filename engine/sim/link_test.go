@@ -177,7 +177,7 @@ func (l *link) Request(p boxlink.Protocol, to uint64, request []byte) ([]byte, e
 			refuse(blockedMax)
 		case h != nil:
 			other.running.Go(func() {
-				b := h.HandleRequest(l.p.nodeID.id, request)
+				b := l.handleRequest(h, request)
 				l.n.call(func() {
 					if b == nil || l.n.state(to, l.p.nodeID.id) != open || !other.alive() {
 						refuse(silence)
@@ -200,6 +200,15 @@ func (l *link) Request(p boxlink.Protocol, to uint64, request []byte) ([]byte, e
 		return nil, fmt.Errorf("ask box %d: %w", to, a.err)
 	}
 	return a.b, nil
+}
+
+// handleRequest passes a request of this node to another node's handler. This link has no TLS, so the
+// nodes count as authenticated if the ensemble admits servers by itself.
+func (l *link) handleRequest(h boxlink.Handler, request []byte) []byte {
+	if h, ok := h.(boxlink.CallerHandler); ok {
+		return h.HandleRequestFrom(boxlink.Caller{Node: l.p.nodeID.id, Authenticated: l.n.w.admits}, request)
+	}
+	return h.HandleRequest(l.p.nodeID.id, request)
 }
 
 // Open implements node.Link.

@@ -53,6 +53,8 @@ type Config struct {
 	// Expect is the number of machines that bootstrap a cluster. With 0, this machine only waits
 	// for an existing cluster.
 	Expect int
+	// Entry, if set, is this machine's place in a list of the initial members. Expect is then 0.
+	Entry formation.Entry
 	// Own describes this machine. Configured is true if the operator configured the address in Own.
 	// Otherwise that address is replaced by the address at which other machines see this machine.
 	Own        formation.Machine
@@ -160,6 +162,7 @@ func Open(cfg Config, deps Deps) (*Phase, error) {
 	o := &owner{cfg: cfg, deps: deps, l: &Phase{}, candidates: map[string]*candidate{}, first: map[string]lastResponse{}}
 	now := deps.Runtime.Clock().Now()
 	o.rules = formation.NewBootstrap(cfg.Expect, cfg.Own, cfg.Configured, cfg.Port, kept, now.Mono)
+	o.rules.UseList(cfg.Entry)
 	if o.kept, err = json.Marshal(o.rules.Kept()); err != nil {
 		return nil, err
 	}

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -38,8 +39,17 @@ type joinRequest struct {
 	// Advertise is the node's link-advertise. Without it, the node's address is the source address
 	// of the request, with Port.
 	Advertise string `json:"advertise,omitempty"`
+	// Listed is the node's entry in its setting join, if it has one. Older releases ignore it.
+	Listed listedAs `json:"listed,omitzero"`
 	// Security is from Applicant.Describe.
 	Security json.RawMessage `json:"security,omitempty"`
+}
+
+// listedAs is the ID and the address that a new node asks for. It gets the ID only if no node has had
+// it. Unlike with link-advertise, a member that has the same address is not removed.
+type listedAs struct {
+	Node    uint64 `json:"node"`
+	Address string `json:"address"`
 }
 
 // joinResponse is the response to a joinRequest.
@@ -58,10 +68,11 @@ type joinHandler struct{ m *Manager }
 
 // Secret implements link.Joining. It returns the join secret that is stored in the replicated tree.
 // While a new cluster is bootstrapping, the tree has no secret yet, but the other initial members
-// may need the secret to connect. Secret then returns the secret from this node's settings.
+// may need the secret to connect. Secret then returns the secret from this node's settings, as it
+// does for a static list that has no secret yet.
 func (h joinHandler) Secret() (identity.Secret, bool) {
 	s, ok := h.m.storedSecret()
-	if !ok && h.m.Bootstrapping() {
+	if !ok && (h.m.Bootstrapping() || h.m.hasUnstoredSecret()) {
 		return *h.m.cfg.Secret, true
 	}
 	return s, ok
@@ -101,6 +112,12 @@ func (m *Manager) handleJoinRequest(ctx context.Context, from net.Addr, request 
 	if err := floor.CheckBuild(q.Build); err != nil {
 		return response, Refusal(err.Error())
 	}
+	if m.hasUnstoredSecret() { // the operator has given both nodes the secret, which counts as an invitation
+		if err := m.SecureNodePort(ctx); err != nil {
+			return response, err
+		}
+		return response, errors.New("the cluster has only now stored its join secret: try again")
+	}
 	if s, ok := m.storedSecret(); !ok || m.cfg.Secret != nil && m.Bootstrapping() && s != *m.cfg.Secret {
 		return response, errors.New("the cluster is still bootstrapping, or its join secret has changed: try again in a moment")
 	}
@@ -127,9 +144,10 @@ func (m *Manager) admit(ctx context.Context, from net.Addr, q joinRequest, sameS
 		if err != nil {
 			return formation.Membership{}, err
 		}
+		a.prefer(q.Listed.Node)
 		joining := quorum.Server{ID: int64(a.NodeID), Host: host, PeerPort: q.Port}
-		if q.Advertise != "" {
-			if joining, err = serverAt(joining.ID, q.Advertise); err == nil {
+		if configured := cmp.Or(q.Advertise, q.Listed.Address); configured != "" {
+			if joining, err = serverAt(joining.ID, configured); err == nil {
 				err = m.checkAddressFree(ctx, a.Servers, joining)
 			}
 			if err != nil {
@@ -177,6 +195,16 @@ type Assignment struct {
 	// Servers is the ensemble's configuration, and Keys has the data of each node's key znode.
 	Servers quorum.Config
 	Keys    map[uint64]string
+}
+
+// prefer gives a new node the ID that it asks for, unless a node has had that ID. The key znode of a
+// node stays after its removal.
+func (a *Assignment) prefer(node uint64) {
+	_, hasKey := a.Keys[node]
+	_, member := a.Servers.Server(int64(node))
+	if !a.Known && !hasKey && !member && node >= 1 && node <= quorum.ServersMax {
+		a.NodeID = node
+	}
 }
 
 // LookUp finds the node ID for a public key in this node's copy of the tree. It writes nothing.

@@ -72,3 +72,28 @@ func TestEachKeyIsAdmittedOnceWithTheCurrentSecret(t *testing.T) {
 		}
 	})
 }
+
+func TestListedNodeGetsItsPositionIfNoNodeHadIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := founder(t)
+		for _, c := range []struct {
+			key    byte
+			listed listedAs
+			want   string
+		}{
+			{1, listedAs{3, "c:3"}, "server.3=c:3"},
+			{1, listedAs{2, "c:3"}, "server.3=c:3"},
+			{2, listedAs{2, "b:2"}, "server.2=b:2"},
+			{3, listedAs{2, "b:2"}, "server.4=b:2"},
+			{4, listedAs{1 << 40, "e:5"}, "server.5=e:5"},
+			{5, listedAs{1, "first:1"}, "node 1 is online"},
+		} {
+			sameSecret, _ := m.checkSecretOp()
+			q := joinRequest{Key: identity.Public{c.key}, Port: 7, Listed: c.listed}
+			place, err := m.admit(t.Context(), &net.TCPAddr{IP: net.IPv4(192, 0, 2, 1)}, q, sameSecret)
+			if !strings.Contains(fmt.Sprint(place.Servers, err), c.want) {
+				t.Errorf("%+v: got %+v and %v", c, place, err)
+			}
+		}
+	})
+}

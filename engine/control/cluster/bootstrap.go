@@ -33,6 +33,11 @@ type BootstrapConfig struct {
 	// Expect is the number of nodes that must find each other before they create a new cluster. If
 	// it is 0, this node only joins an existing cluster.
 	Expect int
+	// Members, if not empty, lists the addresses of a new cluster's nodes, and Expect is then 0.
+	// Position is this node's entry, starting at 1, and becomes its ID. If a cluster exists, this node
+	// joins it instead.
+	Members  []string
+	Position int
 	// Known lists the addresses at which to look for other nodes.
 	Known []string
 	// Own returns the address at which other nodes reach this node, or "" while the machine has no
@@ -73,9 +78,16 @@ func (m *Machine) Bootstrap(ctx context.Context, f BootstrapConfig, deps Bootstr
 	if err != nil {
 		return err
 	}
-	explicitHost := f.Advertise != "" || host != "" && !net.ParseIP(host).IsUnspecified()
+	joining := Joining{Port: port, Listen: f.Listen, advertise: f.Advertise}
+	var entry formation.Entry
+	if len(f.Members) > 0 {
+		entry = formation.EntryOf(f.Members, f.Position)
+		joining.listed = listedAs{Node: uint64(f.Position), Address: f.Members[f.Position-1]}
+	}
+	configured := cmp.Or(f.Advertise, joining.listed.Address)
+	explicitHost := configured != "" || (host != "" && !net.ParseIP(host).IsUnspecified())
 	if explicitHost {
-		f.Own = func() string { return cmp.Or(f.Advertise, f.Listen) }
+		f.Own = func() string { return cmp.Or(configured, f.Listen) }
 	}
 	if f.Advertise != "" {
 		if _, err := serverAt(1, f.Advertise); err != nil {
@@ -85,16 +97,15 @@ func (m *Machine) Bootstrap(ctx context.Context, f BootstrapConfig, deps Bootstr
 	public := key.Public().String()
 	members, err := bootstrap.Wait(ctx,
 		bootstrap.Waiting{
-			Config: bootstrap.Config{Dir: m.Dir, Expect: f.Expect, Own: formation.Machine{Key: public, Address: f.Own()}, Configured: explicitHost, Port: port, Known: f.Known},
+			Config: bootstrap.Config{Dir: m.Dir, Expect: f.Expect, Entry: entry, Own: formation.Machine{Key: public, Address: f.Own()}, Configured: explicitHost, Port: port, Known: f.Known},
 			Secret: f.Secret, Key: key, Listen: f.Listen,
 		},
 		bootstrap.Outside{
 			Deps:   bootstrap.Deps{Runtime: deps.Runtime, FS: m.FS, Random: m.Random, Log: m.Log, Find: f.Find, Own: f.Own},
 			Listen: deps.Listen, Dial: m.Dial, Observer: deps.Observer,
 			Enter: func(ctx context.Context, address string) error {
-				return deps.Refused.attempt(func() error {
-					return m.join(ctx, Joining{Address: address, Port: port, Listen: f.Listen, advertise: f.Advertise}, f.Secret)
-				})
+				joining.Address = address
+				return deps.Refused.attempt(func() error { return m.join(ctx, joining, f.Secret) })
 			},
 			Waits: func(waits func() string) { f.Waits(NodeName(public), deps.Refused.explain(waits)) },
 		})

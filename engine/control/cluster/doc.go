@@ -11,8 +11,8 @@
 //     secret, and its nodes use only TLS, each authenticated by its own key.
 //  2. The new node proves that it knows the join secret and sends its public key. The member stores
 //     the key in the tree under an unused node ID, which makes all members accept that key.
-//  3. The new node saves the response in cluster.json and restarts. The ensemble then adds it in
-//     the same way as a node that was started with --join.
+//  3. The new node saves the response in cluster.json and restarts. It authenticates with its key,
+//     and the ensemble therefore adds it.
 //
 // The Manager runs one goroutine, which tracks addresses, detects clones and retires drained nodes.
 // Close stops it.

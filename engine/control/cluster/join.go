@@ -33,6 +33,7 @@ type Joining struct {
 	Secret  string `json:"secret"`
 
 	advertise string // the setting link-advertise
+	listed    listedAs
 }
 
 // Join makes this node a member of another cluster, effective from its next start. The node must be
@@ -91,7 +92,7 @@ func (m *Machine) join(ctx context.Context, q Joining, s identity.Secret) error 
 
 // joinWithKey sends a join request to a member and saves the response in cluster.json.
 func (m *Machine) joinWithKey(ctx context.Context, key identity.Key, q Joining, s identity.Secret) error {
-	request, err := json.Marshal(joinRequest{Key: key.Public(), Port: q.Port, Build: m.Version, Advertise: q.advertise, Security: m.Security.Describe()})
+	request, err := json.Marshal(joinRequest{Key: key.Public(), Port: q.Port, Build: m.Version, Advertise: q.advertise, Listed: q.listed, Security: m.Security.Describe()})
 	if err != nil {
 		return err
 	}

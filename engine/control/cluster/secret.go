@@ -21,7 +21,7 @@ const secretPath = znode.PathSecret + "/join"
 // generatedSecretPath exists if a node has generated the first version of the join secret unasked.
 const generatedSecretPath = znode.PathSecret + "/join-generated"
 
-var errNoSecret = errors.New("this cluster has no join secret, so any machine that reaches its link port can join; run `cairn cluster invite` to create one")
+var errNoSecret = errors.New("this cluster has no join secret, so its nodes do not authenticate each other; run `cairn cluster invite` to create one")
 
 // Secret returns the join secret from the tree. It fails if the cluster has no secret, or if this
 // node cannot read the tree.
@@ -114,6 +114,16 @@ func (m *Manager) ensureSecret(ctx context.Context) (identity.Secret, error) {
 func (m *Manager) storedSecret() (s identity.Secret, ok bool) {
 	s, err := m.Secret()
 	return s, err == nil
+}
+
+// hasUnstoredSecret reports whether this node is a member of a static list without a join secret, and
+// has a secret in its settings.
+func (m *Manager) hasUnstoredSecret() bool {
+	if m.cfg.Secret == nil || m.cfg.State.Ensemble != nil {
+		return false
+	}
+	_, err := m.Secret()
+	return errors.Is(err, errNoSecret)
 }
 
 // checkSecretOp returns an operation that fails with catalog.ErrBadVersion once the current join

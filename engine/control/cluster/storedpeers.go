@@ -8,6 +8,7 @@ import (
 	"cairn/engine/ensemble/quorum"
 	"cairn/engine/link"
 	"cairn/platform/identity"
+	"cairn/platform/vfs"
 )
 
 // StoredPeers returns what a link needs to reach this node's peers before the replicated tree is
@@ -60,4 +61,10 @@ func (m *Machine) storedMembership() (*formation.Ensemble, link.Keys) {
 		return nil, link.Keys{}
 	}
 	return e, keysOf(stored)
+}
+
+// HasMembership reports whether a data directory has the cluster.json of a current member.
+func HasMembership(fs vfs.FS, dir string) bool {
+	e, _ := (&Machine{FS: fs, Dir: dir}).storedMembership()
+	return e != nil
 }

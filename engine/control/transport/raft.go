@@ -143,6 +143,11 @@ func (r *Raft) TimeoutFactor() int {
 
 // HandleRequest implements link.Handler.
 func (r *Raft) HandleRequest(from uint64, request []byte) []byte {
+	return r.HandleRequestFrom(link.Caller{Node: from}, request)
+}
+
+// HandleRequestFrom implements link.CallerHandler.
+func (r *Raft) HandleRequestFrom(c link.Caller, request []byte) []byte {
 	e := r.ensemble.Load()
 	if e == nil {
 		return nil
@@ -151,7 +156,7 @@ func (r *Raft) HandleRequest(from uint64, request []byte) []byte {
 		return b
 	}
 	response := make(chan []byte, 1)
-	e.HandleRequest(from, request, func(b []byte) { response <- b })
+	e.HandleRequest(ensemble.Caller{Server: c.Node, Address: c.Address, Authenticated: c.Authenticated}, request, func(b []byte) { response <- b })
 	return <-response
 }
 

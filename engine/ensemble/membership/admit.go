@@ -6,7 +6,8 @@ import (
 	"cairn/engine/ensemble/quorum"
 )
 
-// admitApplicant proposes adding one server that has asked to join, as an observer.
+// admitApplicant proposes adding one server that has asked to join, as an observer. Only
+// applicants that may join have a line (statusOfApplicant).
 func (m *Members) admitApplicant(stamp int64) Action {
 	for server, s := range m.applicants {
 		if s.line == "" || m.raft.Now-s.at > applicantTimeout {
@@ -14,7 +15,7 @@ func (m *Members) admitApplicant(stamp int64) Action {
 		}
 		next, err := m.servers.Admit(int64(server), s.line)
 		if err != nil {
-			m.logRejection(server, err)
+			m.logRejection(server, err.Error())
 			continue
 		}
 		delete(m.applicants, server)
@@ -23,15 +24,15 @@ func (m *Members) admitApplicant(stamp int64) Action {
 	return Action{}
 }
 
-// logRejection logs why a server cannot join, once per server and reason.
-func (m *Members) logRejection(server uint64, err error) {
+// logRejection logs why a server cannot join, once per server and reason. The attributes are slog's.
+func (m *Members) logRejection(server uint64, why string, attributes ...any) {
 	c := &m.changes
 	if c.refused == nil || len(c.refused) > quorum.ServersMax {
 		c.refused = map[uint64]string{}
 	}
-	if text := err.Error(); c.refused[server] != text {
-		c.refused[server] = text
-		m.deps.Log.Warn("rejected a server's request to join the ensemble", "server", server, "error", err)
+	if c.refused[server] != why {
+		c.refused[server] = why
+		m.deps.Log.With(attributes...).Warn("rejected a server's request to join the ensemble", "server", server, "error", why)
 	}
 }
 

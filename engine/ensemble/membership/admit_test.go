@@ -8,15 +8,19 @@ import (
 	"cairn/engine/ensemble/raftlog"
 )
 
-func TestOnlyARecentApplicantWithAValidAddressIsAdmitted(t *testing.T) {
+func TestOnlyARecentAuthenticatedApplicantWithAValidAddressIsAdmitted(t *testing.T) {
 	valid := config(4).Servers[0].Text()
 	for _, c := range []struct {
 		line             string
+		authenticated    bool
 		age              time.Duration
 		admitted, logged bool
-	}{{valid, applicantTimeout, true, false}, {valid, applicantTimeout + 1, false, false}, {"", 0, false, false}, {"no port", 0, false, true}} {
+	}{
+		{valid, true, applicantTimeout, true, false}, {valid, true, applicantTimeout + 1, false, false}, {valid, false, 0, false, true},
+		{"", true, 0, false, false}, {"no port", true, 0, false, true},
+	} {
 		n := lead(t)
-		n.noteApplicant(&Request{Server: 4, Line: c.line})
+		n.statusOfApplicant(&Request{Server: 4, Line: c.line, From: Caller{Authenticated: c.authenticated}})
 		n.facts.Now += c.age
 		first, second := n.admitApplicant(0), n.admitApplicant(0)
 		if (first.Propose != nil) != c.admitted || second.Propose != nil || (n.changes.refused[4] != "") != c.logged {

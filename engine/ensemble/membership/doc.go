@@ -3,6 +3,8 @@
 // acknowledged, and which raft configuration change comes next. A "disk" here is one node's
 // ensemble directory, identified by a random name.
 //
+// No machine becomes a member unasked: consent.go has the rules.
+//
 // The ensemble's raft loop passes incoming messages and the current time to Members, always from
 // the same goroutine. Members returns an Action for the loop to carry out: propose an entry, change
 // raft's membership, start raft, or stop. Requests to other nodes are sent through Deps.Request,

@@ -54,6 +54,7 @@ type joining struct {
 	more      []uint64 // additional servers learned from responses
 	version   int64    // newest configuration version seen in a response
 	reported  State
+	refusal   string // the latest Response.Refusal
 	older     string // explanation if this build is too old to join
 	foreign   string // explanation if a server belongs to another ensemble
 	// misplaced is true if the polled servers belong to another ensemble, and that ensemble has a
@@ -145,6 +146,10 @@ func (m *Members) others() []uint64 {
 
 // HandleResponse handles a server's response. A malformed response is treated as no response.
 func (m *Members) HandleResponse(server uint64, purpose Purpose, b []byte, err error) Action {
+	if purpose == ForAddress {
+		m.onAddressResponse(server, b, err)
+		return Action{}
+	}
 	if purpose == ForFence {
 		m.fencing.pending--
 	}
@@ -210,6 +215,10 @@ func (m *Members) trusts(a *Response) bool { return a.Kin || m.disk.Ensemble == 
 
 // logStatus logs why this node cannot join yet, once for each reason.
 func (j *joining) logStatus(cfg *Config, log *slog.Logger, server uint64, a Response) {
+	if a.Refusal != "" {
+		j.logRefusal(cfg, log, server, a.Refusal)
+		return
+	}
 	if j.reported == a.State {
 		return
 	}
@@ -229,7 +238,14 @@ func (j *joining) logStatus(cfg *Config, log *slog.Logger, server uint64, a Resp
 	default:
 		return
 	}
-	j.reported = a.State
+	j.reported, j.refusal = a.State, ""
+}
+
+func (j *joining) logRefusal(cfg *Config, log *slog.Logger, server uint64, why string) {
+	if j.refusal != why {
+		j.refusal = why
+		log.Warn("this server is not a member of the ensemble yet", "reason", why, "server", cfg.Server, "says", server)
+	}
 }
 
 // Waits returns a message for operators that explains what keeps this node out of its ensemble, or
@@ -247,6 +263,8 @@ func (m *Members) Waits() string {
 // why explains what a node that has not joined is waiting for.
 func (j *joining) why(admit bool, others []uint64) string {
 	switch reported := j.reported; {
+	case j.refusal != "":
+		return j.refusal
 	case reported == StateUnknownServer && admit:
 		return "this server has asked to join; the leader's log output says why it was not admitted"
 	case reported == StateUnknownServer:

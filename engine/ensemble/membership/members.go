@@ -21,8 +21,9 @@ type Config struct {
 	// configuration.
 	Voters, Learners []uint64
 	Servers          quorum.Config
-	// Admit enables automatic membership: the leader adds servers that ask to join, and chooses the
-	// voters (quorum.Roles). AwayMax is how long a voter may be unreachable before it is replaced.
+	// Admit enables automatic membership: the leader adds authenticated servers that ask to join, and
+	// chooses the voters (quorum.Roles). AwayMax is how long a voter may be unreachable before it is
+	// replaced.
 	Admit   bool
 	AwayMax time.Duration
 	// VotersMin is the minimum number of voters after a reconfig.
@@ -116,6 +117,8 @@ type Members struct {
 	lastContact map[uint64]time.Duration // time of the last message from each server
 	builds      map[uint64]Build         // builds reported to this leader in its term
 
+	addressChecks map[uint64]addressCheck // by server id; only of members
+
 	nextLearn time.Duration // when the Learners method next refreshes its result
 	liveness  liveness
 
@@ -151,7 +154,7 @@ const (
 // New returns a Members initialized from member.json. Call Read to load the membership from the
 // tree.
 func New(cfg Config, deps Deps, raft *Raft, disk Disk) *Members {
-	m := &Members{cfg: cfg, deps: deps, raft: raft, disk: disk, lastContact: map[uint64]time.Duration{}}
+	m := &Members{cfg: cfg, deps: deps, raft: raft, disk: disk, lastContact: map[uint64]time.Duration{}, addressChecks: map[uint64]addressCheck{}}
 	m.Comparison.m, m.Incidents = m, Incidents{server: cfg.Server, raft: raft, disk: &m.disk}
 	m.Succession = Succession{raft: raft, duty: deps.Duty, noBroker: cfg.NoBroker}
 	m.named(disk.Ensemble)

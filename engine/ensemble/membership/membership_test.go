@@ -152,7 +152,7 @@ func TestWhoAsksIsTold(t *testing.T) {
 		{name: "a stranger", request: Request{Server: 9, Disk: "x"}, state: StateUnknownServer},
 		{name: "an older build", request: Request{Server: 9, Disk: "x", Rules: 1}, tree: Tree{Rules: 2}, state: StateOlder},
 		{name: "a place that is taken", request: Request{Server: 2, Disk: "x"}, alive: true, state: StateOccupied},
-		{name: "a lost disk", request: Request{Server: 2, Disk: "x"}, state: StateWait, proposes: true},
+		{name: "a lost disk", request: Request{Server: 2, Disk: "x", From: Caller{Authenticated: true}}, state: StateWait, proposes: true},
 		{name: "a raft id that is gone", request: Request{Server: 2, Disk: "x", Raft: quorum.RaftID(2, 7)}, tree: Tree{Serving: true}, state: StateRemoved},
 		{name: "the same, and this tree may be old", request: Request{Server: 2, Disk: "x", Raft: quorum.RaftID(2, 7)}, state: StateWait},
 		{name: "a wrong tree", request: Request{Server: 9, Disk: "x"}, tree: Tree{Wrong: true}, state: StateWait},
@@ -180,7 +180,7 @@ func TestWhoAsksIsTold(t *testing.T) {
 func TestTheLeaderLetsRaftFollow(t *testing.T) {
 	n := lead(t)
 	q := jute.ReconfigRequest{Joining: "server.4=" + config(4).Servers[0].Text(), Leaving: "1", CurConfigID: -1}
-	n.noteApplicant(&Request{Server: 4})
+	n.noteApplicant(4, "")
 	e := &znode.Entry{Kind: znode.KindReconfig, Data: q.Append(nil)}
 	if !n.Reconfigure(e, 0, false) {
 		t.Fatal(jute.Code(e.Ops[0].Version))
@@ -277,7 +277,7 @@ func TestADamagedFileIsNamed(t *testing.T) {
 // request, because one of them may be the leader when the server is removed.
 func TestAnOldRequestDoesNotUndoARemoval(t *testing.T) {
 	n := lead(t)
-	n.noteApplicant(&Request{Server: 4, Line: config(4).Servers[0].Text()})
+	n.noteApplicant(4, config(4).Servers[0].Text())
 	n.apply(n.proposeServers(config(1, 2, 3, 4), 1, "added by another leader"))
 	n.apply(n.proposeServers(config(1, 2, 3), 2, "removed"))
 	if a := n.admitApplicant(3); a.Propose != nil {

@@ -29,6 +29,19 @@ type Request struct {
 	Entries *EntriesRequest `json:"entries,omitempty"`
 	// Log describes the requester's log, and asks for the responder's. Older builds ignore it.
 	Log *LogState `json:"log,omitempty"`
+	// Inquiry is set by Inquiry. Older builds ignore it.
+	Inquiry bool `json:"inquiry,omitempty"`
+	// From is set by the receiver.
+	From Caller `json:"-"`
+}
+
+// Caller is what the transport knows about the sender of a request.
+type Caller struct {
+	Server  uint64
+	Address string // the connection's remote address, for the log
+	// Authenticated means that the sender has the key that the cluster lists for Server. A server
+	// that is not a member yet gets its key listed only with the join secret.
+	Authenticated bool
 }
 
 // Purpose is the reason for a request.
@@ -41,6 +54,8 @@ const (
 	ForPromises
 	// ForFence tells a leader whether an absent server has been recovered.
 	ForFence
+	// ForAddress tells a leader which data directory is at a member's address.
+	ForAddress
 )
 
 // State is the requester's membership status, according to the responder.
@@ -84,6 +99,8 @@ type Response struct {
 	End uint64 `json:"end,omitempty"`
 	// Leads reports whether the responder is the leader. Older builds omit it.
 	Leads *bool `json:"leads,omitempty"`
+	// Refusal says why the requester is not admitted, and what to do. Older builds omit it.
+	Refusal string `json:"refusal,omitempty"`
 	// Entries is one chunk of the encoded log entries that Request.Entries requested. EntriesBytes
 	// is the total size of all chunks.
 	Entries      []byte `json:"entries,omitempty"`

@@ -49,6 +49,8 @@ func (m *Members) status(q *Request, t Tree) (Response, Action) {
 		return is(StateFounder)
 	case len(m.roster.Members) == 0:
 		return is(StateWait) // the initial member list is not in the tree yet
+	case q.Inquiry:
+		return m.respondInquiry(q), Action{}
 	// Reject a joining node whose build does not support the tree's rules version (the version of
 	// the semantics with which entries are applied). That node would stop at the first entry that
 	// it applies.
@@ -80,8 +82,7 @@ func (m *Members) statusOfEmpty(q *Request) (Response, Action) {
 	wait := Response{State: StateWait}
 	switch {
 	case !ok || member.LeftMs != 0:
-		m.noteApplicant(q)
-		return Response{State: StateUnknownServer}, Action{}
+		return m.statusOfApplicant(q), Action{}
 	case member.Disk == q.Disk:
 		return Response{State: StateMember, Raft: member.Raft, Founders: m.roster.Founders, Learners: m.roster.BootstrapLearners}, Action{}
 	case !m.raft.Ready:
@@ -97,6 +98,9 @@ func (m *Members) statusOfEmpty(q *Request) (Response, Action) {
 	// newly added member as alive, so such an id would only seem to be in use.
 	case !unclaimed(member) && m.raft.Lives(member.Raft):
 		return Response{State: StateOccupied}, Action{}
+	}
+	if response, ok := m.checkAddress(q); !ok {
+		return response, Action{}
 	}
 	return wait, m.replaceDisk(q)
 }
@@ -123,25 +127,26 @@ const applicantTimeout = 3 * time.Second
 // applicant is a server that has asked to join and is not a member.
 type applicant struct {
 	at   time.Duration
-	line string // the configuration line that it supplied, if any
+	line string // the configuration line with which to add it; empty if it may not join
 }
 
 // lineMax is the maximum length of the server.N configuration line in a request to join. It allows
 // for the longest host name and a few addresses.
 const lineMax = 1024
 
-// noteApplicant records a request from a server that is not a member yet.
-func (m *Members) noteApplicant(q *Request) {
+// noteApplicant records a request from a server that is not a member yet. The leader adds the server
+// unless line is empty.
+func (m *Members) noteApplicant(server uint64, line string) {
 	if m.applicants == nil {
 		m.applicants = map[uint64]applicant{}
 	}
-	for server, s := range m.applicants {
+	for other, s := range m.applicants {
 		if m.raft.Now-s.at > applicantTimeout {
-			delete(m.applicants, server)
+			delete(m.applicants, other)
 		}
 	}
-	if len(m.applicants) < quorum.ServersMax && len(q.Line) <= lineMax {
-		m.applicants[q.Server] = applicant{m.raft.Now, q.Line}
+	if len(m.applicants) < quorum.ServersMax && len(line) <= lineMax {
+		m.applicants[server] = applicant{m.raft.Now, line}
 	}
 }
 

@@ -58,11 +58,12 @@ func newLANOf(t *testing.T, cfg harness.Config) *lan {
 	for id := 1; id <= nodes; id++ {
 		members = append(members, fmt.Sprint(subnet, id, ":9601"))
 	}
+	secret := l.File("secret", harness.Output(t, "", harness.Binary(t), "cluster", "secret", "new"))
 	for id := 1; id <= nodes; id++ {
 		l.enter = append(l.enter, l.addMachine(id))
 		flags := []string{"--kafka-listen", ":9092", "--http-listen", ":9600", "--floating-ip", floatingIP, "--anonymous"}
 		if nodes > 1 {
-			flags = append(flags, "--join", strings.Join(members, ","))
+			flags = append(flags, "--join", strings.Join(members, ","), "--secret-file", secret)
 		}
 		n := l.Add(harness.Config{Prefix: slices.Concat(l.enter[id-1], cfg.Prefix), Flags: append(flags, cfg.Flags...), DiskBytes: cfg.DiskBytes})
 		n.Configure(`mqtt-listen = ":1883"`)

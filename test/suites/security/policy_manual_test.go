@@ -295,7 +295,8 @@ func TestPolicyFromEmptyMachines(t *testing.T) {
 	}
 }
 
-// A cluster that lists its members in join keeps working when a node also gets secret-file.
+// A cluster that lists its members in join keeps working when a node also gets secret-file. A node
+// with a new disk then joins under a new ID.
 func TestPolicyListedClusterWithSecretFile(t *testing.T) {
 	c := startCluster(t, harness.Config{Nodes: 3})
 	harness.Eventually(t, "invite", func() error { _, err := c.Nodes[0].TryCLI("", "cluster", "invite"); return err })
@@ -307,5 +308,8 @@ func TestPolicyListedClusterWithSecretFile(t *testing.T) {
 	}
 	c.Stop(c.Nodes[2])
 	harness.Must(t, os.RemoveAll(c.Nodes[2].Data()))
-	policyFails(t, "node cannot be combined with secret-file")("", c.Nodes[2].Start(harness.Context(t)))
+	c.Start(c.Nodes[2])
+	if status, _ := c.Nodes[0].TryCLI("", "cluster", "status"); !strings.Contains(status, "server 4 joins") && !strings.Contains(status, "\n4 ") {
+		t.Errorf("the node with the new disk is not node 4:\n%s", status)
+	}
 }

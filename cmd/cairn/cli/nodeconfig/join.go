@@ -21,8 +21,8 @@ import (
 	"cairn/platform/vfs"
 )
 
-// ListsMembers reports whether --join lists the members of this node's cluster. With a join secret,
-// the list normally holds only addresses at which to look for the cluster. But a node that was
+// ListsMembers reports whether --join is a static list of the members of this node's cluster. With a
+// join secret, the list serves only to find or form the cluster (see Founder). But a node that was
 // already a member by that list stays one when the operator adds secret-file.
 func ListsMembers(cfg *configs.Config, data string) bool {
 	return len(cfg.Join) > 0 && (cfg.SecretFile == "" || node.IsListedMember(vfs.OS(), data))
@@ -31,7 +31,7 @@ func ListsMembers(cfg *configs.Config, data string) bool {
 // Join configures the node as a member of the static cluster whose nodes are listed in
 // --join. If the node's number must be derived from its address, Join waits for the network.
 func Join(ctx context.Context, nc *node.Config, cfg *configs.Config, site *discovery.Network, log *slog.Logger) error {
-	p := joinMatcher{addresses: cfg.Join, listen: cfg.LinkListen, given: cfg.NodeID, lookup: site.Lookup, own: discovery.OwnAddresses, pod: pod.Name()}
+	p := newJoinMatcher(cfg, site)
 	if p.given == 0 {
 		id, err := datadir.Read(vfs.OS(), nc.Data)
 		if err != nil {
@@ -107,6 +107,10 @@ type joinMatcher struct {
 	lookup    func(ctx context.Context, host string) ([]netip.Addr, error)
 	own       func() []netip.Addr
 	pod       string // name of the Kubernetes pod; empty outside Kubernetes
+}
+
+func newJoinMatcher(cfg *configs.Config, site *discovery.Network) *joinMatcher {
+	return &joinMatcher{addresses: cfg.Join, listen: cfg.LinkListen, given: cfg.NodeID, lookup: site.Lookup, own: discovery.OwnAddresses, pod: pod.Name()}
 }
 
 // isPod reports whether host is a DNS name of this Kubernetes pod.

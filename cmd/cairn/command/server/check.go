@@ -2,6 +2,7 @@ package server
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"log/slog"
 	"strings"
@@ -13,16 +14,17 @@ import (
 	"cairn/engine/broker"
 	"cairn/engine/control/bootstrap/formation"
 	"cairn/engine/node"
+	"cairn/platform/discovery"
 	"cairn/platform/vfs"
 )
 
 // printCheck implements `cairn start --check`.
-func printCheck(out cli.Printer, cfg *configs.Config) error {
+func printCheck(ctx context.Context, out cli.Printer, cfg *configs.Config) error {
 	nc, err := nodeconfig.Node(cfg, slog.New(slog.DiscardHandler))
 	if err != nil {
 		return err
 	}
-	checked, err := validate(cfg, nc)
+	checked, err := validate(ctx, cfg, nc)
 	if err != nil {
 		return err
 	}
@@ -40,8 +42,8 @@ func printCheck(out cli.Printer, cfg *configs.Config) error {
 }
 
 // validate checks the settings, both for a real start and for --check. It reads the files that the
-// settings refer to, and changes nothing.
-func validate(cfg *configs.Config, nc node.Config) (node.Checked, error) {
+// settings refer to, may query the nodes of a static list, and changes nothing.
+func validate(ctx context.Context, cfg *configs.Config, nc node.Config) (node.Checked, error) {
 	if cfg.SecretFile != "" {
 		var err error
 		if nc.Secret, err = joining.SecretIn(cfg.SecretFile); err != nil {
@@ -49,7 +51,7 @@ func validate(cfg *configs.Config, nc node.Config) (node.Checked, error) {
 		}
 	}
 	listed := nodeconfig.ListsMembers(cfg, nc.Data)
-	if !listed && cfg.SecretFile != "" && cfg.Given("box") {
+	if !listed && cfg.Given("box") && !nodeconfig.MayFound(cfg) {
 		return node.Checked{}, &cli.ExitError{Code: cli.ExitUsage, Err: configs.ErrNodeWithSecret}
 	}
 	if listed {
@@ -71,7 +73,10 @@ func validate(cfg *configs.Config, nc node.Config) (node.Checked, error) {
 	if cfg.SecretFile != "" || cfg.Given("link-listen") {
 		checked.Listeners["link-listen"] = cfg.LinkListen
 	}
-	return checked, configs.DistinctPorts(checked.Listeners)
+	if err := configs.DistinctPorts(checked.Listeners); err != nil || !listed {
+		return checked, err
+	}
+	return checked, nodeconfig.CheckStaticList(ctx, cfg, nc.Data, &discovery.Network{Floating: nc.FloatingIP, OwnsHostName: machine != nil})
 }
 
 // MachineFiles validates the connectors, and the key store files that are named in the settings. It

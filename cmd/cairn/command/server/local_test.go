@@ -69,6 +69,7 @@ func TestNodesFindEachOtherByLocalNames(t *testing.T) {
 		loopback.IP(t, fmt.Sprintf("addr add 192.0.2.%d/24 dev e0", n))
 	}
 	announce(t, "e0", names)
+	secret := secretFile(t)
 	ctx, stop := context.WithCancelCause(t.Context())
 	ended := make(chan error, 3)
 	var outs, logs [3]*clitest.Output
@@ -76,7 +77,7 @@ func TestNodesFindEachOtherByLocalNames(t *testing.T) {
 		cfg := configs.Defaults()
 		host := fmt.Sprintf("192.0.2.%d", i+1)
 		for name, value := range map[string]string{
-			"data": t.TempDir(), "memory": "256MiB", "join": strings.Join(join, ","), "box": fmt.Sprint(i + 1),
+			"data": t.TempDir(), "memory": "256MiB", "join": strings.Join(join, ","), "box": fmt.Sprint(i + 1), "secret-file": secret,
 			"kafka-listen": host + ":9092", "zookeeper-listen": host + ":2181", "http-listen": host + ":9600",
 		} {
 			if err := cfg.Set(name, value); err != nil {

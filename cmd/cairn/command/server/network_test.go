@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"os"
 	"path/filepath"
@@ -11,8 +12,19 @@ import (
 
 	"cairn/cmd/cairn/cli/clitest"
 	"cairn/configs"
+	"cairn/platform/identity"
 	"cairn/platform/loopback"
 )
+
+func secretFile(t *testing.T) string {
+	t.Helper()
+	name := filepath.Join(t.TempDir(), "secret")
+	secret, err := identity.NewSecret(rand.Reader)
+	if err := errors.Join(err, os.WriteFile(name, []byte(secret.Text()), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	return name
+}
 
 // A start that is faster than the router waits for its address, and says so.
 func TestStartWaitsForItsAddress(t *testing.T) {
@@ -33,7 +45,7 @@ func TestStartWaitsForItsAddress(t *testing.T) {
 		settings map[string]string
 	}{
 		{"a listener", map[string]string{"data": t.TempDir(), "zookeeper-listen": "192.0.2.1:2181"}},
-		{"join", map[string]string{"data": t.TempDir(), "join": "192.0.2.1:9601"}},
+		{"join", map[string]string{"data": t.TempDir(), "join": "192.0.2.1:9601", "link-listen": "192.0.2.1:9601", "secret-file": secretFile(t)}},
 		{"a client address of zoo.cfg", map[string]string{"zoo-cfg": zoo("clientPortAddress=192.0.2.1")}},
 		{"a server line of zoo.cfg", map[string]string{"zoo-cfg": zoo("server.1=192.0.2.1:2888:3888\nstandaloneEnabled=false\ninitLimit=5\nsyncLimit=5")}},
 	} {
@@ -112,7 +124,7 @@ func TestStartJoinsByALocalName(t *testing.T) {
 	}
 	name, _, _ = strings.Cut(name, ".")
 	cfg := configs.Defaults()
-	for name, value := range map[string]string{"data": t.TempDir(), "memory": "256MiB", "join": name + ".local:9601", "kafka-listen": "192.0.2.1:19092"} {
+	for name, value := range map[string]string{"data": t.TempDir(), "memory": "256MiB", "join": name + ".local:9601", "secret-file": secretFile(t), "kafka-listen": "192.0.2.1:19092"} {
 		if err := cfg.Set(name, value); err != nil {
 			t.Fatal(err)
 		}

@@ -34,7 +34,7 @@ func StartCommand() *cobra.Command {
 			"setting can also be given as a key in the configuration file (--config) or as an environment\n" +
 			"variable: for example, --data is CAIRN_DATA.",
 		Example: "  cairn start\n  cairn start --data /var/lib/cairn --lan\n  cairn start --zoo-cfg /etc/zookeeper/conf/zoo.cfg\n" +
-			"  cairn start --lan --join node-1.lan:9601 --join node-2.lan:9601 --join node-3.lan:9601",
+			"  cairn start --lan --secret-file secret --join node-1.lan:9601,node-2.lan:9601,node-3.lan:9601",
 	}
 	d := configs.Defaults()
 	f := c.Flags()
@@ -54,12 +54,12 @@ func StartCommand() *cobra.Command {
 	f.String("mqtt-certificate", "", "PEM file with the certificate and chain that the MQTT listeners present, RSA or EC; reloaded when it changes (default: an EC certificate from the cluster's CA)")
 	f.String("mqtt-key", "", "PEM file with the private key of --mqtt-certificate (default: the key is in that file)")
 	f.String("floating-ip", "", "unused IPv4 address of the nodes' subnet, which one of the nodes with this setting holds at a time; requires CAP_NET_ADMIN and CAP_NET_RAW")
-	f.StringSlice("join", nil, "host:port of every node of the cluster, including this one, in the same order on all nodes (repeatable or comma-separated)")
+	f.StringSlice("join", nil, "host:port of every node of the cluster, including this one, in the same order on all nodes; a new cluster on the network also needs --secret-file (repeatable or comma-separated)")
 	f.Int("node", 0, "this node's ID, which is its position in the --join list, starting at 1 (default: the position of the entry that has this machine's address and the port of --link-listen)")
-	f.String("link-listen", d.LinkListen, "listen address for connections from other nodes; if --join lists all nodes, the default is this node's address in that list")
+	f.String("link-listen", d.LinkListen, "listen address for connections from other nodes; with --join and no secret, the default is this node's address in that list")
 	f.String("link-advertise", "", "host:port at which other nodes reach this node, such as a stable DNS name or an address outside NAT (only with --secret-file); a new node replaces the offline member that has the same address (default: the address from which this node connects)")
-	f.String("secret-file", "", "file that contains the cluster's join secret (see cairn cluster invite); a node that is not yet in a cluster uses this secret to join the nodes that it finds on the LAN or at the --join addresses")
-	f.Int("expect", 0, "number of machines that must be present before they bootstrap a new cluster with --secret-file; if 0, the node waits to join an existing cluster instead; without a secret, 1 lets an unused node serve although a cluster lists its address")
+	f.String("secret-file", "", "file that contains the cluster's join secret (see cairn cluster secret new, and cairn cluster invite); a node that is not yet in a cluster uses this secret to form or join one with the nodes that it finds on the LAN or at the --join addresses")
+	f.Int("expect", 0, "number of machines that must be present before they bootstrap a new cluster with --secret-file; if 0, the node waits to join an existing cluster instead; without a secret, 1 lets an unused node serve although a cluster lists its address (default: all machines in --join if this machine is among them, otherwise 0)")
 	f.Bool("lan", false, "listen on all network interfaces instead of loopback, except for listeners that have an explicitly configured address; clients on other machines need TLS, a login and an ACL")
 	f.StringSlice("anonymous", nil, "let clients on other machines connect without TLS, a login or an ACL; --anonymous=mqtt opens only some of kafka, zookeeper, mqtt, http and schema-registry; administration still needs a login")
 	f.Lookup("anonymous").NoOptDefVal = "true"
@@ -86,7 +86,7 @@ func StartCommand() *cobra.Command {
 		}
 		cfg, err := nodeconfig.Load(c)
 		if err == nil && *check {
-			err = printCheck(cli.NewPrinter(c), cfg)
+			err = printCheck(c.Context(), cli.NewPrinter(c), cfg)
 		}
 		if err != nil {
 			return &cli.ExitError{Code: cli.ExitUsage, Err: err}
@@ -126,7 +126,7 @@ func start(ctx context.Context, cfg *configs.Config, out, logs io.Writer) error 
 	// unsupported settings are tolerated, so validation needs it. node.Open repairs the file or
 	// reports the damage.
 	if _, err := datadir.Read(vfs.OS(), nodeConfig.Data); err == nil {
-		if _, err := validate(cfg, nodeConfig); err != nil {
+		if _, err := validate(ctx, cfg, nodeConfig); err != nil {
 			return err
 		}
 	}

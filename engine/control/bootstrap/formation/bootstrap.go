@@ -52,6 +52,7 @@ const (
 // monotonic time.
 type Bootstrap struct {
 	expect int
+	entry  Entry // see UseList
 	own    Machine
 	at     string // this machine's configured address; if empty, the address that other machines report is used
 	port   int
@@ -74,7 +75,7 @@ type peerStatus struct {
 }
 
 // NewBootstrap starts the bootstrap protocol, or resumes it from the persisted state in kept. If
-// expect is 0, the machine never bootstraps a cluster and only waits to join an existing one. The
+// expect is 0, the machine only waits to join an existing cluster, unless UseList is called. The
 // Machine argument describes this machine. The boolean argument is true if the operator configured
 // this machine's address. Otherwise that address is replaced by the address at which other machines
 // see this machine.
@@ -105,7 +106,7 @@ func (f *Bootstrap) Kept() Kept {
 
 // Status returns the status to send to other machines.
 func (f *Bootstrap) Status(now time.Duration) Status {
-	s := Status{Kept: f.Kept(), Key: f.own.Key, Port: f.port, Expect: f.expect, At: f.at}
+	s := Status{Kept: f.Kept(), Key: f.own.Key, Port: f.port, Expect: f.expect, Entry: f.entry, At: f.at}
 	for _, h := range f.fresh(now) {
 		if len(s.Others) < machinesMax {
 			s.Others = append(s.Others, h.address)
@@ -275,7 +276,10 @@ func (f *Bootstrap) clusters(now time.Duration) (at []string) {
 func (f *Bootstrap) offered(now time.Duration) (best *Set) {
 	for _, h := range f.fresh(now) {
 		s := h.Promised
-		if s == nil || h.Refused || h.Member || !s.has(f.own.Key) || f.expect == 0 || f.kept.refuses(s) || slices.Contains(f.kept.Dead, s.ID) {
+		if s == nil || h.Refused || h.Member || !s.has(f.own.Key) || f.kept.refuses(s) || slices.Contains(f.kept.Dead, s.ID) {
+			continue
+		}
+		if f.expect == 0 && (f.entry.Size == 0 || !f.matchesList(&h.Status)) {
 			continue
 		}
 		if best == nil || s.beats(best) {
@@ -292,7 +296,17 @@ func (f *Bootstrap) promise(now time.Duration, s *Set) {
 // proposal returns a new set of initial members, chosen from the machines that are present. It
 // returns nil if this machine should not propose a set now.
 func (f *Bootstrap) proposal(now time.Duration, id string) *Set {
-	var free []peerStatus
+	machines, enough := f.candidates(now)
+	if enough && !f.there {
+		f.enough = now
+	}
+	f.there = enough
+	if len(machines) == 0 || machines[0].Key != f.own.Key || now-f.enough < gatherTime {
+		return nil
+	}
+	if _, err := server(1, f.own.Address, false); err != nil {
+		return nil // the network is not up yet
+	}
 	round := f.kept.Floor
 	for _, h := range f.seen {
 		round = max(round, h.Floor)
@@ -300,27 +314,28 @@ func (f *Bootstrap) proposal(now time.Duration, id string) *Set {
 			round = max(round, h.Promised.Round)
 		}
 	}
+	return &Set{ID: id, Round: round + 1, Machines: machines}
+}
+
+// candidates reports whether enough free machines are present for a cluster. If they can form only
+// one cluster, it also returns the initial members. The first of those proposes the set.
+func (f *Bootstrap) candidates(now time.Duration) (machines []Machine, enough bool) {
+	if f.entry.Size > 0 {
+		machines = f.listedMachines(now)
+		return machines, len(machines) > 0
+	}
+	free := []Machine{f.own}
 	for _, h := range f.fresh(now) {
 		if h.free() && h.Expect == f.expect {
-			free = append(free, h)
+			free = append(free, Machine{h.Key, h.address})
 		}
 	}
-	is := f.expect > 0 && len(free)+1 >= f.expect
-	if is && !f.there {
-		f.enough = now
+	enough = f.expect > 0 && len(free) >= f.expect
+	if !enough || len(free) >= 2*f.expect {
+		return nil, enough
 	}
-	f.there = is
-	if !is || now-f.enough < gatherTime || len(free)+1 >= 2*f.expect || len(free) > 0 && free[0].Key < f.own.Key {
-		return nil
-	}
-	if _, err := server(1, f.own.Address, false); err != nil {
-		return nil // the network is not up yet
-	}
-	s := &Set{ID: id, Round: round + 1, Machines: []Machine{f.own}}
-	for _, h := range free[:f.expect-1] {
-		s.Machines = append(s.Machines, Machine{h.Key, h.address})
-	}
-	return s
+	slices.SortFunc(free, func(a, b Machine) int { return cmp.Compare(a.Key, b.Key) })
+	return free[:f.expect], true
 }
 
 // Waits describes what this machine is waiting for. The text is meant to follow "waiting for".
@@ -348,6 +363,8 @@ func (f *Bootstrap) Waits(now time.Duration) string {
 			return fmt.Sprintf("%s (unreachable); %d of %d machines are present", strings.Join(silent, " and "), len(promised.Machines)-len(silent), len(promised.Machines))
 		}
 		return fmt.Sprintf("all %d machines to agree; all are reachable", len(promised.Machines))
+	case f.entry.Size > 0:
+		return f.waitsForList(now)
 	case f.expect == 0:
 		return "a cluster with the same join secret" + withoutMulticast
 	case len(other) > 0:

@@ -18,6 +18,7 @@ type site struct {
 	r        *rand.Rand
 	now      time.Duration
 	expect   int
+	listed   bool // a list defines the initial members: the first machines, as many as expect
 	machines []*testMachine
 	flight   []func()
 	rough    bool
@@ -37,11 +38,22 @@ type testMachine struct {
 
 func (s *site) start(m *testMachine) {
 	m.up = !m.gone
-	m.f = NewBootstrap(s.expect, Machine{Key: m.key, Address: m.at}, false, 9601, m.disk, s.now)
+	m.f = s.protocol(m)
 }
 
-func newSite(seed uint64, expect, machines int) *site {
-	s := &site{r: rand.New(rand.NewPCG(seed, uint64(expect)<<8|uint64(machines))), expect: expect, clusters: map[string]bool{}}
+// protocol resumes a machine's protocol from its disk. With a list, each further machine has extended
+// the list up to its own address.
+func (s *site) protocol(m *testMachine) *Bootstrap {
+	if !s.listed {
+		return NewBootstrap(s.expect, Machine{Key: m.key, Address: m.at}, false, 9601, m.disk, s.now)
+	}
+	f, position := NewBootstrap(0, Machine{Key: m.key, Address: m.at}, true, 9601, m.disk, s.now), slices.Index(s.machines, m)+1
+	f.UseList(EntryOf(make([]string, max(s.expect, position)), position))
+	return f
+}
+
+func newSite(seed uint64, expect, machines int, listed bool) *site {
+	s := &site{r: rand.New(rand.NewPCG(seed, uint64(expect)<<8|uint64(machines))), expect: expect, listed: listed, clusters: map[string]bool{}}
 	for i := range machines {
 		m := &testMachine{key: fmt.Sprintf("key-%d", i), at: fmt.Sprintf("192.0.2.%d:9601", i+1)}
 		s.machines = append(s.machines, m)
@@ -94,7 +106,7 @@ func (s *site) step(m *testMachine) {
 	out := m.f.Step(s.now, fmt.Sprintf("%032x", s.sets))
 	if s.rough && s.r.IntN(200) == 0 {
 		m.up = false
-		m.f = NewBootstrap(s.expect, Machine{Key: m.key, Address: m.at}, false, 9601, m.disk, s.now)
+		m.f = s.protocol(m)
 		return
 	}
 	m.disk = m.f.Kept()
@@ -229,9 +241,12 @@ func TestThereIsOneCluster(t *testing.T) {
 	}
 	for seed := range *schedules {
 		shape := shapes[seed%len(shapes)]
-		s := newSite(uint64(seed), shape[0], shape[1])
+		s := newSite(uint64(seed), shape[0], shape[1], seed/len(shapes)%3 == 2)
 		s.rough = true
 		spare := shape[1] - shape[0]
+		if s.listed {
+			spare = 0 // no machine can stand in for a listed one
+		}
 		for range 50 + s.r.IntN(200) {
 			s.problem(&spare)
 			s.tick()

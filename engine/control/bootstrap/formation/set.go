@@ -119,6 +119,8 @@ type Status struct {
 	Expect int    `json:"expect,omitempty"` // expected cluster size; 0 if the sender only joins
 	Member bool   `json:"member,omitempty"` // the sender is in a cluster
 	Serves bool   `json:"serves,omitempty"` // the sender's cluster has a leader
+	// Entry is the sender's place in its list of initial members. Older releases ignore it.
+	Entry Entry `json:"entry,omitzero"`
 	// At is the sender's configured address. If it is empty, receivers use the address from which
 	// the sender contacted them, or at which they dialed it.
 	At string `json:"at,omitempty"`
