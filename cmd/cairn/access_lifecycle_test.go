@@ -121,7 +121,7 @@ func TestGeneratedCredentialsGiveWay(t *testing.T) {
 		t.Errorf("the only admin was deleted: %+v", r)
 	}
 	remote := accessCaller{from: otherMachine, tls: n.trust(), user: "admin", password: strings.TrimSpace(password)}
-	if status := n.status(t.Context(), policy.HTTP, "/api/v1/initial-password", remote, nil); status != http.StatusForbidden {
+	if status := n.status(t.Context(), policy.HTTP, "/api/v1/initial-password", remote, nil); status != http.StatusConflict {
 		t.Errorf("another machine gets the password with the status %d", status)
 	}
 	n.run("a-test-password", "user create admin")

@@ -30,8 +30,8 @@ var readers = map[string]string{
 }
 
 // otherVerbs name the commands that change something, wait without an end, or read only files.
-var otherVerbs = strings.Fields(`abort acknowledge add allow alter apply cancel certificate create delete demote deny diagnose disable disconnect enable evict finish
-forget import init invite keygen link new new-key new-origins passwd pause produce promote prune publish push reassign recover rejoin remove
+var otherVerbs = strings.Fields(`abort acknowledge add allow alter apply cancel certificate confirm create delete demote deny diagnose disable disconnect enable end evict finish
+forget import init initial-password invite keygen link new new-key new-origins passwd pause produce promote prune publish push reassign recover rejoin remove
 renew reset restart restore resume revoke rm role rotate rotate-ca secret set set-acl set-time stop sync test transfer trim unlink update upload verify watch diff`)
 
 func readingCommands(t *testing.T) (lines []string) {

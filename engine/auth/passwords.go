@@ -114,6 +114,9 @@ func (p *Passwords) remember(fingerprint [32]byte, k knownPassword) {
 // Needed reports whether clients must authenticate, which is the case once the owner has created a user.
 func (p *Passwords) Needed() bool { return p.users.Any() }
 
+// Possible reports whether any user can log in.
+func (p *Passwords) Possible() bool { return p.users.AnyLogin() }
+
 // Knows reports whether a user exists.
 func (p *Passwords) Knows(name string) bool {
 	_, ok := p.users.Find(name)

@@ -151,6 +151,9 @@ func (g *guard) authenticate(r *http.Request, from netip.Addr, claim Claim, byCe
 	switch {
 	case claim.Name == "" && claim.Session != nil:
 		return *claim.Session, nil
+	case byCertificate && !g.Passwords.Possible():
+		return auth.Client{}, &Refusal{http.StatusUnauthorized, "this needs a login, because the client is on another machine or behind a proxy, " +
+			"and the cluster has no users: create one with `cairn user create NAME --role admin`"}
 	case byCertificate:
 		if over != nil && g.Certificate != nil {
 			switch who, err := g.Certificate(over.ConnectionState()); {

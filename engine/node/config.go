@@ -124,6 +124,8 @@ type Deps struct {
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 	// Socket opens the Unix socket, on which local programs need no login; nil disables it.
 	Socket func() (net.Listener, error)
+	// IsOperator is httpserver.Config.IsOperator. If it is nil, the node asks the kernel.
+	IsOperator func(client, server netip.AddrPort) bool
 	// Link creates the transport between nodes. If it is nil, link.New is used with Listen and
 	// Dial.
 	Link func(link.Config) (Link, error)

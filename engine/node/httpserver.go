@@ -116,16 +116,20 @@ func (n *Node) openHTTP(address string, port policy.Port, sections []httpserver.
 	if n.deps.Socket != nil {
 		cfg.Data, _ = filepath.Abs(n.cfg.Data) // without it, the owner needs --data
 	}
-	cfg.Access, cfg.Port = &n.policy, port
-	cfg.IsOperator = func(client, server netip.AddrPort) bool {
-		return unixsocket.PeerMayOpen(unixsocket.Path(n.cfg.Data), client, server)
-	}
+	cfg.Access, cfg.Port, cfg.IsOperator = &n.policy, port, n.isOperator
 	cfg.Refused = n.deps.Observer.Metrics.Counter("cairn_http_logins_refused_total").Inc
 	cfg.Passwords = auth.NewPasswords(n.accounts.Users, func() time.Duration { return n.deps.Clock.Now().Mono })
 	if n.deps.Appliance != nil && n.cfg.Secret != nil && address == n.cfg.HTTP {
 		rescue.AcceptSecret(&cfg, n.joinSecret)
 	}
 	return httpserver.Open(cfg)
+}
+
+func (n *Node) isOperator(client, server netip.AddrPort) bool {
+	if n.deps.IsOperator != nil {
+		return n.deps.IsOperator(client, server)
+	}
+	return unixsocket.PeerMayOpen(unixsocket.Path(n.cfg.Data), client, server)
 }
 
 // httpConfig describes an HTTP listener without TLS and logins.

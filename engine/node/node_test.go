@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -46,7 +47,8 @@ func testConfig(dir string) Config {
 
 func testDeps() Deps {
 	c := clock.System()
-	return Deps{Runtime: mailbox.NewThreads(c), Clock: c, FS: vfs.OS(), Observer: observe.Discard(), Random: rand.Reader, Listen: timetest.Listen, Dial: timetest.DialContext}
+	return Deps{Runtime: mailbox.NewThreads(c), Clock: c, FS: vfs.OS(), Observer: observe.Discard(), Random: rand.Reader, Listen: timetest.Listen, Dial: timetest.DialContext,
+		IsOperator: func(_, _ netip.AddrPort) bool { return true }}
 }
 
 func open(t *testing.T, cfg Config) *Node {

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"cairn/engine/auth/policy"
 	"cairn/engine/link"
 	"cairn/engine/node"
 )
@@ -48,6 +49,7 @@ func (remoteConn) LocalAddr() net.Addr  { return &net.TCPAddr{IP: net.ParseIP(no
 // bindTo opens HTTP on all interfaces, and the plaintext listeners of Kafka and ZooKeeper on one host.
 func bindTo(host string, cfg *node.Config, deps *node.Deps) {
 	cfg.HTTP, cfg.Kafka.Listen, cfg.ZooKeeper.Listen = "0.0.0.0:0", host+":0", host+":0"
+	cfg.Anonymous = policy.Protocols
 	listen := deps.Listen
 	deps.Listen = func(network, address string) (net.Listener, error) {
 		host, _, _ := net.SplitHostPort(address)

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cairn/engine/api"
+	"cairn/engine/auth/policy"
 	"cairn/engine/node"
 	"cairn/engine/node/nodetest"
 	"cairn/platform/httpupgrade"
@@ -64,7 +65,9 @@ func TestMain(m *testing.M) {
 }
 
 // openCluster returns a shared standalone node without users. Tests must not create users on it.
-func openCluster(t *testing.T) *cluster { return sharedCluster(t, "open", clusterOptions{}) }
+func openCluster(t *testing.T) *cluster {
+	return sharedCluster(t, "open", clusterOptions{Configure: func(_ int, cfg *node.Config, _ *node.Deps) { cfg.Anonymous = policy.Protocols }})
+}
 
 // securedCluster returns a shared standalone node that has users and denies what no ACL allows.
 func securedCluster(t *testing.T) *cluster {

@@ -142,7 +142,7 @@ func TestStartJoinsByALocalName(t *testing.T) {
 			t.Fatalf("not ready: %s\n%s", out, logs)
 		}
 	}
-	if !strings.Contains(out.String(), "cairn produce hello 'first record' --bootstrap 192.0.2.1:19092\n") {
+	if !strings.Contains(out.String(), "cairn produce hello 'first record' --data ") || !strings.Contains(out.String(), "kcat -L -b 192.0.2.1:19092 ") {
 		t.Errorf("the hints are %s", out)
 	}
 	stop(errors.New("the test is over"))

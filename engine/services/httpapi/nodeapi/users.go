@@ -36,7 +36,7 @@ func (n *routes) addUserRoutes(t *route.Table) {
 // initialPassword refuses users, so that one who is deleted later has not learned a second login.
 func (n *routes) initialPassword(ctx context.Context, _ *struct{}) (v1.InitialPassword, error) {
 	if caller := route.CallerOf(ctx); caller.User != nil || !caller.Local() {
-		return v1.InitialPassword{}, route.Errorf(http.StatusForbidden, "forbidden", "run `cairn user initial-password` on a node's machine, without --user")
+		return v1.InitialPassword{}, route.Errorf(http.StatusConflict, "local_only", "run `cairn user initial-password` on a node's machine, without --user")
 	}
 	password, err := n.Accounts.GeneratedPassword()
 	if errors.Is(err, accounts.ErrNoGeneratedPassword) {

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	random "math/rand/v2"
 	"net"
+	"net/netip"
 	"os"
 	"testing/synctest"
 
@@ -59,7 +60,8 @@ func (m *machine) boot() {
 	deps := node.Deps{
 		Runtime: mailbox.NewThreads(now), Clock: now, FS: oneDevice{timetest.Disks{Real: m.w.dir, OS: vfs.OS(), Mem: m.disk}}, Random: rand.Reader,
 		Observer: observe.Discard(), Listen: sockets.listen, Dial: sockets.dial, Synchronised: func() bool { return true },
-		Socket: func() (net.Listener, error) { return sockets.listen("tcp", m.socket()) },
+		Socket:     func() (net.Listener, error) { return sockets.listen("tcp", m.socket()) },
+		IsOperator: func(_, _ netip.AddrPort) bool { return true },
 	}
 	if os.Getenv("CAIRN_TEST_LOG") != "" {
 		deps.Observer = observe.New(slog.New(slog.NewTextHandler(m.w.Output(), nil)).With("machine", m.name))
