@@ -206,7 +206,8 @@ func accessPage(t *testing.T) string {
 			p.prose("This table is for loopback. Once you have created a user, HTTP and the schema registry need a login here too. The Unix socket always has full access.")
 		} else {
 			p.report("\n## From another machine\n")
-			p.prose("`/healthz`, `/readyz`, `/ca.pem`, the console's login page, and ZooKeeper's `ruok`, `srvr` and `isro` need no login.")
+			p.prose("`/healthz`, `/readyz`, `/ca.pem`, the console's login page, and ZooKeeper's `ruok`, `srvr` and `isro` need no login. " +
+				"Once you have created a user, HTTP and the schema registry need a login despite `anonymous`.")
 		}
 		head := "Installed as"
 		for _, probe := range accessProbes {

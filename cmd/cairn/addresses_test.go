@@ -75,7 +75,7 @@ func TestLocalNamesWorkEverywhere(t *testing.T) {
 	for _, args := range [][]string{
 		{"topic", "create", "t", "--bootstrap", at("kafka")},
 		{"zk", "ls", "/", "--servers", at("zookeeper")},
-		{"cluster", "ca", "--http", at("http")},
+		{"cluster", "status", "--http", at("http")},
 	} {
 		if r := cairn("", args...); r.code != cli.ExitOK {
 			t.Errorf("%q: exit %d, %q", args, r.code, r.errs)

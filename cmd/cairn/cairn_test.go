@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"cairn/cmd/cairn/cli"
+	"cairn/engine/auth/policy"
 	"cairn/engine/base/limits"
 	"cairn/engine/broker"
 	"cairn/engine/node"
@@ -58,7 +59,7 @@ func serveOn(t *testing.T, fs vfs.FS, settings ...map[string]string) *testNode {
 	wall := clock.System()
 	n, err := node.Open(
 		node.Config{
-			Version: "test", Data: s.data, HTTP: anyPort, CPUs: 2, Limits: limits.Derive(256 << 20),
+			Version: "test", Data: s.data, HTTP: anyPort, CPUs: 2, Limits: limits.Derive(256 << 20), Anonymous: []string{policy.HTTP}, // for requests through a proxy
 			Kafka:     &broker.OperatorSettings{Listen: anyPort, Settings: kafka},
 			ZooKeeper: &node.ZooKeeper{Listen: anyPort},
 		},

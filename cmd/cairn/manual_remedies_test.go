@@ -42,7 +42,6 @@ var notOnImage = map[string]string{
 	"connect: chmod o-r":                    "the image writes the node's settings with mode 0600",
 	"collect: sudo systemctl edit cairn":    "cairn runs as root, without systemd's sandbox",
 	"journal: journalctl --vacuum-time":     "the image has no journal",
-	"security: cairn user initial-password": "the image generates no admin",
 	"security: --no-acls":                   "the image has no zoo.cfg",
 	"security: cairn user initial-password": "the image generates no admin",
 	"backups: openssl rand":                 "it refuses a setting, and is not a finding",

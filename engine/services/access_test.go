@@ -130,7 +130,7 @@ func TestAnonymousCallersGetWhatTheListenersGive(t *testing.T) {
 			local: [2]int{403, 200}, remote: [2]int{403, 200}, proxied: [2]int{403, 200},
 		},
 		"HTTP requires a login": {
-			host: "0.0.0.0", change: func(cfg *node.Config) { cfg.HTTPLogin = true }, local: [2]int{200, 200}, remote: [2]int{403, 403}, proxied: [2]int{401, 401},
+			host: "0.0.0.0", change: func(cfg *node.Config) { cfg.Anonymous = []string{policy.Kafka, policy.ZooKeeper} }, local: [2]int{200, 200}, remote: [2]int{403, 403}, proxied: [2]int{401, 401},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
