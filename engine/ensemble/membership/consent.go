@@ -53,8 +53,7 @@ func (m *Members) statusOfApplicant(q *Request) Response {
 func (m *Members) refuseUnlisted(q *Request) Response {
 	remedy := "add it with reconfig, or with `cairn cluster add`"
 	if m.cfg.Admit {
-		remedy = "run `cairn cluster invite` on a member, and start the new node with an empty data directory and that secret in secret-file; " +
-			"or list the node with `cairn cluster add`"
+		remedy = "erase the new node's data and give it the cluster's join secret in the setting secret-file, or list it with `cairn cluster add`"
 	}
 	return m.refuse(q, StateUnknownServer, fmt.Sprintf("server %d is not in the cluster's list of members: %s", q.Server, remedy))
 }
