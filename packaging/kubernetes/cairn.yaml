@@ -1,13 +1,15 @@
-# Three cairn nodes on Kubernetes: kubectl apply -f cairn.yaml
+# Three cairn nodes on Kubernetes:
 #
-# Clients in the cluster connect to cairn:9092 (Kafka) and cairn:2181 (ZooKeeper). There is no
-# authentication: any pod that reaches these ports can read and write. Restrict access with a
-# NetworkPolicy.
+#   kubectl create secret generic cairn --from-literal=join-secret="$(cairn cluster secret new)"
+#   kubectl apply -f cairn.yaml
+#   kubectl exec cairn-0 -- /cairn user initial-password
+#
+# Clients in the cluster connect to cairn:9092 (Kafka) and cairn:2181 (ZooKeeper). They need TLS, a
+# login and an ACL, unless you set CAIRN_ANONYMOUS below.
 #
 # To change the number of nodes, change replicas, CAIRN_JOIN and the disruption budget together.
 #
-# For a new installation, prefer the Helm chart in the directory chart. It has TLS and
-# authentication, and scales by replicas alone.
+# For a new installation, prefer the Helm chart in the directory chart. It scales by replicas alone.
 apiVersion: v1
 kind: Service
 metadata:
@@ -89,6 +91,16 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
             - name: CAIRN_JOIN
               value: cairn-0.cairn-nodes:9601,cairn-1.cairn-nodes:9601,cairn-2.cairn-nodes:9601
+            - {name: CAIRN_SECRET_FILE, value: /etc/cairn-secret/join-secret}
+            # "true" lets any pod that reaches the ports read and write without a login.
+            - {name: CAIRN_ANONYMOUS, value: "false"}
+            # "true" lets Prometheus scrape /metrics without a login.
+            - {name: CAIRN_PUBLIC_METRICS, value: "false"}
+            # With explicit addresses, the join secret does not end the access that an upgraded
+            # cluster has kept.
+            - {name: CAIRN_KAFKA_LISTEN, value: ":9092"}
+            - {name: CAIRN_ZOOKEEPER_LISTEN, value: ":2181"}
+            - {name: CAIRN_HTTP_LISTEN, value: ":9600"}
             # Advertise the pod's DNS name, which is stable when its IP address changes.
             - name: CAIRN_KAFKA_ADVERTISE
               value: $(POD).cairn-nodes.$(NAMESPACE).svc:9092
@@ -121,6 +133,10 @@ spec:
             capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: data, mountPath: /data}
+            - {name: secret, mountPath: /etc/cairn-secret, readOnly: true}
+      volumes:
+        - name: secret
+          secret: {secretName: cairn, defaultMode: 0440}
   volumeClaimTemplates:
     - metadata:
         name: data

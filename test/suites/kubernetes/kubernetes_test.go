@@ -14,7 +14,7 @@ import (
 func TestKubernetesRestarts(t *testing.T) {
 	emulator := useKubernetes(t)
 	t.Run("chart", func(t *testing.T) { testChart(t, emulator) })
-	t.Run("released manifests", func(t *testing.T) { testReleasedManifests(t, emulator) })
+	t.Run("plain manifests", func(t *testing.T) { testPlainManifests(t, emulator) })
 }
 
 func TestKubernetesScaling(t *testing.T) {
@@ -73,9 +73,8 @@ func testChart(t *testing.T, emulator string) {
 	}
 }
 
-// The manifests of the last release work unchanged with the new image, and the current cairn.yaml can
-// be applied over them.
-func testReleasedManifests(t *testing.T, emulator string) {
+// The plain manifests form a cluster, which stays available while a change to them restarts its pods.
+func testPlainManifests(t *testing.T, emulator string) {
 	r := newRelease(t, 3)
 	r.watchCPU(emulator)
 	apply := func(yaml string) {
@@ -83,15 +82,20 @@ func testReleasedManifests(t *testing.T, emulator string) {
 		must(t, err)
 		r.await()
 	}
-	apply(run(t, "git", "-c", "safe.directory=*", "show", "1fd5b15:packaging/kubernetes/cairn.yaml"))
+	enable := func(yaml, variable string) string {
+		return strings.Replace(yaml, variable+`, value: "false"`, variable+`, value: "true"`, 1)
+	}
+	r.kubectl("create", "secret", "generic", "cairn", "--from-literal=join-secret="+strings.TrimSpace(run(t, cairn, "cluster", "secret", "new")))
+	open := enable(run(t, "cat", "../../../packaging/kubernetes/cairn.yaml"), "CAIRN_ANONYMOUS")
+	apply(open)
 	l := startLoad(t, access{kafka: "cairn." + r.namespace + ".svc:9092"})
 	l.nodeEvents = r.events
 	whole := func() {
 		eventually(t, "all replicas", func() error { return checkReplicas(t.Context(), l.admin, 3, true) })
 	}
 	whole()
-	l.phase(t, "apply the current manifests", guarded, func() {
-		apply(run(t, "cat", "../../../packaging/kubernetes/cairn.yaml"))
+	l.phase(t, "apply changed manifests", guarded, func() {
+		apply(enable(open, "CAIRN_PUBLIC_METRICS"))
 		whole()
 	})
 	l.verify(t)

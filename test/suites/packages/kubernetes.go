@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"cairn/platform/identity"
 	"cairn/test/nodes/boxes"
 )
 
@@ -74,6 +76,9 @@ func (s *suite) kubernetes(ctx context.Context) (err error) {
 		return err
 	}
 	if _, err := run("umoci", "unpack", "--image", filepath.Join(s.packages, "image")+":latest", filepath.Join(p.dir, "image")); err != nil {
+		return err
+	}
+	if err := p.writeSecret(); err != nil {
 		return err
 	}
 	if p.network, err = boxes.NewNetwork(0); err != nil {
@@ -165,6 +170,16 @@ func (p *pods) volume(pod int) error {
 	return nil
 }
 
+// writeSecret makes the volume of the Secret that the manifests ask their user to create.
+func (p *pods) writeSecret() error {
+	secret, err := identity.NewSecret(rand.Reader)
+	if err != nil {
+		return err
+	}
+	dir := filepath.Join(p.dir, "secret")
+	return errors.Join(os.Mkdir(dir, 0o755), os.WriteFile(filepath.Join(dir, "join-secret"), []byte(secret.Text()), 0o644))
+}
+
 // service writes the names that the cluster's DNS has, with the service leading to one of the pods.
 func (p *pods) service(to int) error {
 	var hosts strings.Builder
@@ -186,6 +201,9 @@ func (p *pods) environment(pod int) []string {
 		value := v.Value
 		if path := v.ValueFrom.FieldRef.FieldPath; path != "" {
 			value = fields[path]
+		}
+		if v.Name == "CAIRN_ANONYMOUS" {
+			value = "true" // the test's client does not log in
 		}
 		value = strings.NewReplacer(pairs...).Replace(value)
 		pairs = append(pairs, "$("+v.Name+")", value)
@@ -230,6 +248,7 @@ func (p *pods) start(pod int) error {
 	}
 	bind(p.hosts(), "/etc/hosts", "ro")
 	bind(filepath.Join(p.dir, p.name(pod)+".data"), p.container().VolumeMounts[0].MountPath, "rw")
+	bind(filepath.Join(p.dir, "secret"), p.container().VolumeMounts[1].MountPath, "ro")
 	bundle["mounts"] = mounts
 	memory, err := bytesOf(p.container().Resources.Limits.Memory)
 	if err != nil {
