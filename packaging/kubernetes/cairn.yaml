@@ -91,6 +91,9 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
             - name: CAIRN_JOIN
               value: cairn-0.cairn-nodes:9601,cairn-1.cairn-nodes:9601,cairn-2.cairn-nodes:9601
+            # A pod that has lost its volume replaces the node that had the same address.
+            - name: CAIRN_LINK_ADVERTISE
+              value: $(POD).cairn-nodes:9601
             - {name: CAIRN_SECRET_FILE, value: /etc/cairn-secret/join-secret}
             # "true" lets any pod that reaches the ports read and write without a login.
             - {name: CAIRN_ANONYMOUS, value: "false"}
