@@ -83,7 +83,7 @@ func TestBuild(t *testing.T) {
 	program := filepath.Join(dir, "cairn")
 	write(t, program, specimen.Module("any program for x86-64"))
 	out := func(name string) string { return filepath.Join(dir, name) }
-	write(t, out("settings"), []byte("lan = true\n"))
+	write(t, out("settings"), []byte("lan = true\nanonymous = true\n"))
 	if err := build("--board", "amd64", "--cairn", program, "--packages", dir, "--version", "v1.2.3", "--config", out("settings"),
 		"--out", out("img"), "--kernel-out", out("kernel"), "--initrd-out", out("initrd")); err != nil {
 		t.Fatal(err)
@@ -113,7 +113,7 @@ func TestBuild(t *testing.T) {
 		}
 	}
 
-	if string(found["EFI/BOOT/BOOTX64.EFI"]) != "the loader" || found["loader/loader.conf"] == nil || string(found[settingsName]) != "lan = true\n" {
+	if string(found["EFI/BOOT/BOOTX64.EFI"]) != "the loader" || found["loader/loader.conf"] == nil || string(found[settingsName]) != "lan = true\nanonymous = true\n" {
 		t.Errorf("the boot partition has other files: %d", len(found))
 	}
 	if info, err := os.Stat(out("img")); err != nil || info.Mode().Perm() != 0o600 {

@@ -122,7 +122,7 @@ func TestFlashNoticesThatTheCardWasChanged(t *testing.T) {
 func TestFlashPutsTheSettingsOntoTheCard(t *testing.T) {
 	host := newDesk(t)
 	settings := filepath.Join(t.TempDir(), "mine")
-	if err := os.WriteFile(settings, []byte("lan = true\n"), 0o600); err != nil {
+	if err := os.WriteFile(settings, []byte("lan = true\nanonymous = true\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	out, err := runFlash(host, "", madeImage(t), "/dev/sdb", "--yes", "--config", settings)
@@ -140,7 +140,7 @@ func TestFlashPutsTheSettingsOntoTheCard(t *testing.T) {
 		t.Fatal(err)
 	}
 	// sha256sum of the settings and of "kernel"
-	for _, want := range []string{"v9.8.7", "amd64", "cairn-data", "cairn.toml", "bb3e1838fe89251c948b3f828c1d8887d145dc810e2af5761393f5847669ae65", "6923dd1bc0460082c5d55a831908c24a282860b7f1cd6c2b79cf1bc8857c639c"} {
+	for _, want := range []string{"v9.8.7", "amd64", "cairn-data", "cairn.toml", "ad1e989a4e53b4c24191a02ed2b18d0546262d9ea02207537d6b72e148248ad6", "6923dd1bc0460082c5d55a831908c24a282860b7f1cd6c2b79cf1bc8857c639c"} {
 		if !strings.Contains(shown.String(), want) {
 			t.Errorf("inspect does not show %s:\n%s", want, shown)
 		}
@@ -224,13 +224,13 @@ func TestFlashFindsNoDataToKeep(t *testing.T) {
 func TestFlashMakesTheDiskOfAVirtualMachine(t *testing.T) {
 	host := newDesk(t)
 	settings, file := filepath.Join(t.TempDir(), "mine"), filepath.Join(t.TempDir(), "machine.img")
-	write(t, settings, []byte("lan = true\n"))
+	write(t, settings, []byte("lan = true\nanonymous = true\n"))
 	image := madeImage(t)
 	if out, err := runFlash(host, "", image, file, "--config", settings); err != nil || !strings.Contains(out, "raw disk") {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	_, layout, _, err := openImage(file)
-	if err != nil || len(layout.Boot) != 2 || string(layout.Boot[1].Data) != "lan = true\n" {
+	if err != nil || len(layout.Boot) != 2 || string(layout.Boot[1].Data) != "lan = true\nanonymous = true\n" {
 		t.Errorf("the disk has %+v, %v", layout.Boot, err)
 	}
 	if info, err := os.Stat(file); err != nil || info.Mode().Perm() != 0o600 || info.Size() != disk.Size {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"path"
 	"slices"
@@ -16,6 +17,11 @@ import (
 // settingsName is the file on the boot partition from which a machine reads its settings at boot.
 const settingsName = "cairn.toml"
 
+// errNoLogin is for a new machine that would refuse every client. The image generates no admin, because
+// it has no shell to print the password.
+var errNoLogin = errors.New("clients on other machines need a login, but the file has neither an [admin] nor a secret: " +
+	"write the file with `cairn-image config`, or add anonymous = true")
+
 // readSettings reads a configuration file and validates it as the machine will. Errors must be
 // caught here, because the machine usually has no screen to show them.
 func readSettings(name string) ([]byte, error) {
@@ -23,7 +29,15 @@ func readSettings(name string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if _, err := configs.ForMachine(text); err != nil {
+	closed := false
+	s, err := configs.ForMachineWith(func(c *configs.Config) error {
+		closed = c.Lan && len(c.Anonymous) == 0
+		return nil
+	})(text)
+	if err == nil && closed && s.Secret == "" && s.Admin.Name == "" {
+		err = errNoLogin
+	}
+	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
 	return text, nil

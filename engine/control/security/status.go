@@ -242,7 +242,8 @@ func (s *Service) online(r report) Node {
 func (s *Service) Status(ctx context.Context) Status {
 	facts, nodes, err := s.facts(ctx)
 	status := Status{Policy: savedOf(s.stored.Get()).Policy, NodePort: facts.NodePort, Nodes: nodes, Findings: facts.Findings()}
-	if stored := s.currentLineage().stored; stored != nil && stored.Waivers.OnNetwork() {
+	overruled := facts.Policy.Active() && !facts.Policy.InTransition()
+	if stored := s.currentLineage().stored; stored != nil && stored.Waivers.OnNetwork() && !overruled {
 		status.Inherited = stored
 	}
 	if err != nil {
