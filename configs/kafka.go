@@ -17,6 +17,7 @@ import (
 func (c *Config) KafkaStartup() (settings.Startup, error) {
 	values, err := c.KafkaSettings()
 	s := settings.Startup{Listen: c.KafkaListen, ListenChosen: c.Given("kafka-listen"), Secure: c.LocalLogin(policy.Kafka), Settings: values}
+	s.ListenersImplied = !c.namesListeners()
 	if err != nil || c.KafkaAdvertise == "" {
 		return s, err
 	}
@@ -27,6 +28,15 @@ func (c *Config) KafkaStartup() (settings.Startup, error) {
 	n, err := strconv.ParseUint(port, 10, 16)
 	s.AdvertisedHost, s.AdvertisedPort = host, int32(n)
 	return s, err
+}
+
+// namesListeners reports whether the operator's broker settings name a listener's protocol.
+func (c *Config) namesListeners() bool {
+	table := map[string]string{}
+	_ = flatten(table, "", c.Kafka) // KafkaSettings reports the error
+	return slices.ContainsFunc([]map[string]string{c.fromProperties, table, c.fromVariables}, func(from map[string]string) bool {
+		return from["listeners"] != "" || from["advertised.listeners"] != ""
+	})
 }
 
 // DistinctPorts returns an error if two listeners of a node have conflicting addresses. Its

@@ -1,7 +1,10 @@
 package main
 
 import (
+	"context"
+	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -13,6 +16,10 @@ import (
 	"cairn/engine/auth/policy"
 	"cairn/engine/node"
 	"cairn/platform/identity"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // withSettings starts a node in a data directory, with settings as name=value.
@@ -62,10 +69,13 @@ func TestOnlyAnExplicitChoiceOpensAPort(t *testing.T) {
 	t.Parallel()
 	properties := filepath.Join(t.TempDir(), "server.properties")
 	must(t, os.WriteFile(properties, []byte("listeners=PLAINTEXT://:9092\n"), 0o600))
+	withoutListeners := filepath.Join(t.TempDir(), "server.properties")
+	must(t, os.WriteFile(withoutListeners, []byte("num.partitions=3\n"), 0o600))
 	for name, c := range map[string]struct{ settings, open []string }{
 		"addresses":                   {[]string{"kafka-listen=:9093", "zookeeper-listen=0.0.0.0:2182", "http-listen=:80", "mqtt-listen=:1883"}, nil},
 		"one protocol":                {[]string{"lan=true", "mqtt-listen=:1883", "anonymous=mqtt"}, []string{"MQTT"}},
 		"HTTP without Kafka":          {[]string{"lan=true", "anonymous=http, ZooKeeper"}, []string{"ZooKeeper"}},
+		"Kafka's default":             {[]string{"server-properties=" + withoutListeners}, nil},
 		"a join secret":               {[]string{"lan=true", "secret-file=any", "anonymous=kafka"}, []string{"Kafka"}},
 		"Kafka's listener":            {[]string{"lan=true", "server-properties=" + properties, "schema-registry-listen=:8081"}, []string{"Kafka"}},
 		"Kafka's listener, overruled": {[]string{"server-properties=" + properties, "kafka-listen=:9093"}, nil},
@@ -105,6 +115,35 @@ func TestAProxyIsNoOperator(t *testing.T) {
 	}
 }
 
+func TestAnOpenPortDoesNotManageUsers(t *testing.T) {
+	t.Parallel()
+	properties := filepath.Join(t.TempDir(), "server.properties")
+	must(t, os.WriteFile(properties, []byte("listeners=PLAINTEXT://:9092\n"), 0o600))
+	declared := "server-properties=" + properties
+	for name, c := range map[string]struct {
+		node   *networkNode
+		remote bool
+	}{
+		"anonymous":        {withSettings(t, t.TempDir(), "lan=true", "anonymous=true"), false},
+		"Kafka's listener": {withSettings(t, t.TempDir(), declared), false},
+		"upgraded":         {withSettings(t, earlierDirectory(t), declared), true},
+	} {
+		for from, want := range map[*net.IP]bool{&thisMachine: true, &otherAccount: false, &otherMachine: c.remote} {
+			dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
+				return c.node.dial(ctx, policy.Kafka, accessCaller{from: *from})
+			}
+			client, err := kgo.NewClient(kgo.SeedBrokers("node"), kgo.Dialer(dial))
+			must(t, err)
+			user := kadm.UpsertSCRAM{User: "eve", Mechanism: kadm.ScramSha256, Iterations: 4096, Password: "a-test-password"}
+			results, err := kadm.NewClient(client).AlterUserSCRAMs(t.Context(), nil, []kadm.UpsertSCRAM{user})
+			client.Close()
+			if err = errors.Join(err, results.Error()); (err == nil) != want || (err != nil && !errors.Is(err, kerr.ClusterAuthorizationFailed)) {
+				t.Errorf("%s, from %v: %v", name, *from, err)
+			}
+		}
+	}
+}
+
 func TestGeneratedCredentialsGiveWay(t *testing.T) {
 	t.Parallel()
 	data := t.TempDir()
@@ -124,7 +163,9 @@ func TestGeneratedCredentialsGiveWay(t *testing.T) {
 	if status := n.status(t.Context(), policy.HTTP, "/api/v1/initial-password", remote, nil); status != http.StatusConflict {
 		t.Errorf("another machine gets the password with the status %d", status)
 	}
-	n.run("a-test-password", "user create admin")
+	if r := n.try("a-test-password", "user create admin"); r.code != 0 || !strings.Contains(r.errs, "--role admin") {
+		t.Errorf("the loss of the role is not mentioned: %+v", r)
+	}
 	if r := n.try("", "user initial-password"); r.code == 0 || strings.Contains(n.run("", "user list --json"), `"role":"admin"`) {
 		t.Errorf("the owner's user has not replaced the generated one: %+v", r)
 	}
@@ -161,6 +202,15 @@ func TestAnUpgradeKeepsAccessAndOpensNothing(t *testing.T) {
 		n.run("", "security access end --yes")
 		n.wantOpen()
 		n.run("", "user initial-password")
+	})
+	t.Run("a node that required logins", func(t *testing.T) {
+		t.Parallel()
+		data := earlierDirectory(t)
+		must(t, withSettings(t, data, "lan=true").Close()) // stands for another member, which was open
+		n := withSettings(t, data, "lan=true", "secret-file=any")
+		if status := n.status(t.Context(), policy.HTTP, "/metrics", accessCaller{from: otherMachine}, nil); status != http.StatusForbidden {
+			t.Errorf("/metrics has the status %d", status)
+		}
 	})
 	t.Run("loopback", func(t *testing.T) {
 		t.Parallel()

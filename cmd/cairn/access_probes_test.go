@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/eclipse/paho.golang/paho"
@@ -86,9 +87,9 @@ func readsZnode(ctx context.Context, n *networkNode, c accessCaller) bool {
 		response := exchange(append([]byte{0, 0, 0, 1, 0, 0, 0, op}, body...))
 		return len(response) >= 16 && binary.BigEndian.Uint32(response[12:]) == 0
 	}
-	connect := make([]byte, 24)
+	var connect [24]byte
 	binary.BigEndian.PutUint32(connect[12:], 10_000)
-	if exchange(append(connect, frame(make([]byte, 16))...)) == nil {
+	if exchange(slices.Concat(connect[:], frame(make([]byte, 16)))) == nil {
 		return false
 	}
 	if c.user != "" && c.tls != nil {

@@ -11,6 +11,7 @@ import (
 	"maps"
 	"math"
 	"net"
+	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -85,6 +86,8 @@ type OperatorSettings struct {
 	// ListenChosen is true if the operator set Listen explicitly. Otherwise the listeners in
 	// Settings take precedence over Listen.
 	ListenChosen bool
+	// ListenersImplied is settings.Startup.ListenersImplied.
+	ListenersImplied bool
 	// Secure requires TLS and authentication on Listen, unless Settings defines listeners.
 	Secure bool
 	// AdvertisedHost and AdvertisedPort are the address advertised to clients. If they are empty
@@ -147,6 +150,9 @@ type Deps struct {
 	Users *auth.Users
 	// Policy is the cluster's security policy; nil means none.
 	Policy *policy.Live
+	// IsOperator reports whether the client of a loopback connection may open the node's Unix socket.
+	// If it is nil, every such client may.
+	IsOperator func(client, server netip.AddrPort) bool
 	// Tokens stores the delegation tokens.
 	Tokens auth.Tree
 	// Certificates supplies the default certificates for TLS listeners.
@@ -334,7 +340,7 @@ func (b *Broker) openLogs() error {
 func (b *Broker) openServer() error {
 	deps := kafkaserver.Deps{
 		Clock: b.deps.Clock, Observer: b.deps.Observer, Listen: b.deps.Listen, Logins: b.deps.Logins,
-		Catalog: b.catalog, Replicas: kafkaserver.LocalReplicas(b.topics), Policy: b.deps.Policy,
+		Catalog: b.catalog, Replicas: kafkaserver.LocalReplicas(b.topics), Policy: b.deps.Policy, IsOperator: b.deps.IsOperator,
 		PolicyTLS:   authority.Lenient{Policy: authority.Optional(b.deps.Certificates.Own, b.deps.Certificates.Authority, b.deps.Users)},
 		ProducerIDs: b.coordinators.ProducerIDs, Transactions: b.coordinators, CheckHanging: b.coordinators.CheckHangingOn, AutoCreator: b.controller,
 		LogDirs: b.dirs, Groups: b.coordinators.Groups, Controller: b.router, ACLs: b.router, Configs: b.catalog,

@@ -54,7 +54,7 @@ func checkListener(l settings.ServedListener, values map[string]string) (problem
 // Resolve validates the settings without reading any file. The arguments are those of Check.
 func (k *OperatorSettings) Resolve(id int32, strict bool) (settings.Resolved, error) {
 	return settings.Startup{
-		Listen: k.Listen, ListenChosen: k.ListenChosen, Secure: k.Secure, AdvertisedHost: k.AdvertisedHost, AdvertisedPort: k.AdvertisedPort,
+		Listen: k.Listen, ListenChosen: k.ListenChosen, ListenersImplied: k.ListenersImplied, Secure: k.Secure, AdvertisedHost: k.AdvertisedHost, AdvertisedPort: k.AdvertisedPort,
 		Settings: k.Settings, NodeID: id, Strict: strict,
 	}.Resolve()
 }

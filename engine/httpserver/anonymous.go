@@ -1,11 +1,14 @@
 package httpserver
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"net"
 	"net/http"
 	"net/netip"
 	"strings"
+	"time"
 
 	"cairn/engine/auth/policy"
 )
@@ -21,15 +24,46 @@ func (g *guard) admitsAnonymous(from netip.Addr, proxied bool) bool {
 	if g.Passwords.Needed() || access.Policy.Active() {
 		return false
 	}
-	local := from.IsLoopback() && (!proxied || access.Inherited[policy.Proxy].Login)
+	local := from.IsLoopback() && (!proxied || access.Inherited[policy.Loopback].Login)
 	return access.For(g.Port, local).Authentication != policy.Required
+}
+
+// serveAnonymously authorizes a request where no login is required. The generated admin can log in
+// all the same. Other credentials are ignored, as is a wrong password that the request does not need.
+func (g *guard) serveAnonymously(s *Section, r *http.Request, claim Claim) (Login, *Refusal) {
+	name, _, _ := r.BasicAuth()
+	var failedLogin *Refusal
+	if claim.Session != nil || g.Passwords.Knows(cmp.Or(claim.Name, name)) {
+		login, no := g.logIn(s, r, claim)
+		if fromForm := claim.Name != ""; no == nil || fromForm {
+			return login, no
+		}
+		failedLogin = no
+	}
+	if s.For == Admins && !g.mayAdminister(s, r, claim.Proxied) {
+		return Login{}, cmp.Or(failedLogin, &Refusal{http.StatusForbidden, operatorOnly})
+	}
+	return Login{}, nil
+}
+
+// logAnonymous logs a client on another machine that is refused for lack of a login. A browser is
+// shown the login page instead.
+func (g *guard) logAnonymous(r *http.Request, proxied bool) {
+	if (addressOf(r).IsLoopback() && !proxied) || fromBrowser(r.Header) {
+		return
+	}
+	remedy := "a client on another machine or behind a proxy needs HTTPS and a login: create a user for it; public-metrics = true opens only /metrics"
+	if times, due := g.logLimit.Due("anonymous", time.Since(g.began)); due {
+		g.Listener.Log.Warn("HTTP client refused", "remote", r.RemoteAddr, "path", fmt.Sprintf("%.100s", r.URL.Path), "reason", remedy, "times", times)
+	}
 }
 
 // mayAdminister reports whether an anonymous client may use a route for admins. That requires a
 // direct connection from an account that could use the Unix socket as well.
 func (g *guard) mayAdminister(s *Section, r *http.Request, proxied bool) bool {
-	access, loopback := g.Access.Access(), addressOf(r).IsLoopback()
-	if s.Upstream && (access.AsUpstream(g.Port) || (loopback && access.Inherited[policy.Proxy].Login)) {
+	inherited, loopback := g.Access.Access().Inherited, addressOf(r).IsLoopback()
+	kept := inherited[g.Port.Protocol].Administration || (loopback && inherited[policy.Loopback].Administration)
+	if s.Upstream && (g.Port.Declared != "" || kept) {
 		return true
 	}
 	return loopback && !proxied && g.isOperator(r)

@@ -1,7 +1,6 @@
 package httpserver
 
 import (
-	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -53,7 +52,7 @@ func (g *guard) protect(s *Section, h http.Handler) http.Handler {
 			switch no.Status {
 			case http.StatusUnauthorized:
 				w.Header().Set("WWW-Authenticate", `Basic realm="cairn", charset="UTF-8"`)
-				if g.Data != "" && addressOf(r).IsLoopback() && r.Header.Get("X-Forwarded-For")+r.Header.Get("Forwarded") == "" {
+				if g.Data != "" && addressOf(r).IsLoopback() && !IsProxied(r) {
 					w.Header().Set(api.DataHeader, url.PathEscape(g.Data))
 				}
 			case http.StatusTooManyRequests:
@@ -99,23 +98,10 @@ func (g *guard) authorize(s *Section, r *http.Request, claim Claim) (Login, *Ref
 		return Login{User: claim.Session, Role: auth.Admin}, nil
 	case s.For == Public, g.Passwords == nil:
 		return Login{}, nil
-	case !g.admitsAnonymous(from, claim.Proxied):
-		return g.logIn(s, r, claim)
+	case g.admitsAnonymous(from, claim.Proxied):
+		return g.serveAnonymously(s, r, claim)
 	}
-	// The generated admin can log in here too. Other credentials are ignored, as is a wrong password
-	// that the request does not need.
-	name, _, _ := r.BasicAuth()
-	no := &Refusal{http.StatusForbidden, operatorOnly}
-	if claim.Session != nil || g.Passwords.Knows(cmp.Or(claim.Name, name)) {
-		var login Login
-		if login, no = g.logIn(s, r, claim); no == nil || claim.Name != "" {
-			return login, no
-		}
-	}
-	if s.For == Admins && !g.mayAdminister(s, r, claim.Proxied) {
-		return Login{}, no
-	}
-	return Login{}, nil
+	return g.logIn(s, r, claim)
 }
 
 // logIn authenticates the client, and checks its role.
@@ -128,6 +114,9 @@ func (g *guard) logIn(s *Section, r *http.Request, claim Claim) (Login, *Refusal
 	certified := !sent && claim.Name == "" && claim.Session == nil
 	who, no := g.authenticate(r, from, claim, certified)
 	if no != nil {
+		if certified || secured(r.Context()) == nil {
+			g.logAnonymous(r, claim.Proxied)
+		}
 		return Login{}, no
 	}
 	role := g.Passwords.RoleOf(who)

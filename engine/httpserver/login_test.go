@@ -57,7 +57,7 @@ func TestWhoMayAsk(t *testing.T) {
 	}
 	with := users(t, map[string]auth.Role{"root": auth.Admin, "eve": auth.Viewer, "anna": auth.NoRole})
 	const near, guest, far, farTLS = "127.0.0.1:5", "127.0.0.1:6", "10.0.0.2:5", "10.0.0.2:443"
-	rule, anonymous, upgraded := policy.Access{}, policy.Access{Anonymous: policy.Protocols}, policy.Access{Inherited: policy.Unmigrated(false)}
+	rule, anonymous, upgraded := policy.Access{}, policy.Access{Anonymous: policy.Protocols}, policy.Access{Inherited: policy.Unmigrated()}
 	generated := generatedAdmin(t)
 	for _, c := range []struct {
 		passwords *auth.Passwords

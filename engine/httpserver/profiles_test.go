@@ -1,8 +1,10 @@
 package httpserver
 
 import (
+	"cairn/platform/listen"
 	"context"
 	"io"
+	"log/slog"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -51,7 +53,9 @@ func TestProfilesForThisMachine(t *testing.T) {
 func TestNoProfilesForOthers(t *testing.T) {
 	for from, want := range map[string]int{"127.0.0.1:5": 200, "[::1]:5": 200, "[::ffff:127.0.0.1]:5": 200, "10.0.0.2:5": 403, "[fe80::1%eth0]:5": 403, "": 403} {
 		s := Profiles()
-		h := newGuard(&Config{Passwords: users(t, nil), IsOperator: func(_, _ netip.AddrPort) bool { return true }}).protect(&s, s.Handler)
+		h := newGuard(&Config{
+			Passwords: users(t, nil), IsOperator: func(_, _ netip.AddrPort) bool { return true }, Listener: listen.Config{Log: slog.New(slog.DiscardHandler)},
+		}).protect(&s, s.Handler)
 		r := httptest.NewRequest(http.MethodGet, "http://localhost"+profilesPath, nil)
 		r = r.WithContext(context.WithValue(r.Context(), http.LocalAddrContextKey, &net.TCPAddr{}))
 		r.RemoteAddr = from

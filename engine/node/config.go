@@ -52,8 +52,8 @@ type Config struct {
 	HTTPData string
 	// SchemaRegistry is the listen address of the schema registry; empty disables it.
 	SchemaRegistry string
-	// HTTPLogin requires remote HTTP clients to log in even while an upgraded cluster awaits its
-	// migration to the network rule.
+	// HTTPLogin requires remote HTTP clients to log in even if the cluster has inherited access
+	// without a login.
 	HTTPLogin bool
 	// Anonymous lists the protocols that other machines may use without TLS, a login or an ACL.
 	Anonymous []string

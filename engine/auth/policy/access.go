@@ -92,13 +92,6 @@ func (a *Access) waiver(port Port) Waiver {
 // Opens reports whether the setting anonymous names a protocol.
 func (a *Access) Opens(protocol string) bool { return slices.Contains(a.Anonymous, protocol) }
 
-// AsUpstream reports whether a port serves anonymous clients as Kafka, ZooKeeper or an earlier
-// release would, including the few administrative requests that those accept without a login. The
-// setting anonymous does not have that effect.
-func (a *Access) AsUpstream(port Port) bool {
-	return port.Declared != "" || a.Inherited[port.Protocol].Login
-}
-
 // Check is like Policy.Check. If the network rule refuses the client, the error has the remedy.
 func (r Rule) Check(authenticated, encrypted bool) error {
 	err := r.Policy.Check(authenticated, encrypted)

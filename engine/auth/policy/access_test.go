@@ -65,13 +65,13 @@ func TestMigrationKeepsExactlyTheAccess(t *testing.T) {
 	for seed := range uint64(2000) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		n, users := randomNode(r), r.IntN(2) == 0
-		before := &Access{Policy: randomPolicy(r), Inherited: Unmigrated(false)}
+		before := &Access{Policy: randomPolicy(r), Inherited: Unmigrated()}
 		after := &Access{Policy: before.Policy, Inherited: n.Inheritable(before, users)}
 		if was, is := requires(n.Under(before, users)), requires(n.Under(after, users)); was != is {
 			t.Fatalf("seed %d: %+v required\n%sand now requires\n%s", seed, n, was, is)
 		}
 		for _, l := range n.Listeners {
-			if l.OnNetwork() && l.Declared != Plaintext {
+			if l.OnNetwork() && (l.Declared != Plaintext || after.Inherited[l.Protocol] == Waiver{Administration: true}) {
 				delete(after.Inherited, l.Protocol)
 			}
 		}

@@ -3,24 +3,27 @@ package policy
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 )
 
 // InheritedPath is the znode that holds an Inheritance as JSON.
 const InheritedPath = "/cairn/access"
 
-// Proxy is a key of Waivers besides Protocols. It stands for the requests on the loopback HTTP
-// port that earlier releases served without a login, and this release does not: those of a reverse
-// proxy, and the administrative commands of ZooKeeper's AdminServer.
-const Proxy = "proxy"
+// Loopback is a key of Waivers besides Protocols. It stands for the HTTP listeners as loopback peers
+// reach them. Its waiver of the login applies to the requests of a reverse proxy.
+const Loopback = "loopback"
 
 // Waiver names the requirements of the network rule that do not apply to a protocol.
 type Waiver struct {
 	Login bool `json:"login,omitempty"`
 	TLS   bool `json:"tls,omitempty"`
 	ACLs  bool `json:"acls,omitempty"`
+	// Administration keeps the few administrative requests that earlier releases served to anonymous
+	// clients: the commands of ZooKeeper's AdminServer, and Kafka's tools for users without a role.
+	Administration bool `json:"administration,omitempty"`
 }
 
-var waiveAll = Waiver{Login: true, TLS: true, ACLs: true}
+var waiveAll = Waiver{Login: true, TLS: true, ACLs: true, Administration: true}
 
 // Waivers has the Waiver of each protocol.
 type Waivers map[string]Waiver
@@ -28,15 +31,23 @@ type Waivers map[string]Waiver
 // Add extends the waiver of a protocol.
 func (ws Waivers) Add(protocol string, w Waiver) {
 	old := ws[protocol]
-	if w = (Waiver{old.Login || w.Login, old.TLS || w.TLS, old.ACLs || w.ACLs}); w != (Waiver{}) {
+	if w = (Waiver{old.Login || w.Login, old.TLS || w.TLS, old.ACLs || w.ACLs, old.Administration || w.Administration}); w != (Waiver{}) {
 		ws[protocol] = w
 	}
 }
 
 // OnNetwork reports whether any waiver applies to clients on other machines.
 func (ws Waivers) OnNetwork() bool {
-	_, proxy := ws[Proxy]
-	return len(ws) > 1 || (len(ws) == 1 && !proxy)
+	_, loopback := ws[Loopback]
+	return len(ws) > 1 || (len(ws) == 1 && !loopback)
+}
+
+// WithoutHTTP returns the waivers for a node whose own settings require a login on its HTTP
+// listeners. The servers of the other protocols enforce such settings by themselves.
+func (ws Waivers) WithoutHTTP() Waivers {
+	own := maps.Clone(ws)
+	maps.DeleteFunc(own, func(key string, _ Waiver) bool { return key == HTTP || key == SchemaRegistry || key == Loopback })
+	return own
 }
 
 // Inheritance is the access that a cluster had when it was upgraded from a release without the
@@ -63,13 +74,11 @@ func (i Inheritance) Marshal() []byte {
 	return data
 }
 
-// Unmigrated returns the waivers of a node in an upgraded cluster that has not stored its
-// Inheritance yet. Only the node's own settings apply then, as on the members that still run the
-// earlier release. httpLogin is the one such setting that no server enforces by itself.
-func Unmigrated(httpLogin bool) Waivers {
-	ws := Waivers{Kafka: waiveAll, ZooKeeper: waiveAll, MQTT: waiveAll}
-	if !httpLogin {
-		ws[HTTP], ws[SchemaRegistry], ws[Proxy] = waiveAll, waiveAll, waiveAll
+// Unmigrated returns the waivers with which only a node's own settings apply, as in an earlier release.
+func Unmigrated() Waivers {
+	ws := Waivers{Loopback: waiveAll}
+	for _, protocol := range Protocols {
+		ws[protocol] = waiveAll
 	}
 	return ws
 }
@@ -82,7 +91,7 @@ func (n Node) Inheritable(a *Access, users bool) Waivers {
 	bare := Access{Policy: a.Policy, Anonymous: a.Anonymous}
 	for _, l := range now.Listeners {
 		if l.Service == HTTP && l.Authentication != Required {
-			ws.Add(Proxy, waiveAll)
+			ws.Add(Loopback, waiveAll)
 		}
 		if !l.OnNetwork() {
 			continue
@@ -91,6 +100,9 @@ func (n Node) Inheritable(a *Access, users bool) Waivers {
 		w := Waiver{
 			Login: rule.Authentication == Required && l.Authentication != Required,
 			TLS:   rule.TLS == Required && l.TLS != Required,
+		}
+		if l.Protocol == Kafka || l.Protocol == HTTP {
+			w.Administration = l.Authentication != Required && !a.Opens(l.Protocol) && (w.Login || l.Protocol == Kafka)
 		}
 		if l.Service == Kafka || l.Service == MQTT {
 			w.ACLs = rule.ACLs == Required && l.ACLs != Required

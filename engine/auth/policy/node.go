@@ -48,6 +48,12 @@ func (l Listener) OnNetwork() bool {
 	return host != "localhost" && !ip.IsLoopback()
 }
 
+// Restricted reports whether an anonymous client gets nothing that no ACL gives it. It is for the
+// result of Node.Under.
+func (l Listener) Restricted() bool {
+	return l.Authentication == Required || (l.Declared == Protected && l.ACLs == Required)
+}
+
 // Node describes how one node protects its data from clients.
 type Node struct {
 	Listeners []Listener `json:"listeners"`
@@ -98,9 +104,9 @@ func (n Node) RequiresLogin(protocol string, bound net.Addr) bool {
 			continue
 		}
 		if strings.HasSuffix(l.Address, ":"+port) {
-			return l.Authentication == Required
+			return l.Restricted()
 		}
-		open = open || l.Authentication != Required
+		open = open || !l.Restricted()
 	}
 	return !open
 }

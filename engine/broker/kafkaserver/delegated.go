@@ -40,6 +40,9 @@ func (s *Server) Admits(p *policy.Principal) error {
 		return nil
 	}
 	if slices.ContainsFunc(s.listeners, func(l *listener) bool { return p.Reaches(l.acceptor.Address()) }) {
+		if p.User == nil && !p.Local() {
+			return fmt.Errorf("%w: topics and schemas need a login unless Kafka is open too: log in, or add kafka to the setting anonymous", policy.ErrNoListener)
+		}
 		return fmt.Errorf("%w: the Kafka listeners of node %d require a kind of authentication or encryption that this request lacks", policy.ErrNoListener, s.cfg.BrokerID)
 	}
 	return fmt.Errorf("%w: no Kafka listener of node %d can be reached from the client's address", policy.ErrNoListener, s.cfg.BrokerID)

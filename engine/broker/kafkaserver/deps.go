@@ -3,6 +3,7 @@ package kafkaserver
 import (
 	"context"
 	"net"
+	"net/netip"
 	"time"
 
 	"cairn/engine/auth"
@@ -45,8 +46,11 @@ type Deps struct {
 	Users *auth.Users
 	// Policy is the cluster's security policy; nil means none. PolicyTLS provides TLS for the
 	// listeners that have none of their own, while there is a policy.
-	Policy    *policy.Live
-	PolicyTLS TLS
+	Policy *policy.Live
+	// IsOperator reports whether the client of a loopback connection may open the node's Unix socket.
+	// If it is nil, every such client may.
+	IsOperator func(client, server netip.AddrPort) bool
+	PolicyTLS  TLS
 	// TrackProducers returns the tracker of producer ids for a new connection. It may be nil.
 	TrackProducers func() ConnectedProducers
 	// PauseCompaction keeps log compaction from starting until resume is called. It may be nil.

@@ -5,6 +5,7 @@ import (
 	"net"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -64,25 +65,24 @@ func (who *principal) authorize(acls *acl.Set, o acl.Operation, t acl.ResourceTy
 // manages a user, given the name of the ACL resource and the name of that user. The client must be an
 // admin or a super user, or an ACL must allow the operation.
 //
-// While the cluster has no admin and the client could as well connect without authentication, the
-// operation is also allowed by default, unless the affected user has special rights. Otherwise
-// Kafka's tools could not create the first users. The setting anonymous does not open this to other
-// machines.
+// While the owner has created no admin, the operation is also allowed by default for a client that
+// administersWithoutLogin, unless the affected user has special rights. Otherwise Kafka's tools could
+// not create the first users.
 func (r *request) permitsManaging(o acl.Operation, t acl.ResourceType) func(resource, user string) bool {
 	c, s := r.conn, r.conn.server
 	if c.hasFullAccess() {
 		return func(string, string) bool { return true }
 	}
 	who, acls := c.principal(), r.acls()
-	access := s.deps.Policy.Access()
-	open := c.couldBeAnonymous() && (c.login.local || !access.Opens(policy.Kafka) || access.AsUpstream(c.login.via.port()))
-	open = open && (s.deps.Users == nil || !s.deps.Users.AnyAdmin())
+	open := sync.OnceValue(func() bool {
+		return c.couldBeAnonymous() && (s.deps.Users == nil || !s.deps.Users.AnyAdmin()) && c.administersWithoutLogin()
+	})
 	return func(resource, user string) bool {
 		switch who.authorize(acls, o, t, resource) {
 		case acl.AllowedByACL, acl.AllowedAsSuper:
 			return true
 		case acl.AllowedByDefault:
-			return who.role == auth.Admin || open && !r.isPrivileged(user)
+			return who.role == auth.Admin || (open() && !r.isPrivileged(user))
 		}
 		return false
 	}
@@ -119,6 +119,25 @@ func (r *request) isSuperUser(name string) bool {
 func (r *request) isUser(name string) bool {
 	who := r.conn.login.who.Load()
 	return who != nil && who.IsUser() && who.Name == name && !r.conn.login.byToken
+}
+
+// administersWithoutLogin reports whether the client runs as a local account that may open the Unix
+// socket, or is on another machine that could manage users before the cluster's upgrade. An open port
+// alone gives no such right.
+func (c *conn) administersWithoutLogin() bool {
+	if !c.login.local {
+		return c.server.deps.Policy.Access().Inherited[policy.Kafka].Administration
+	}
+	isOperator := c.server.deps.IsOperator
+	if isOperator == nil {
+		return true
+	}
+	if c.login.delegator != nil {
+		return false
+	}
+	client, isTCP := c.net.RemoteAddr().(*net.TCPAddr)
+	server, _ := c.net.LocalAddr().(*net.TCPAddr)
+	return isTCP && isOperator(client.AddrPort(), server.AddrPort())
 }
 
 // couldBeAnonymous reports whether the client has not authenticated, or can reach a listener of

@@ -24,7 +24,7 @@ type generatedPassword struct {
 }
 
 // ErrNoGeneratedPassword is the error of GeneratedPassword.
-var ErrNoGeneratedPassword = errors.New("no user has a generated password: it was changed, or no node has listened on the network without an admin; " +
+var ErrNoGeneratedPassword = errors.New("no user has a generated password: it was changed or restored from a backup, or the cluster has never generated one; " +
 	"`cairn user passwd NAME` sets a password, and `cairn user create NAME --role admin` creates an admin")
 
 // GenerateAdmin creates the user auth.GeneratedAdmin with a random password, unless the cluster has

@@ -112,7 +112,8 @@ const (
 	codeNodeNotJoined Code = "node-not-joined"
 	// The node is not serving clients. Grade: bad.
 	codeNodeNotServing Code = "node-not-serving"
-	// The port for traffic between nodes does not require authentication. Grade: bad.
+	// The port for traffic between nodes does not require authentication. It is bad under a security
+	// policy. Grade: note or bad.
 	codeNodePortUnauthenticated Code = "node-port-unauthenticated"
 	// Passed: the node is serving clients. Grade: ok.
 	codeNodeServing Code = "node-serving"

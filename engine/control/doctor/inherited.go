@@ -14,7 +14,8 @@ const inheritedGrace = 7 * 24 * time.Hour
 
 // InheritedAccess describes access from before an upgrade that the owner has not confirmed.
 type InheritedAccess struct {
-	// Stored means that the migration has run, and Age is the time since then.
+	// Stored means that the migration has run, and Age is the time since then, or else since this
+	// node was upgraded.
 	Stored bool
 	Age    time.Duration
 }
@@ -34,12 +35,12 @@ func (d *diagnosis) inherited(s Security) {
 		return
 	}
 	grade, remedy := Note, "`cairn security access end` requires TLS, a login and an ACL, and `cairn security access confirm` keeps the access"
-	switch {
-	case !s.Inherited.Stored:
+	if !s.Inherited.Stored {
 		remedy = "you can end or confirm that once all nodes are online and run this release"
-	case s.Inherited.Age > inheritedGrace:
+	}
+	if s.Inherited.Age > inheritedGrace {
 		grade = Bad
 	}
 	d.addf(grade, codeAccessInherited, wholeCluster,
-		"other machines can use %s without a login, as they could before the upgrade: %s", plural.List(slices.Sorted(maps.Keys(open))), remedy)
+		"other machines can use %s without a login, because the upgrade has kept that access: %s", plural.List(slices.Sorted(maps.Keys(open))), remedy)
 }

@@ -16,6 +16,8 @@ type Security struct {
 	// NodePort says whether the port for traffic between nodes requires authentication. It is empty
 	// if there is no such port, or if its state is unknown.
 	NodePort policy.Mode
+	// NodesOnNetwork means that other machines can reach that port.
+	NodesOnNetwork bool
 	// Nodes holds what each node requires of clients, by node ID.
 	Nodes map[uint64]policy.Node
 	// Silent lists the online nodes that do not report their settings.
@@ -37,6 +39,10 @@ func (d *diagnosis) security(s Security) {
 	d.differences(s)
 	d.inherited(s)
 	if !s.Policy.Active() {
+		if s.NodePort == policy.Off && s.NodesOnNetwork {
+			d.addf(Note, codeNodePortUnauthenticated, wholeCluster,
+				"the port for traffic between nodes is unauthenticated, so a program on the network can act as a node: run `cairn cluster invite` or `cairn security enable`")
+		}
 		return
 	}
 	for _, id := range s.Silent {

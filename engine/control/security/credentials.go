@@ -74,12 +74,13 @@ func (s *Service) settle(ctx context.Context) error {
 	// A new cluster stores its empty Inheritance too, so that it stays protected if its origin is lost.
 	if l := s.currentLineage(); l.stored == nil && (l.upgraded || onNetwork) {
 		if err := s.migrate(ctx, l); err != nil {
+			s.awaitMigration(l)
 			return err
 		}
 	}
 	// A cluster with inherited access gets no user, because that would lock out HTTP clients after a
 	// downgrade.
-	generate := onNetwork && s.cfg.GenerateCredentials && !s.deps.Live.Access().Inherited.OnNetwork()
+	generate := onNetwork && s.cfg.GenerateCredentials && !s.currentLineage().waivers().OnNetwork()
 	if err := s.deps.Cluster.SettleSecret(ctx, generate); err != nil {
 		return fmt.Errorf("store the join secret: %w", err)
 	}

@@ -11,8 +11,8 @@ import (
 	"cairn/platform/vfs"
 )
 
-// File is a node's copy of the policy. It exists only in a cluster that has had a policy, and on a
-// node that has joined a cluster while it was stopped.
+// File is a node's copy of the policy. It exists only in a cluster that has had a policy, on a node
+// that has joined a cluster while it was stopped, and on one that has awaited its cluster's migration.
 var File = smallfile.File{
 	Name: "security.json", BytesMax: 1 << 20,
 	Validate: func(b []byte) error { _, err := parseSaved(b); return err },
@@ -25,6 +25,8 @@ type saved struct {
 	// Joined describes the cluster that a stopped node has joined. The node's settings were unknown
 	// then, so they are checked at its next start.
 	Joined *joinedCluster `json:"joined,omitempty"`
+	// Inherited is lineage.own.
+	Inherited *policy.Inheritance `json:"inherited,omitempty"`
 }
 
 func savedOf(p policy.Policy) saved {

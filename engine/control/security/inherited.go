@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"path"
 	"time"
 
@@ -20,7 +21,8 @@ import (
 
 // A cluster from a release without the network rule keeps its access:
 //
-//  1. Until the migration, each node applies only its own settings (policy.Unmigrated).
+//  1. Until the migration, each node keeps the access that its own settings gave at its first start
+//     on this release. It saves that in security.json if it has to wait for other nodes (awaitMigration).
 //  2. Once all nodes run this release and no update is on trial, a node asks every member what its
 //     clients need, and stores the union as the cluster's policy.Inheritance (migrate).
 //  3. From then on the network rule applies, except for what the Inheritance waives. A port that
@@ -33,19 +35,46 @@ type lineage struct {
 	upgraded bool
 	// stored is nil until the tree has an Inheritance.
 	stored *policy.Inheritance
+	// own is this node's part of it, from security.json. It counts only until the migration.
+	own *policy.Inheritance
 }
 
 func (l lineage) unmigrated() bool { return l.upgraded && l.stored == nil }
 
-// waivers returns what the network rule does not require on this node. The caller holds mu.
-func (s *Service) waivers() policy.Waivers {
-	switch l := s.lineage; {
+// waivers returns what the network rule does not require in this cluster.
+func (l lineage) waivers() policy.Waivers {
+	switch {
 	case l.stored != nil:
 		return l.stored.Waivers
-	case l.upgraded:
-		return policy.Unmigrated(s.cfg.HTTPLogin)
+	case !l.upgraded:
+		return nil
+	case l.own != nil:
+		return l.own.Waivers
 	}
-	return nil
+	return policy.Unmigrated()
+}
+
+// inheritable returns the waivers that the clients of this unmigrated node need.
+func (s *Service) inheritable(l lineage) policy.Waivers {
+	if l.own == nil {
+		return s.settings().Inheritable(s.Access(), s.deps.Accounts.Users.Any())
+	}
+	own := policy.Waivers{} // never nil, which a report would omit
+	maps.Copy(own, l.own.Waivers)
+	return own
+}
+
+// awaitMigration limits this node to the access that it has now, so that a port which is opened
+// while another member delays the migration is protected.
+func (s *Service) awaitMigration(l lineage) {
+	if !l.unmigrated() || l.own != nil {
+		return
+	}
+	own := &policy.Inheritance{Waivers: s.inheritable(l), StoredMs: s.deps.Clock.Now().UnixMilli()}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.lineage.own = own
+	s.enforce(true)
 }
 
 func (s *Service) currentLineage() lineage {
@@ -183,11 +212,16 @@ func (s *Service) EndInherited(ctx context.Context, q Ending) (Change, error) {
 
 // inheritedFacts describes the inherited access for doctor. It returns nil if the owner has confirmed it.
 func (s *Service) inheritedFacts() *doctor.InheritedAccess {
+	age := func(i *policy.Inheritance) time.Duration {
+		return s.deps.Clock.Now().Wall.Sub(time.UnixMilli(i.StoredMs))
+	}
 	switch l := s.currentLineage(); {
-	case l.unmigrated():
+	case l.unmigrated() && l.own == nil:
 		return &doctor.InheritedAccess{}
+	case l.unmigrated():
+		return &doctor.InheritedAccess{Age: age(l.own)}
 	case l.stored != nil && !l.stored.Confirmed:
-		return &doctor.InheritedAccess{Stored: true, Age: s.deps.Clock.Now().Wall.Sub(time.UnixMilli(l.stored.StoredMs))}
+		return &doctor.InheritedAccess{Stored: true, Age: age(l.stored)}
 	}
 	return nil
 }

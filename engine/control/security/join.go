@@ -67,7 +67,7 @@ func (s *Service) Admit(ctx context.Context, description json.RawMessage) (json.
 	if err != nil {
 		return nil, err
 	}
-	members := &joinedCluster{Users: s.deps.Accounts.Users.Any(), Inherited: s.Access().Inherited}
+	members := &joinedCluster{Users: s.deps.Accounts.Users.Any(), Inherited: s.currentLineage().waivers()}
 	for _, n := range nodes {
 		members.add(n.Node)
 	}

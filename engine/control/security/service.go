@@ -128,7 +128,7 @@ func Open(cfg Config, deps Deps) (*Service, error) {
 	s.joined = s.saved.Joined != nil
 	s.servers.Store(&servers{})
 	s.applied.Store(new(s.initial))
-	s.lineage.upgraded = cfg.Upgraded
+	s.lineage = lineage{upgraded: cfg.Upgraded, own: s.saved.Inherited}
 	s.stored.Set(policy.Access{Policy: s.initial})
 	deps.Live.Set(s.enforced())
 	s.ctx, s.cancel = context.WithCancel(context.Background())
@@ -227,7 +227,10 @@ func (s *Service) enforce(always bool) {
 
 // enforced returns what the servers must enforce. The caller holds mu.
 func (s *Service) enforced() policy.Access {
-	a := policy.Access{Policy: s.stored.Get(), Anonymous: s.cfg.Settings.Anonymous, Inherited: s.waivers()}
+	a := policy.Access{Policy: s.stored.Get(), Anonymous: s.cfg.Settings.Anonymous, Inherited: s.lineage.waivers()}
+	if s.cfg.HTTPLogin {
+		a.Inherited = a.Inherited.WithoutHTTP()
+	}
 	if s.cfg.Provisional && !a.Policy.Exists() {
 		a.Policy = policy.Strictest()
 	}
@@ -286,8 +289,9 @@ func (s *Service) save() error {
 	s.applying.Lock()
 	defer s.applying.Unlock()
 	p := s.stored.Get()
-	if p != s.saved.policy() || s.saved.Joined != nil {
-		next := savedOf(p)
+	next := savedOf(p)
+	next.Inherited = s.currentLineage().own
+	if p != s.saved.policy() || s.saved.Joined != nil || next.Inherited != s.saved.Inherited {
 		if err := s.deps.Disk.save(next); err != nil {
 			return err
 		}

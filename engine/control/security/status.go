@@ -114,7 +114,7 @@ func (s *Service) report(planned plan) report {
 	r := report{ID: uint64(s.cfg.NodeID), Settings: s.settings(), Enforced: access.Policy, Access: access}
 	r.Saved = *s.applied.Load() == r.Enforced
 	if lineage.unmigrated() && s.listening.Load() {
-		r.Inheritable = new(r.Settings.Inheritable(access, s.deps.Accounts.Users.Any()))
+		r.Inheritable = new(s.inheritable(lineage))
 	}
 	if planned == (plan{}) {
 		return r
@@ -271,6 +271,7 @@ func (s *Service) facts(ctx context.Context) (doctor.Security, []Node, error) {
 			f.Silent = append(f.Silent, n.ID)
 		}
 		f.Nodes[n.ID] = n.Node
+		f.NodesOnNetwork = f.NodesOnNetwork || (n.Peer != "" && policy.Listener{Address: n.Peer}.OnNetwork())
 	}
 	return f, nodes, err
 }

@@ -15,6 +15,9 @@ import (
 //
 // The error wraps policy.ErrNoListener.
 func (s *Service) Admits(p *policy.Principal) error {
+	if !p.Owner && p.User == nil && s.policy.For(s.Port(), p.Local()).Check(false, true) != nil {
+		return fmt.Errorf("%w: znodes need a login unless ZooKeeper is open too: log in, or add zookeeper to the setting anonymous", policy.ErrNoListener)
+	}
 	if p.Owner || p.User != nil && s.users.RoleOf(*p.User) == auth.Admin || p.Reaches(s.Addr()) {
 		return nil
 	}

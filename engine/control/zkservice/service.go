@@ -89,6 +89,7 @@ type Service struct {
 	secure *listen.Listener // the TLS-only listener; nil without secureClientPort
 
 	spool      *spool.Spool
+	policy     *policy.Live
 	users      *auth.Users
 	server     *zkserver.Server
 	keys       *keystore.Keys     // nil if zoo.cfg names no key store or trust store
@@ -139,7 +140,7 @@ func Listen(cfg Config, binder bind.Binder, observer *observe.Observer, listenEr
 
 // Start creates the server and begins accepting connections. Call Stop even if Start fails.
 func (s *Service) Start(deps Deps) error {
-	s.spool, s.users = deps.Spool, deps.Accounts.Users
+	s.spool, s.policy, s.users = deps.Spool, deps.Policy, deps.Accounts.Users
 	secure, err := s.openTLS(deps)
 	if err != nil {
 		return err

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"cairn/engine/auth/policy"
 	"cairn/engine/ensemble"
 	"cairn/engine/ensemble/jute"
 	"cairn/engine/ensemble/zkserver/zkadmin"
@@ -322,6 +323,10 @@ func (c *conn) log(reason error) {
 		return
 	}
 	c.s.stats.dropped.Inc()
+	if errors.Is(reason, policy.ErrPlaintext) {
+		c.logRefusal()
+		return
+	}
 	text := []any{"remote", c.remote.String(), "session", sessionName(c.session.Load()), "reason", reason}
 	if c.session.Load() == 0 { // no session: any host can trigger this log line, so rate-limit it
 		times, due := c.s.failed.Due("closed "+c.remote.Addr().String(), c.s.deps.Clock.Now().Mono)

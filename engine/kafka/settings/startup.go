@@ -24,6 +24,8 @@ type Startup struct {
 	// setting takes precedence over it.
 	Listen       string
 	ListenChosen bool
+	// ListenersImplied means that the setting listeners holds only Kafka's default.
+	ListenersImplied bool
 	// Secure makes the listener at the Listen address require TLS and SASL. It has no effect if
 	// Settings defines listeners.
 	Secure bool
@@ -87,12 +89,14 @@ type resolver struct {
 	listeners []ServedListener
 	// implicitSecure means that the only listener comes from Startup.Secure.
 	implicitSecure bool
+	// named means that the operator has named the listeners' protocols.
+	named bool
 }
 
 // Resolve validates all settings that can be checked without reading a file, and derives the
 // listeners and the authorizer. The error names all problems, and comes with the valid listeners.
 func (s Startup) Resolve() (Resolved, error) {
-	k := &resolver{Startup: s}
+	k := &resolver{Startup: s, named: s.Settings["listeners"] != "" && !s.ListenersImplied}
 	number := strconv.Itoa(int(s.NodeID))
 	var obsolete []IgnoredSetting
 	k.Settings, obsolete = modernize(s.Settings)

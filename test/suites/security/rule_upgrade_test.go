@@ -95,6 +95,38 @@ func (u ruleUpgrade) run(t *testing.T) {
 	u.checkLoads(t, l, loads)
 }
 
+// While other members delay the migration, a node keeps only the access of its first start.
+func TestRuleUpgradeThatIsIncomplete(t *testing.T) {
+	l := newPolicyLAN(t, 3, func() []string {
+		return []string{"TEST_CAIRN_BINARY_" + harness.PreviousRelease + "=" + harness.ReleasedBinary(t, harness.PreviousRelease)}
+	})
+	if l == nil {
+		return
+	}
+	flags := []string{"--http-listen", ":9600", "--join", fmt.Sprintf("%s:9601,%s:9601,%s:9601", l.host(1), l.host(2), l.host(3))}
+	for m := 1; m <= 3; m++ {
+		l.start(m, harness.ReleasedBinary(t, harness.PreviousRelease), flags...)
+	}
+	l.awaitReady(1, 2, 3)
+	l.start(1, harness.Binary(t), flags...)
+	l.awaitReady(1)
+	harness.Eventually(t, "the node saves its access", func() error {
+		_, err := os.Stat(filepath.Join(l.home(1), "cairn-data", "security.json"))
+		return err
+	})
+	l.start(1, harness.Binary(t), append(flags, "--lan")...)
+	l.awaitReady(1)
+	if policyMetadata(l.host(1)+":9092") == nil || policyListZnodes(l.host(1)+":2181", nil) == nil {
+		t.Error("a port that was opened after the node's upgrade serves anonymous clients")
+	}
+	_, err := l.client("", "curl", "-sf", "--noproxy", "*", "http://"+l.host(1)+":9600/metrics")
+	harness.Must(t, err)
+	out, _ := l.try(1, "", "doctor")
+	if !strings.Contains(out, "once all nodes are online and run this release") || !strings.Contains(out, "can act as a node") {
+		t.Errorf("doctor says\n%s", out)
+	}
+}
+
 // tryReleased runs a command of the previous release on a machine.
 func (l *policyLAN) tryReleased(m int, line string) error {
 	_, err := l.client(harness.Password, l.on(m, append([]string{harness.ReleasedBinary(l.t, harness.PreviousRelease)}, strings.Fields(line)...)...)...)

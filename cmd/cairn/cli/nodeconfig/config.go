@@ -154,7 +154,7 @@ func witness(cfg *configs.Config) (*node.Witness, error) {
 func Kafka(cfg *configs.Config) (*broker.OperatorSettings, error) {
 	s, err := cfg.KafkaStartup()
 	return &broker.OperatorSettings{
-		Listen: s.Listen, ListenChosen: s.ListenChosen, Secure: s.Secure, AdvertisedHost: s.AdvertisedHost, AdvertisedPort: s.AdvertisedPort, Settings: s.Settings,
+		Listen: s.Listen, ListenChosen: s.ListenChosen, ListenersImplied: s.ListenersImplied, Secure: s.Secure, AdvertisedHost: s.AdvertisedHost, AdvertisedPort: s.AdvertisedPort, Settings: s.Settings,
 	}, err
 }
 

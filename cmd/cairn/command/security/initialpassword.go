@@ -7,6 +7,8 @@ import (
 
 	"cairn/cmd/cairn/cli"
 	"cairn/engine/api"
+	"cairn/engine/auth"
+	"cairn/platform/terminal"
 )
 
 func userInitialPassword() *cobra.Command {
@@ -26,4 +28,22 @@ func userInitialPassword() *cobra.Command {
 			return cli.PrintJSON(out, got)
 		},
 	}
+}
+
+// confirmReplacingAdmin warns before a user who is no admin takes the name of the generated admin. On
+// a terminal, it asks for confirmation.
+func confirmReplacingAdmin(c *cobra.Command, name, role string) error {
+	if parsed, _ := auth.ParseRole(role); name != auth.GeneratedAdmin || parsed == auth.Admin {
+		return nil
+	}
+	var current api.User
+	_ = cli.CallAPI(c, http.MethodGet, userPath(name), nil, &current) // the command's own request reports any failure
+	if !current.Generated {
+		return nil
+	}
+	cli.Note(c, "this replaces the generated admin with a user who is no admin; to keep the role, add --role admin or use `cairn user passwd admin`")
+	if terminal.Is(c.InOrStdin()) && !cli.Confirm(c, "Replace the admin?") {
+		return cli.ErrDeclined
+	}
+	return nil
 }

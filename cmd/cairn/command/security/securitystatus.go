@@ -50,6 +50,9 @@ func describeWaivers(waivers policy.Waivers) string {
 				lacks = append(lacks, [...]string{"logins", "TLS", "ACLs"}[i])
 			}
 		}
+		if lacks == nil && w.Administration {
+			lacks = []string{"logins for managing users"}
+		}
 		if lacks != nil {
 			all = append(all, protocol+" without "+strings.Join(lacks, ", "))
 		}

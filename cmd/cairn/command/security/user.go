@@ -78,6 +78,9 @@ func userWithPassword(verb, short string) *cobra.Command {
 			return err
 		}
 		if verb == "create" && *secret == "" {
+			if err := confirmReplacingAdmin(c, args[0], *role); err != nil {
+				return err
+			}
 			if err := cli.ConfirmFirstUser(c); err != nil {
 				return err
 			}

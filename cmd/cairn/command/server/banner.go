@@ -22,6 +22,7 @@ import (
 func printBanner(out io.Writer, cfg *configs.Config, n *node.Node, data string) {
 	at := n.Addresses()
 	own := discovery.OwnAddresses()
+	notice := newAccessNotice(cfg, n, data, own)
 	var b strings.Builder
 	fmt.Fprintf(&b, "cairn %s is ready.\n", cli.Version)
 	if cfg.Witness {
@@ -43,11 +44,10 @@ func printBanner(out io.Writer, cfg *configs.Config, n *node.Node, data string) 
 		b.WriteString(remoteConsoleLine(a, own))
 	} else if a != nil {
 		fmt.Fprintf(&b, "  %-10s http://%s/ui/\n", "Console", localAddress(a))
-		if remote := reachableAddress(a, own); remote != localAddress(a) {
+		if remote := notice.addresses[policy.HTTP]; remote != "" && remote != localAddress(a) {
 			fmt.Fprintf(&b, "  %-10s https://%s/ui/ from another computer\n", "", remote)
 		}
 	}
-	notice := newAccessNotice(cfg, n, data, own)
 	var try []string
 	if a := cmp.Or(at["kafka"], at[node.KafkaLogin]); a != nil {
 		command, flag := notice.local(policy.Kafka, clientFlag("bootstrap", a, "9092"))

@@ -80,8 +80,12 @@ func (a accessNotice) print(b *strings.Builder) {
 	if len(closed) > 0 {
 		fmt.Fprintf(b, "Clients on other machines must log in to %s.\n", plural.List(closed))
 	}
-	if a.NoUsers && a.onImage && len(closed) > 0 {
+	switch {
+	case !a.NoUsers || len(closed) == 0:
+	case a.onImage:
 		b.WriteString("Without an [admin] in cairn.toml, only the join secret can create the first user.\n")
+	default:
+		fmt.Fprintf(b, "To create the first user, run on this machine:\n  %s user create NAME --role admin%s\n", a.command, a.flags)
 	}
 	if a.GeneratedAdmin {
 		fmt.Fprintf(b, "To print the password of the user %s, run on this machine:\n  %s user initial-password%s\n", auth.GeneratedAdmin, a.command, a.flags)
@@ -102,7 +106,10 @@ var protocolNames = map[string]string{
 func (a accessNotice) protocols(login bool) (names []string) {
 	for _, l := range a.Listeners {
 		name := protocolNames[l.Protocol]
-		if l.OnNetwork() && (l.Authentication == policy.Required) == login && !slices.Contains(names, name) {
+		if _, port, _ := net.SplitHostPort(l.Address); !login {
+			name += " on port " + port
+		}
+		if l.OnNetwork() && l.Restricted() == login && !slices.Contains(names, name) {
 			names = append(names, name)
 		}
 	}
@@ -122,10 +129,6 @@ func (a accessNotice) printSteps(b *strings.Builder) {
 		fmt.Fprintf(b, "Copy the CA's certificate to the other machine:\n  %s cluster ca%s > ca.pem\n", a.command, a.flags)
 	}
 	var lines []string
-	client := "kazoo"
-	if a.addresses[policy.Kafka] != "" {
-		client = "java"
-	}
 	if a.usesDefaults(policy.Kafka) {
 		lines = append(lines, fmt.Sprintf("kcat -L -b %s -X security.protocol=SASL_SSL -X ssl.ca.location=ca.pem -X sasl.mechanisms=SCRAM-SHA-512 -X sasl.username=%s -X sasl.password=\"$PASSWORD\"",
 			a.addresses[policy.Kafka], user))
@@ -136,7 +139,16 @@ func (a accessNotice) printSteps(b *strings.Builder) {
 	if len(lines) > 0 {
 		b.WriteString("Then set PASSWORD, and connect:\n  " + strings.Join(lines, "\n  ") + "\n")
 	}
-	fmt.Fprintf(b, "To print the settings for Java, Paho and other clients, run on this machine:\n  %s client-config --user %s --for %s%s\n", a.command, user, client, a.flags)
+	var clients []string
+	for _, c := range [][2]string{{policy.Kafka, "java"}, {policy.MQTT, "paho-mqtt"}, {policy.ZooKeeper, "kazoo"}} {
+		if a.addresses[c[0]] != "" {
+			clients = append(clients, c[1])
+		}
+	}
+	if len(clients) > 0 {
+		fmt.Fprintf(b, "To print the settings for a client (%s and others), run on this machine:\n  %s client-config --user %s --for %s%s\n",
+			strings.Join(clients, ", "), a.command, user, clients[0], a.flags)
+	}
 }
 
 // usesDefaults reports whether a protocol requires TLS and a password on the network, with the CA and

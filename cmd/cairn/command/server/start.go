@@ -29,7 +29,7 @@ import (
 // StartCommand returns `cairn start`.
 func StartCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use: "start", Short: "Start a node: Kafka on :9092, ZooKeeper on :2181, HTTP on :9600", Args: cobra.NoArgs,
+		Use: "start", Short: "Start a node: Kafka on :9092, ZooKeeper on :2181, HTTP on :9600", Args: noStartArgs,
 		Long: "Start a node. By default it stores its data in ./cairn-data and listens only on loopback. Each\n" +
 			"setting can also be given as a key in the configuration file (--config) or as an environment\n" +
 			"variable: for example, --data is CAIRN_DATA.",
@@ -105,6 +105,13 @@ func StartCommand() *cobra.Command {
 		return err
 	}
 	return c
+}
+
+func noStartArgs(c *cobra.Command, args []string) error {
+	if len(args) > 0 && c.Flags().Changed("anonymous") {
+		return cli.Usage("unexpected argument %q: to name protocols, write them as in --anonymous=mqtt", args[0])
+	}
+	return cobra.NoArgs(c, args)
 }
 
 // timerSlack is how long the kernel may delay a timer in order to combine wakeups. It is half of

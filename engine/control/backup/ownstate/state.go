@@ -196,6 +196,9 @@ func (s *State) mergeUsers(have, want Rows, usersMax int) error {
 	if len(merged) > max(usersMax, len(have)) {
 		return fmt.Errorf("the cluster would have %d users, but this node's limit is %d: give the nodes more memory with --memory", len(merged), usersMax)
 	}
+	if own, saved := have[auth.GeneratedAdmin], want[auth.GeneratedAdmin]; saved != nil && auth.IsGenerated(own) && !bytes.Equal(own, saved) {
+		s.Notes = append(s.Notes, "user \"admin\" now has the password from the backup, not the one that this cluster has generated; `cairn user passwd admin` sets a new one")
+	}
 	if len(merged.admins()) == 0 {
 		for _, key := range have.admins() {
 			if auth.IsGenerated(have[key]) { // it gives way to any user of its name
