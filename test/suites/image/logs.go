@@ -38,7 +38,7 @@ func (s *suite) logTutorial(ctx context.Context, dir string) error {
 	var central process.Process
 	start := func() error {
 		return central.Start(filepath.Join(dir, "central.log"), nil, filepath.Join(s.built, "cairn"), "start", "--data", filepath.Join(dir, "central"),
-			"--kafka-listen", host+":19092", "--zookeeper-listen", "127.0.0.1:12181", "--http-listen", "127.0.0.1:19600")
+			"--kafka-listen", host+":19092", "--anonymous=kafka", "--zookeeper-listen", "127.0.0.1:12181", "--http-listen", "127.0.0.1:19600")
 	}
 	if err := start(); err != nil {
 		return err
