@@ -28,7 +28,7 @@ const (
 )
 
 // open are settings with which Kafka and ZooKeeper clients need no login.
-const open = "lan = true\nanonymous = true\n"
+const open = "lan = true\nanonymous = ['kafka', 'zookeeper']\n"
 
 // forEarlierRelease replaces open with the settings that had its effect before the network rule.
 func forEarlierRelease(settings string) string {

@@ -19,7 +19,7 @@ const (
 )
 
 // open are settings by which clients need no login; how clients log in is shown elsewhere.
-const open = "lan = true\nanonymous = true\n"
+const open = "lan = true\nanonymous = ['kafka', 'zookeeper']\n"
 
 func (s *suite) rounds(short, long int) int {
 	if s.long {
