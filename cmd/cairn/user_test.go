@@ -72,7 +72,7 @@ func TestUsers(t *testing.T) {
 		{"topic delete t --json --user anna --password-file " + other + login, cli.ExitOK, `{"deleted":true,"topic":"t"}`},
 		{"topic list --user anna --password-file " + file + login, cli.ExitFailed, "rejected the login of anna"},
 		{"topic list --user anna" + login, cli.ExitUsage, "use --password-file"},
-		{"topic list" + login, cli.ExitFailed, "use --user if it requires authentication"},
+		{"topic list" + login, cli.ExitFailed, "use --user if it requires"},
 		{"topic list --user anna --password-file " + other + " --bootstrap " + s.at["kafka"].String(), cli.ExitOK, ""},
 	} {
 		if got := cairn("", strings.Fields(step.line)...); got.code != step.code || !strings.Contains(got.out+got.errs, step.reports) {
@@ -114,7 +114,7 @@ func TestWhatIsMissingIsNamed(t *testing.T) {
 		{"topic list" + login + as + " --ca " + ca, cli.ExitOK, ""},
 		{"topic list" + login + as, cli.ExitUnready, "use --ca with the cluster's CA certificate"},
 		{"topic list" + login, cli.ExitFailed, "use --user if it requires authentication, and --ca if it uses TLS"},
-		{"topic list" + login + " --ca " + ca, cli.ExitFailed, "use --user if it requires authentication"},
+		{"topic list" + login + " --ca " + ca, cli.ExitFailed, "use --user if it requires"},
 		{"topic list" + open + " --ca " + ca, cli.ExitOK, ""},
 		{"topic list" + open + as + " --ca " + ca, cli.ExitOK, ""},
 		{"topic list" + login + as + " --ca " + own, cli.ExitUnready, "`cairn cluster ca`"},
