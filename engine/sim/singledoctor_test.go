@@ -21,7 +21,7 @@ const (
 )
 
 // setupNotes are the notes that the simulated nodes' configuration causes.
-var setupNotes = []doctor.Code{"clock-unsynchronised", "listeners-unauthenticated"}
+var setupNotes = []doctor.Code{"clock-unsynchronised", "listeners-unauthenticated", "node-port-unauthenticated"}
 
 // diagnose runs doctor on a node while the simulation continues, and returns its problems and notes.
 func (w *world) diagnose(b *nodeID) []doctor.Finding {
