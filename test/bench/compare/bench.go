@@ -104,6 +104,9 @@ func (b *bench) store(r row, cells []*results.Cell) {
 // measureRow starts all of the row's clusters first, and then lets the systems take turns.
 func (b *bench) measureRow(ctx context.Context, r row) (cells []*results.Cell) {
 	for _, s := range r.systems {
+		if s.key == latest.key && b.release != "" {
+			s.name = results.Release(b.release)
+		}
 		cells = append(cells, &results.Cell{System: s.name, Nodes: cmp.Or(s.nodes, r.nodes), Durable: s.durable})
 	}
 	if r.kind == confined {

@@ -26,6 +26,7 @@ import (
 type options struct {
 	cairn, latest, nats string // binaries
 	kafka, zookeeper    string // class paths
+	release             string // the commit of latest
 	dir, out            string
 	only, systems       string
 	rounds              int
@@ -37,6 +38,7 @@ func main() {
 	var o options
 	flag.StringVar(&o.cairn, "cairn", "", "cairn's binary")
 	flag.StringVar(&o.latest, "latest", "", "binary of the latest release")
+	flag.StringVar(&o.release, "release", "", "commit of that binary, for the results (default the latest release's)")
 	flag.StringVar(&o.nats, "nats", "", "binary of nats-server")
 	flag.StringVar(&o.kafka, "kafka", "", "Kafka's class path")
 	flag.StringVar(&o.zookeeper, "zookeeper", "", "ZooKeeper's class path")

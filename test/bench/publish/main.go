@@ -27,7 +27,7 @@ const (
 )
 
 // releases lists the commits of the releases in the order in which docs/upgrade.md numbers them.
-var releases = []string{"cd9cfdc", "1fd5b15", "3a362fa", "4e93a59a", "5dc0186c"}
+var releases = []string{"cd9cfdc", "1fd5b15", "3a362fa", "4e93a59a", "5dc0186c", "b0ad1b00"}
 
 func main() {
 	docs := flag.String("docs", "docs", "directory of the manual")
@@ -92,7 +92,8 @@ func withoutReleases(f *results.File) *results.File {
 	for _, r := range f.Rows {
 		row := *r
 		row.Cells = slices.DeleteFunc(slices.Clone(r.Cells), func(c *results.Cell) bool {
-			return slices.Contains(releases, strings.TrimPrefix(c.System, results.Cairn+" "))
+			_, earlier := c.Commit()
+			return earlier
 		})
 		current.Rows = append(current.Rows, &row)
 	}

@@ -11,7 +11,7 @@ func (f *File) Goals() []Check {
 	idle.Value /= 3
 	smallest := one("memory")
 	return []Check{
-		f.pair("CPU time of 200 single records/s on three nodes ÷ release 5dc0186c", "single3", Latest, 3, cpu, 0.6, false),
+		f.againstRelease("CPU time of 200 single records/s on three nodes", "single3", 3, cpu, 0.6, false),
 		f.pair("CPU time of three idle nodes ÷ NATS", "idle", NATSDefault, 3, cpu, 1, false),
 		f.pair("ZooKeeper writes on three cards: CPU time ÷ ZooKeeper", "zookeeper3-card", ZooKeeper, 3, cpu, 0.9, false),
 		f.pair("The p99 of that load ÷ ZooKeeper", "zookeeper3-card", ZooKeeper, 3, p99, 1, false),
@@ -45,4 +45,16 @@ func (f *File) pair(name, row, system string, nodes int, of figure, limit float6
 	check := ratio(name, f.cell(row, Cairn, nodes), f.cell(row, system, nodes), of, limit)
 	check.AtLeast = atLeast
 	return check
+}
+
+// againstRelease checks cairn's figure, divided by that of the release that ran in the same row.
+func (f *File) againstRelease(name, row string, nodes int, of figure, limit float64, atLeast bool) Check {
+	if r := f.Row(row); r != nil {
+		for _, c := range r.Cells {
+			if commit, ok := c.Commit(); ok {
+				return f.pair(name+" ÷ release "+commit, row, c.System, nodes, of, limit, atLeast)
+			}
+		}
+	}
+	return Check{Name: name + " ÷ a release", Limit: limit, AtLeast: atLeast}
 }

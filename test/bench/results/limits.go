@@ -65,14 +65,14 @@ func (f *File) Checks() (all []Check) {
 		ratio("Card: p50 of three replicas ÷ one node", f.cell("card3-1000x64", Cairn, 3), f.cell("card-1000x64", Cairn, 1), p50, 2.5),
 		f.advantage("Card: sustained durable rate, cairn ÷ Kafka", KafkaFlush),
 		f.advantage("Card: sustained durable rate, cairn ÷ NATS", NATSSync),
-		f.pair("Fast disk: bulk throughput ÷ release 5dc0186c", "release-bulk", Latest, 1, rate, 0.95, true),
-		f.pair("Fast disk: synchronous producer's rate ÷ release 5dc0186c", "release-sync", Latest, 1, rate, 0.95, true),
+		f.againstRelease("Fast disk: bulk throughput", "release-bulk", 1, rate, 0.95, true),
+		f.againstRelease("Fast disk: synchronous producer's rate", "release-sync", 1, rate, 0.95, true),
 		f.pair("Share consumer, batches: CPU time ÷ Kafka", "share-batches", KafkaDefault, 1, cpuPerRecord, 0.5, false),
 		f.pair("Share consumer, single records: CPU time ÷ Kafka", "share-single", KafkaDefault, 1, cpuPerRecord, 0.5, false),
-		f.pair("Plain consumer's rate ÷ release 5dc0186c", "plain-consumer", Latest, 1, rate, 0.98, true),
+		f.againstRelease("Plain consumer's rate", "plain-consumer", 1, rate, 0.98, true),
 		replication("Fast disk: CPU time of three replicas ÷ one node, batches of 64 records", "replication-bulk"),
 		replication("Fast disk: CPU time of three replicas ÷ one node, single records", "replication-small"),
-		f.pair("Three idle nodes: CPU time ÷ release 5dc0186c", "idle", Latest, 3, cpu, 1, false))
+		f.againstRelease("Three idle nodes: CPU time", "idle", 3, cpu, 1, false))
 }
 
 // absolute checks the median of a cell's trials.

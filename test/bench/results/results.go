@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
+	"strings"
 	"time"
 
 	"cairn/test/bench/measure"
@@ -41,14 +42,19 @@ type Row struct {
 // The names of the systems that the limits refer to.
 const (
 	Cairn        = "cairn"
-	Release      = "cairn 1fd5b15" // only in older result files
-	Latest       = "cairn 5dc0186c"
+	Latest       = releasePrefix + "b0ad1b00"
 	KafkaFlush   = "Kafka, flush each"
 	KafkaDefault = "Kafka, default"
 	NATSSync     = "NATS, sync always"
 	NATSDefault  = "NATS, default"
 	ZooKeeper    = "ZooKeeper"
 )
+
+// releasePrefix and a commit make the name of an earlier build of cairn.
+const releasePrefix = Cairn + " "
+
+// Release returns the name of the system that is cairn as it was at a commit.
+func Release(commit string) string { return releasePrefix + commit }
 
 // Cell is the result of one system in one row.
 type Cell struct {
@@ -148,6 +154,9 @@ func (f *File) cell(row, system string, nodes int) *Cell {
 	}
 	return nil
 }
+
+// Commit returns the commit of the cell's system if that is an earlier build of cairn.
+func (c *Cell) Commit() (commit string, ok bool) { return strings.CutPrefix(c.System, releasePrefix) }
 
 func (c *Cell) measured() bool { return c.Error == "" && len(c.Samples) > 0 }
 

@@ -28,7 +28,7 @@ func example() *File {
 			{System: NATSSync + ", 64 streams", Nodes: 1, Samples: []Sample{{}}, Sustained: 185, Unsustained: 200}}},
 		{ID: "release-bulk", Table: "release", Cells: []*Cell{one(Cairn, 1, Sample{Rate: 94}), one(Latest, 1, Sample{Rate: 100})}},
 		{ID: "replication-bulk", Table: "release", Cells: []*Cell{one(Cairn, 1, Sample{CPUPerRecord: 2}), one(Cairn, 3, Sample{CPUPerRecord: 7})}},
-		{ID: "idle", Table: "idle", Cells: []*Cell{one(Cairn, 3, Sample{CPU: 10}), one(Latest, 3, Sample{CPU: 25})}},
+		{ID: "idle", Table: "idle", Cells: []*Cell{one(Cairn, 3, Sample{CPU: 10}), one(Release("5dc0186c"), 3, Sample{CPU: 25})}},
 	}}
 }
 
@@ -45,7 +45,7 @@ func TestReport(t *testing.T) {
 		"three replicas ÷ one node | 2 | at most 2.5 | met |",
 		"cairn ÷ Kafka | 78 | at least 20 | met |",
 		"cairn ÷ NATS | 19.5 | at least 20 | **MISSED** |",
-		"bulk throughput ÷ release 5dc0186c | 0.94 | at least 0.95 | **MISSED** |",
+		"bulk throughput ÷ release b0ad1b00 | 0.94 | at least 0.95 | **MISSED** |",
 		"batches of 64 records | 3.5 | at most 4 | met |",
 		"idle nodes: CPU time ÷ release 5dc0186c | 0.4 | at most 1 | met |",
 	} {
