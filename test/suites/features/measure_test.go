@@ -3,101 +3,87 @@
 package features
 
 import (
-	"bufio"
 	"flag"
 	"fmt"
-	"net/http"
-	"os"
-	"strconv"
-	"strings"
 	"testing"
-	"time"
 
 	"cairn/test/bench/measure"
+	"cairn/test/card"
 	"cairn/test/harness"
 )
 
+// growthMax is the factor by which a cost may grow for ten times the input.
+const growthMax = 12
+
 var (
 	rounds = flag.Int("features.rounds", 3, "the number of runs of which each figure is the median")
-	nodes  = flag.Int("features.nodes", 1, "the size of the cluster")
+	nodes  = flag.Int("features.nodes", 1, "the size of the cluster, except on the SD card")
 )
 
-func TestMain(m *testing.M) { harness.Main(m) }
-
-// row is one feature. Its scripts run in a shell, in a new cluster for each size. They have the size in
-// $N, the run's number in $RUN, Kafka's address in $KAFKA, and the API's URL in $API.
-type row struct {
-	name string
-	size int
-	// setup runs once, and each before every run of the feature and of the peer.
-	setup, each   string
-	feature, peer string
+func TestMain(m *testing.M) {
+	harness.Main(m, harness.Tool{Command: "kcat", Package: "kcat"}, harness.Tool{Command: "jq", Package: "jq"},
+		harness.Tool{Command: "curl", Package: "curl"}, harness.Tool{Command: "mosquitto_pub", Package: "mosquitto-clients"})
 }
 
-// cost is what a script has taken, in the shell's processes and in the nodes with their children.
-type cost struct{ cpu, wall, flushes measure.Figures }
-
-type site struct {
-	b *testing.B
-	*harness.Cluster
-	env []string
-}
-
-func (s *site) run(script string, run int) *os.ProcessState {
-	cmd := s.Any().Command(harness.Within(s.b, 10*time.Minute), "bash", "-euo", "pipefail", "-c", script)
-	cmd.Env = append(append(cmd.Env, s.env...), "RUN="+strconv.Itoa(run))
-	var errs strings.Builder
-	cmd.Stderr = &errs
-	if err := cmd.Run(); err != nil {
-		s.b.Fatalf("%s: %v\n%.2000s", script, err, &errs)
+// BenchmarkFeatures reports the figures of the larger input, and their ratios to the peer's and to
+// those of the smaller input.
+func BenchmarkFeatures(b *testing.B) {
+	t := table{{
+		"feature", "items", "CPU ms", "÷ peer", "wall ms", "flushes", "peer's", "requests", "peer's",
+		"CPU growth", "flush growth", "request growth",
+	}}
+	for _, r := range rows {
+		b.Run(r.name, func(b *testing.B) {
+			alone := r
+			alone.peer = ""
+			small, _ := alone.measure(startSite(b, r, r.size/10, false))
+			large, peer := r.measure(startSite(b, r, r.size, false))
+			b.ReportMetric(0, "ns/op")
+			b.ReportMetric(large.cpu.Median(), "cpu-ms")
+			t = append(t, []string{
+				r.name, fmt.Sprint(r.size), median(large.cpu), ratio(large.cpu, peer.cpu), median(large.wall),
+				median(large.flushes), median(peer.flushes), median(large.requests), median(peer.requests),
+				growth(large.cpu, small.cpu), growth(large.flushes, small.flushes), growth(large.requests, small.requests),
+			})
+		})
 	}
-	return cmd.ProcessState
+	t.print(fmt.Sprintf("Growth is the cost of the items ÷ that of a tenth of them; ! marks more than %d.", growthMax))
 }
 
-func (s *site) add(c *cost, script string, run int) {
-	flushes, cpu, began := s.flushes(), s.cpu(), time.Now()
-	state := s.run(script, run)
-	c.wall = append(c.wall, time.Since(began).Seconds()*1000)
-	c.cpu = append(c.cpu, (s.cpu()-cpu+state.UserTime()+state.SystemTime()).Seconds()*1000)
-	c.flushes = append(c.flushes, s.flushes()-flushes)
-}
-
-func (s *site) cpu() (sum time.Duration) {
-	for _, n := range s.Nodes {
-		own, err := measure.CPU(n.PID())
-		stat, unread := os.ReadFile(fmt.Sprintf("/proc/%d/stat", n.PID()))
-		harness.Must(s.b, err, unread)
-		_, after, _ := strings.Cut(string(stat), ") ")
-		for _, field := range strings.Fields(after)[13:15] { // cutime and cstime, in hundredths of a second
-			ticks, _ := strconv.Atoi(field)
-			own += time.Duration(ticks) * 10 * time.Millisecond
+// BenchmarkCard reports how long the rows that wait for flushes take on three nodes with SD cards.
+func BenchmarkCard(b *testing.B) {
+	if err := card.Available(); err != nil {
+		b.Skip(err)
+	}
+	t := table{{"feature", "items", "wall ms", "÷ peer", "CPU ms", "÷ peer", "flushes", "peer's", "requests", "peer's"}}
+	for _, r := range rows {
+		if r.cardSize == 0 {
+			continue
 		}
-		sum += own
+		b.Run(r.name, func(b *testing.B) {
+			c, peer := r.measure(startSite(b, r, r.cardSize, true))
+			b.ReportMetric(0, "ns/op")
+			b.ReportMetric(c.wall.Median(), "wall-ms")
+			t = append(t, []string{
+				r.name, fmt.Sprint(r.cardSize), median(c.wall), ratio(c.wall, peer.wall), median(c.cpu), ratio(c.cpu, peer.cpu),
+				median(c.flushes), median(peer.flushes), median(c.requests), median(peer.requests),
+			})
+		})
 	}
-	return sum
+	t.print("Three nodes, each with the model SD card.")
 }
 
-// flushes returns the flushes of the first node.
-func (s *site) flushes() (sum float64) {
-	resp, err := s.Any().Request(http.MethodGet, "/metrics", "", nil)
-	harness.Must(s.b, err)
-	defer resp.Body.Close()
-	harness.Must(s.b, harness.Expect(resp.StatusCode == http.StatusOK, "the metrics have the status %d", resp.StatusCode))
-	for lines := bufio.NewScanner(resp.Body); lines.Scan(); {
-		for _, name := range []string{"cairn_journal_commits_total", "cairn_syncer_flushes_total"} {
-			if line := lines.Text(); strings.HasPrefix(line, name) {
-				value, _ := strconv.ParseFloat(line[strings.LastIndexByte(line, ' ')+1:], 64)
-				sum += value
-			}
-		}
-	}
-	return sum
+// cost is what each run of a script has taken.
+type cost struct {
+	cpu      measure.Figures // milliseconds, in the shell's processes and in the nodes with their children
+	wall     measure.Figures // milliseconds
+	flushes  measure.Figures // of the node that has flushed most often
+	requests measure.Figures // Kafka and ZooKeeper requests to all nodes, also from the nodes' services
 }
 
-func (r row) measure(b *testing.B, size int) (feature, peer cost) {
-	s := &site{b: b, Cluster: harness.StartCluster(b, harness.Config{Nodes: *nodes})}
-	defer s.Kill()
-	s.env = []string{harness.Path(b), "N=" + strconv.Itoa(size), "KAFKA=" + s.Any().Kafka, "API=http://" + s.Any().HTTP + "/api/v1"}
+// measure runs the feature and its peer in turns, and then kills the site's nodes.
+func (r row) measure(s *site) (feature, peer cost) {
+	defer s.kill()
 	s.run(r.setup, 0)
 	for run := range *rounds {
 		s.run(r.each, 2*run)
@@ -108,25 +94,4 @@ func (r row) measure(b *testing.B, size int) (feature, peer cost) {
 		}
 	}
 	return feature, peer
-}
-
-// BenchmarkFeatures reports the figures of the larger input, and their ratios to the peer's and to
-// those of the smaller input.
-func BenchmarkFeatures(b *testing.B) {
-	harness.Download(b, "need kcat kcat; need jq jq; need curl curl", "")
-	for _, r := range rows {
-		b.Run(r.name, func(b *testing.B) {
-			small, _ := r.measure(b, r.size/10)
-			large, peer := r.measure(b, r.size)
-			b.ReportMetric(0, "ns/op")
-			b.ReportMetric(large.cpu.Median(), "cpu-ms")
-			b.ReportMetric(large.wall.Median(), "wall-ms")
-			b.ReportMetric(large.flushes.Median(), "flushes")
-			b.ReportMetric(large.cpu.Median()/small.cpu.Median(), "cpu-growth")
-			if r.peer != "" {
-				b.ReportMetric(large.cpu.Ratios(peer.cpu).Median(), "cpu/peer")
-				b.ReportMetric(peer.flushes.Median(), "peer-flushes")
-			}
-		})
-	}
 }
