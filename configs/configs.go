@@ -373,7 +373,7 @@ func (c *Config) checkJoin() error {
 	case len(c.Join) == 0:
 		return nil
 	case c.ZooCfg != "":
-		return errors.New("join and zoo-cfg both define the cluster's members: set only one of them")
+		return errors.New("join and zoo-cfg both define the cluster's nodes: set only one of them")
 	case len(c.Join) > JoinMax:
 		return fmt.Errorf("join lists %d nodes, but a cluster can have at most %d", len(c.Join), JoinMax)
 	case c.NodeID < 0 || c.NodeID > len(c.Join) || c.given["box"] && c.NodeID == 0:
@@ -396,7 +396,7 @@ func (c *Config) checkSecret() error {
 	case c.LinkAdvertise != "" && (host == "" || port == "0" || net.ParseIP(host).IsUnspecified()):
 		return fmt.Errorf("link-advertise is %q, want host:port with a host and a nonzero port that other nodes can connect to", c.LinkAdvertise)
 	case c.ZooCfg != "":
-		return errors.New("secret-file and zoo-cfg both define the cluster's members: set only one of them")
+		return errors.New("secret-file and zoo-cfg both define the cluster's nodes: set only one of them")
 	case c.given["box"] && (c.NodeID < 1 || c.NodeID > len(c.Join)):
 		return ErrNodeWithSecret
 	case len(c.Join) > JoinMax:

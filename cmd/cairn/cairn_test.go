@@ -203,7 +203,7 @@ func TestTopicsRecordsAndGroups(t *testing.T) {
 		{line: "topic delete t j"},
 		{line: "topic delete t", code: cli.ExitFailed, errs: "delete topic t"},
 		{line: "doctor --json", out: []string{`"grade":"ok","text":"Kafka is reachable"`, `"text":"this node is serving clients"`}},
-		{line: "cluster status", out: []string{"server 1 leads; 1 of 1 voter alive", "1 participant leader yes 0 test -"}},
+		{line: "cluster status", out: []string{"node 1 leads; 1 of 1 voter alive", "1 voter leader yes 0 test -"}},
 		{line: "cluster status --json", out: []string{`"leader":1`}},
 		{line: "cluster promote 1", code: cli.ExitFailed, errs: "alone"},
 	})

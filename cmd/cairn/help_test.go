@@ -1,6 +1,7 @@
 package main
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -74,13 +75,65 @@ func TestHelp(t *testing.T) {
 				t.Errorf("%s does not list %s", c.CommandPath(), sub.Name())
 			}
 		}
-		own, connection, _ := strings.Cut(page, "\nConnection flags:\n")
-		if isClient := cli.OwnAddressFlag(c) != ""; isClient != strings.Contains(connection, " --user string") || strings.Contains(own, " --ca string") && isClient {
-			t.Errorf("%s does not keep its connection flags apart:\n%s", c.CommandPath(), page)
-		}
 	})
 	if page := cairn("", "--help").out; !strings.Contains(page, "\n\nRun a node:\n  start ") || strings.Index(page, "\n  start ") > strings.Index(page, "\n  acl ") {
 		t.Errorf("start is not the first command:\n%s", page)
+	}
+}
+
+func TestHelpNamesConnectionFlagsInOneLine(t *testing.T) {
+	t.Parallel()
+	root, shared := rootCommand(), map[string]*pflag.Flag{}
+	topic := cairn("", "help", "connection")
+	if topic.code != cli.ExitOK || topic.errs != "" {
+		t.Fatalf("%+v", topic)
+	}
+	for _, f := range cli.ConnectionFlags(root) {
+		shared[f.Name] = f
+		if !strings.Contains(topic.out, " --"+f.Name+" string") {
+			t.Errorf("the topic does not describe --%s:\n%s", f.Name, topic.out)
+		}
+	}
+	cli.Walk(root, func(c *cobra.Command) {
+		var out strings.Builder
+		c.SetOut(&out)
+		c.HelpFunc()(c, nil)
+		page, rest, _ := strings.Cut(out.String(), "\nConnection flags (see `cairn help connection`):\n")
+		names, _, _ := strings.Cut(strings.TrimSpace(rest), "\n\n")
+		if isClient := cli.OwnAddressFlag(c) != ""; isClient != strings.Contains(names, "--user") || strings.Contains(names, "\n") {
+			t.Errorf("%s names these connection flags: %q", c.CommandPath(), names)
+		}
+		_, described, _ := strings.Cut(page, "\nFlags:\n")
+		describes := func(f *pflag.Flag) bool {
+			return regexp.MustCompile(`(?m)^  (-\w,|   ) --` + f.Name + `[ \[\n]`).MatchString(described)
+		}
+		own, connection := cli.FlagsOf(c)
+		for _, f := range own {
+			if !describes(f) {
+				t.Errorf("%s does not describe --%s", c.CommandPath(), f.Name)
+			}
+		}
+		for _, f := range connection {
+			s := shared[f.Name]
+			if f.Usage != s.Usage || f.DefValue != s.DefValue || f.Shorthand != s.Shorthand || f.Value.Type() != s.Value.Type() {
+				t.Errorf("--%s of %s is not the flag that the topic describes", f.Name, c.CommandPath())
+			}
+			if describes(f) {
+				t.Errorf("%s repeats the description of --%s", c.CommandPath(), f.Name)
+			}
+		}
+	})
+}
+
+func TestConnectionFlagsAreCompleted(t *testing.T) {
+	t.Parallel()
+	for line, more := range map[string]string{"topic create": "-b --bootstrap", "zk ls": "--servers --auth", "machine status": "--http --secret-file"} {
+		got := strings.Fields(cairn("", strings.Fields("__completeNoDesc "+line+" -")...).out)
+		for flag := range strings.FieldsSeq("--address --context --data --user --password-file --ca --ca-password-file --cert --cert-password-file " + more) {
+			if !slices.Contains(got, flag) {
+				t.Errorf("%s does not offer %s: %q", line, flag, got)
+			}
+		}
 	}
 }
 

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"net/http"
@@ -17,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cairn/cmd/cairn/cli"
+	"cairn/cmd/cairn/cli/layout"
 	"cairn/configs"
 	"cairn/engine/auth"
 	"cairn/engine/base/limits"
@@ -91,8 +93,8 @@ func settingsPage() string {
 	})
 	p.row("`heed-settings` in the file", code("CAIRN_HEED_SETTINGS"), code("false"),
 		"Apply the configured security settings, such as TLS and SASL, and refuse to start if one is unsupported. "+
-			"Only a data directory of cairn's first release needs it, because its node otherwise ignores these settings.")
-	p.row("`box` in the file", code("CAIRN_BOX"), "", "The former name of `node`.")
+			"A node does so anyway, unless `cairn doctor` reports an ignored setting and names this key.")
+	p.row("`box` in the file", code("CAIRN_BOX"), "", "Another name for `node`.")
 	p.row("`[admin]` table in the file", code("CAIRN_ADMIN_PASSWORD"), "",
 		"The [first admin](../deploy/provisioning.md), with the keys `name`, `password-file` and `secure` of the flags above. "+
 			"The key `password`, or the variable, gives the password itself.")
@@ -188,69 +190,53 @@ func given(f *pflag.Flag) string {
 	return f.DefValue
 }
 
-// flagsOf returns a command's visible flags, including those that it inherits.
-func flagsOf(c *cobra.Command) (all []*pflag.Flag) {
-	c.InheritedFlags() // merges them into Flags
-	c.Flags().VisitAll(func(f *pflag.Flag) {
-		if f.Name != "help" && f.Name != "json" && !f.Hidden {
-			all = append(all, f)
-		}
-	})
-	return all
-}
-
-var (
-	addressFlags = []string{"address", "bootstrap", "http", "servers"}
-	loginFlags   = []string{"context", "data", "user", "password-file", "ca", "ca-password-file", "cert", "cert-password-file"}
-)
-
-// connectionFlags returns the most common definition of each flag for an address or a login.
-func connectionFlags(root *cobra.Command) (all []*pflag.Flag) {
-	byName, uses := map[string][]*pflag.Flag{}, map[string]int{}
-	walk(root, func(c *cobra.Command) {
-		for _, f := range flagsOf(c) {
-			byName[f.Name] = append(byName[f.Name], f)
-			uses[f.Usage]++
-		}
-	})
-	for _, name := range slices.Concat(addressFlags, loginFlags) {
-		all = append(all, slices.MaxFunc(byName[name], func(a, b *pflag.Flag) int { return uses[a.Usage] - uses[b.Usage] }))
-	}
-	return all
-}
-
 func (p *page) flags(all []*pflag.Flag) {
-	p.table("flag | default | meaning")
+	p.table("flag | meaning")
 	for _, f := range all {
-		name := "--" + f.Name
+		name, meaning := "--"+f.Name, f.Usage
 		if f.Shorthand != "" {
 			name = "-" + f.Shorthand + "`, `" + name
 		}
-		p.row(code(name), code(given(f)), f.Usage)
+		if value := given(f); value != "" && value != "false" {
+			meaning += " (default " + code(value) + ")"
+		}
+		p.row(code(name), meaning)
 	}
 }
 
-// flagsOf lists a command's own flags, and links to the connection flags.
-func (p *page) flagsOf(c *cobra.Command, connection []*pflag.Flag) {
-	var own []*pflag.Flag
-	var addresses []string
-	all := flagsOf(c)
-	for _, f := range all {
-		same := func(other *pflag.Flag) bool { return other.Usage == f.Usage && other.DefValue == f.DefValue }
-		if !slices.ContainsFunc(connection, same) {
-			own = append(own, f)
-		} else if slices.Contains(addressFlags, f.Name) {
-			addresses = append(addresses, code("--"+f.Name))
-		}
-	}
-	if len(own) > 0 {
+// flagsOf lists a command's own flags, and names the connection flags that not all commands have.
+func (p *page) flagsOf(c *cobra.Command) {
+	own, connection := cli.FlagsOf(c)
+	if own = slices.DeleteFunc(own, func(f *pflag.Flag) bool { return f.Name == "help" || f.Name == "json" }); len(own) > 0 {
 		p.report("")
 		p.flags(own)
 	}
-	if len(addresses) > 0 {
-		p.report("\nIt takes the [connection flags](#connection-flags), with %s.", strings.Join(addresses, ", "))
-	} else if len(own) < len(all) {
-		p.report("\nIt takes the [connection flags](#connection-flags) for logging in.")
+	var names []string
+	for _, f := range connection {
+		if slices.Contains([]string{"bootstrap", "http", "servers", "auth", "secret-file"}, f.Name) {
+			names = append(names, code("--"+f.Name))
+		}
+	}
+	if len(connection) > 0 {
+		p.report("\n[Connection flags](#connection-flags), with %s.", strings.Join(names, ", "))
+	}
+}
+
+// index links to the commands, in one row for each group.
+func (p *page) index(root *cobra.Command) {
+	p.table("command | subcommands | purpose")
+	for _, top := range root.Commands() {
+		name := top.Name()
+		var below []string
+		walk(top, func(c *cobra.Command) {
+			link := fmt.Sprintf("[%s](#%s)", strings.TrimPrefix(c.CommandPath(), top.CommandPath()+" "), anchor(c.CommandPath()))
+			if c == top {
+				name = fmt.Sprintf("[%s](#%s)", name, anchor(c.CommandPath()))
+			} else {
+				below = append(below, link)
+			}
+		})
+		p.row(name, strings.Join(below, ", "), sentence(top.Short))
 	}
 }
 
@@ -258,32 +244,29 @@ func commandsPage() string {
 	p := &page{}
 	p.report("# Commands\n\n%sThis page contains the help text of every command, which `cairn COMMAND --help` also prints. With\n`--json`, commands print JSON, one value per line. If the description of a flag ends in\n`[env: NAME]`, you can set the environment variable `NAME` instead of passing the flag.\n", generated)
 	root := rootCommand()
-	connection := connectionFlags(root)
-	p.report("## Connection flags\n")
-	p.prose("Commands that connect to a node take these flags. Such a command links to this table, and names the flags for addresses that it takes.")
-	p.flags(connection)
-	p.report("\n## List of commands\n")
-	p.table("command | description")
+	p.report("## List of commands\n")
+	p.index(root)
+	p.report("\n## Connection flags\n")
+	p.prose("%s Each command below names the flags that it has for its protocol.", cli.ConnectionHelp)
+	p.flags(cli.ConnectionFlags(root))
 	walk(root, func(c *cobra.Command) {
-		p.row(fmt.Sprintf("[%s](#%s)", c.CommandPath(), anchor(c.CommandPath())), sentence(c.Short))
-	})
-	walk(root, func(c *cobra.Command) {
-		p.report("\n## %s\n\n%s\n", c.CommandPath(), sentence(c.Short))
-		p.report("```\n%s\n```", c.UseLine())
+		p.report("\n## %s\n", c.CommandPath())
 		if path := cli.ShortcutOf(c); path != "" {
-			p.report("\nThe same as [%s](#%s).", path, anchor(path))
+			p.report("The same as [%s](#%s).", path, anchor(path))
 			return
+		}
+		p.report("```text\n%s\n\n%s```", strings.TrimSuffix(c.UseLine(), " [flags]"), layout.Prose(cmp.Or(c.Long, sentence(c.Short)), 100))
+		if c.Example != "" && strings.TrimSpace(c.Example) != c.CommandPath() {
+			p.report("\n```sh\n%s\n```", strings.ReplaceAll(strings.TrimPrefix(c.Example, "  "), "\n  ", "\n"))
 		}
 		if len(c.Aliases) > 0 {
 			p.report("\nAliases: %s.", code(strings.Join(c.Aliases, "`, `")))
 		}
-		if c.Long != "" {
-			p.report("\n```text\n%s\n```", strings.TrimSpace(c.Long))
+		if c.CommandPath() == "cairn start" {
+			p.report("\nIts flags are the [node settings](settings.md#node-settings), which `man cairn.toml` also lists.")
+			return
 		}
-		if c.Example != "" {
-			p.report("\nExamples:\n\n```sh\n%s\n```", strings.ReplaceAll(strings.TrimPrefix(c.Example, "  "), "\n  ", "\n"))
-		}
-		p.flagsOf(c, connection)
+		p.flagsOf(c)
 	})
 	return p.text()
 }

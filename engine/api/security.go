@@ -14,7 +14,7 @@ type SecurityEnabling struct {
 	NoTLS            bool `json:"no_tls,omitempty"`
 	NoACLs           bool `json:"no_acls,omitempty"`
 	Transition       bool `json:"transition,omitempty" doc:"Start a transition period, in which the new requirements refuse no client."`
-	OpenNodePort     bool `json:"open_node_port,omitempty" doc:"Leave the port between nodes unauthenticated, to add a server to an ensemble that zoo.cfg defines."`
+	OpenNodePort     bool `json:"open_node_port,omitempty" doc:"Leave the port between nodes unauthenticated, to add a node to a cluster that zoo.cfg defines."`
 	DryRun           bool `json:"dry_run,omitempty" doc:"Only list the clients that the policy would refuse."`
 	Force            bool `json:"force,omitempty" doc:"Apply the policy even if it refuses clients."`
 }

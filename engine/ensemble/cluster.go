@@ -73,7 +73,7 @@ type ClusterMember struct {
 }
 
 // ErrAlone means that this server is standalone.
-var ErrAlone = errors.New("this server is standalone and has no other members")
+var ErrAlone = errors.New("this node is standalone, so there are no other nodes")
 
 // Cluster calls done with the state of the ensemble as the leader sees it, or as this server sees
 // it if no leader is known. The callback runs on the caller's goroutine or another goroutine, and
@@ -100,7 +100,7 @@ func (o *owner) cluster(done func(Cluster, error)) {
 			err = json.Unmarshal(b, &c)
 		}
 		if err != nil {
-			own.Problem = fmt.Sprintf("the leader, server %d, does not respond: %v", own.Leader, err)
+			own.Problem = fmt.Sprintf("the leader, node %d, does not respond: %v", own.Leader, err)
 			c = own
 		}
 		done(c, nil)
@@ -187,7 +187,7 @@ func (o *owner) problem() string {
 		if s, ok := o.members.Servers().Server(int64(server)); ok {
 			where = " at " + s.PeerAddress()
 		}
-		away = append(away, fmt.Sprintf("server %d%s", server, where))
+		away = append(away, fmt.Sprintf("node %d%s", server, where))
 	}
 	if len(voters)-len(away) >= quorum.Majority(len(voters)) {
 		return "a leader election is in progress"
@@ -216,7 +216,7 @@ func (o *owner) transfer(server uint64, done func(error)) {
 	case o.raft.Lead == raft.None:
 		done(ErrNoQuorum)
 	case o.members.Succession.Duty(server).Witness:
-		done(fmt.Errorf("server %d is a witness, which cannot run the Kafka controller: choose a data node", server))
+		done(fmt.Errorf("node %d is a witness, which cannot run the Kafka controller: choose a data node", server))
 	case !o.raft.Leads():
 		o.e.deps.Transport.Send(o.raft.Leader(), words(frameTransfer, server), false)
 		done(nil)
@@ -235,12 +235,12 @@ func (v *elections) transferTo(server uint64) error {
 			continue
 		}
 		if !v.raft.Lives(id) {
-			return fmt.Errorf("server %d is unreachable", server)
+			return fmt.Errorf("node %d is unreachable", server)
 		}
 		v.startTransfer(id, func() {})
 		return nil
 	}
-	return fmt.Errorf("server %d is not a voter", server)
+	return fmt.Errorf("node %d is not a voter", server)
 }
 
 // Line returns the configuration line of the server with the given id, in the form that reconfig
@@ -259,5 +259,5 @@ func (c Cluster) Line(number, role string) (string, error) {
 		}
 		return fmt.Sprintf("server.%d=%s", s.ID, s.Text()), nil
 	}
-	return "", fmt.Errorf("server %s is not a member of the ensemble", number)
+	return "", fmt.Errorf("node %s is not a member of the cluster", number)
 }

@@ -137,8 +137,7 @@ type Config struct {
 	// leadership to a voter with a registered broker (Deps.Duty) once that voter has caught up.
 	NoBroker bool
 
-	// unnamed makes a new ensemble start without an ensemble id, as older builds did. Only tests
-	// set it.
+	// unnamed makes a new ensemble start without an ensemble id. Only tests set it.
 	unnamed bool
 	// apply applies an entry to the tree. It is (*znode.Tree).Apply except in tests.
 	apply func(*znode.Tree, *znode.Entry) znode.Outcome

@@ -99,7 +99,7 @@ func (c *conflicts) conflictWith(m *pb.Message, in *repair.Snapshot) *conflict {
 		return nil
 	}
 	last := c.committed
-	cause := fmt.Errorf("%w: server %d, the leader in term %d, does not have the entries %d to %d", ErrDiverged, quorum.ServerOf(m.GetFrom()), m.GetTerm(), first, last)
+	cause := fmt.Errorf("%w: node %d, the leader in term %d, does not have the entries %d to %d", ErrDiverged, quorum.ServerOf(m.GetFrom()), m.GetTerm(), first, last)
 	return &conflict{kind: quorum.IncidentDiverged, cause: cause, first: first, last: last}
 }
 
@@ -205,7 +205,7 @@ func (c *conflicts) problem() string {
 	if c.open == nil {
 		return ""
 	}
-	return c.open.cause.Error() + "; if this lasts, start all servers"
+	return c.open.cause.Error() + "; if this lasts, start all nodes"
 }
 
 // divergedAtStart reports whether a received snapshot, which the log had not recorded when the node

@@ -53,7 +53,7 @@ func (a *inFlight) unauthenticated(id uint64, path string) {
 	if _, err := os.Stat(filepath.Join(a.dirs[id], membership.AsideDir)); err == nil {
 		a.t.Fatal("its log was set aside")
 	}
-	if problem := a.cluster(id).Problem; !strings.Contains(problem, "belongs to ensemble") {
+	if problem := a.cluster(id).Problem; !strings.Contains(problem, "belongs to cluster") {
 		a.t.Fatalf("it does not say what is wrong: %q", problem)
 	}
 }
@@ -148,7 +148,7 @@ func TestAServerAmongForeignOnesIsNotForeign(t *testing.T) {
 	y.stop(2)
 	y.s.RunFor(10 * time.Second)
 	problem := y.cluster(1).Problem
-	if strings.Contains(problem, "rejoin") || !strings.Contains(problem, "the disk of server 3 belongs to ensemble") {
+	if strings.Contains(problem, "rejoin") || !strings.Contains(problem, "the disk of node 3 belongs to cluster") {
 		t.Errorf("the last server of the ensemble is told %q", problem)
 	}
 	y.begin(2)

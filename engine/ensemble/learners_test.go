@@ -121,7 +121,7 @@ func TestAnOlderBuildIsRefusedWhereItAsks(t *testing.T) {
 	if b := a.nodes[old]; b.Serving() || b.Failed() != nil || after[old-1].RaftID != before[old-1].RaftID {
 		t.Fatalf("it serves: %v, failed: %v; it was %+v and is %+v", b.Serving(), b.Failed(), before[old-1], after[old-1])
 	}
-	want := "the tree has rules version 2, and this build (build-1) supports up to version 1: start the build that server"
+	want := "the tree has rules version 2, and this build (build-1) supports up to version 1: start the build that node"
 	if got := cluster(a.nodes[old]).Problem; !strings.Contains(got, want) || !strings.Contains(got, "build-2") {
 		t.Errorf("it says %q", got)
 	}

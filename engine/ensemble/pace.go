@@ -19,7 +19,7 @@ const (
 	// doublingsMax is how often the timeouts can double.
 	doublingsMax = 4
 	// beatDoublingsMax is how often the interval between heartbeats can double. It must stay well
-	// below slowTicks unextended ticks, and within the fixed election timeout of the first release.
+	// below slowTicks unextended ticks.
 	beatDoublingsMax = 2
 	slowFor          = time.Minute // how long a doubling lasts after it was last needed
 	// starvedPauses is the number of pauses in quick succession from which a process counts as

@@ -75,7 +75,7 @@ func TestAVoterThatStaysAwayIsReplaced(t *testing.T) {
 	want := strings.Replace("1p 2p 3p 4p", fmt.Sprint(lost, "p"), fmt.Sprint(lost, "o"), 1)
 	a.become(want)
 	acts := a.cluster(leader.cfg.NodeID).Acts
-	if n := len(acts); n == 0 || !strings.Contains(acts[n-1].What, fmt.Sprintf("server 4 votes instead of unreachable server %d", lost)) || leader.metrics.acts.Get() == 0 {
+	if n := len(acts); n == 0 || !strings.Contains(acts[n-1].What, fmt.Sprintf("node 4 votes instead of unreachable node %d", lost)) || leader.metrics.acts.Get() == 0 {
 		t.Errorf("the leader says that it has done %+v", acts)
 	}
 	a.begin(lost)

@@ -261,7 +261,7 @@ func TestTwoHealthyNodesServeWithoutTheThird(t *testing.T) {
 	var problem string
 	s.nodes[s.older].Cluster(func(c Cluster, _ error) { problem = c.Problem })
 	s.s.RunFor(time.Second)
-	if want := fmt.Sprintf("compare its log with servers [%d]", s.intact); !strings.Contains(problem, want) {
+	if want := fmt.Sprintf("compare its log with nodes [%d]", s.intact); !strings.Contains(problem, want) {
 		t.Fatalf("the wait is explained as %q", problem)
 	}
 	s.serveWithin(17 * time.Second)

@@ -70,7 +70,7 @@ func (e *Ensemble) openSalvaging(corrupt *corruptLog, disk *membership.Disk) (*s
 		s.salvage = nil
 	}
 	e.salvaging = true
-	e.report(s.describe(damage.Waiting, "this node stays out of the ensemble until other nodes supply the lost entries or elect a leader: "+
+	e.report(s.describe(damage.Waiting, "this node stays out of the cluster until other nodes supply the lost entries or elect a leader: "+
 		"start all nodes. If they are already running, run `cairn cluster recover` on a node whose log is intact"))
 	return s, nil
 }

@@ -60,7 +60,7 @@ type Status struct {
 	ReachedAt time.Duration
 	// RolledBack means that this run has had a quorum.IncidentRolledBack of its own to report.
 	RolledBack bool
-	// Fence is set if the ensemble was recovered without this node.
+	// Fence is set if the cluster was recovered without this node.
 	Fence membership.Fence
 }
 

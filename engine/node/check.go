@@ -100,7 +100,7 @@ func (n *Node) checkLogDirs() (warnings []string, _ error) {
 		if !n.mayBeMember() {
 			return nil, err
 		}
-		warnings = append(warnings, "unless this node replaces a member of the same cluster, it will not start: "+err.Error())
+		warnings = append(warnings, "unless this node replaces a node of the same cluster, it will not start: "+err.Error())
 	}
 	var blocked []error
 	for _, dir := range dirs {

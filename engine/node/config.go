@@ -193,8 +193,8 @@ func (c *Config) TakeFile(f *zoocfg.Config) {
 // listen there. Two addresses of a zoo.cfg are optional:
 //
 //   - The AdminServer of a node in an ensemble, as in ZooKeeper (QuorumPeer.start).
-//   - The port of the Prometheus provider. Earlier releases did not open that port, so another
-//     program may be using it.
+//   - The port of the Prometheus provider. Metrics are not essential, and another program may be
+//     using that port.
 func (c *Config) MayLack(address string) bool {
 	f := c.zooCfg()
 	return f != nil && address != "" && (address == f.MetricsAddress || address == f.Admin.Address && c.Ensemble != nil)

@@ -35,7 +35,7 @@ func withForeignCopy(t *testing.T) *servers {
 	c.Close()
 	s.open(1)
 	deadline := time.Now().Add(timeout)
-	for !strings.Contains(s.problem(1), "belongs to ensemble") {
+	for !strings.Contains(s.problem(1), "belongs to cluster") {
 		if time.Now().After(deadline) {
 			t.Fatalf("the third says %q", s.problem(1))
 		}

@@ -15,7 +15,7 @@ func (n *Node) checkZooKeeperData() error {
 }
 
 // checkZooCfg logs the zoo.cfg settings that cairn ignores. It fails instead if ignoring one would
-// weaken durability or security, unless cairn's first release created the data directory.
+// weaken durability or security, unless the data directory is not strict (datadir.Identity.Strict).
 func (n *Node) checkZooCfg() error {
 	return zkconfig.CheckIgnored(n.cfg.zooCfg(), n.id.Strict, n.deps.Observer.Log)
 }

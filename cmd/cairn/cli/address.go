@@ -28,7 +28,7 @@ import (
 //     own protocol. Behind NAT or a tunnel, that port may lead to another cluster, so the command
 //     uses it only on the same host, and only if it reports the same cluster ID.
 
-const addressHelp = "comma-separated nodes, of which the first available one is used: hosts, or the URLs of their web consoles if they do not use the default ports"
+const addressHelp = "host names of nodes, separated by commas; the first available node is used; if a node does not use the default ports, give the URL of its web console"
 
 // nodeAddress is a parsed --address.
 type nodeAddress struct {

@@ -45,7 +45,12 @@ func NewRoot(sections ...Section) *cobra.Command {
 	root.PersistentFlags().Bool("json", false, "print machine-readable JSON, one value per line")
 	root.SetFlagErrorFunc(flagError)
 	root.SetHelpFunc(func(c *cobra.Command, _ []string) {
-		_, _ = io.WriteString(c.OutOrStdout(), helpPage(c, sections, columnsOf(c.OutOrStdout())))
+		out := c.OutOrStdout()
+		if asksForConnectionHelp(c) {
+			_, _ = io.WriteString(out, connectionPage(c, columnsOf(out)))
+			return
+		}
+		_, _ = io.WriteString(out, helpPage(c, sections, columnsOf(out)))
 		if err := unknownHelpTopic(c); err != nil {
 			Note(c, "%v", err) // a request for help always exits with 0
 		}

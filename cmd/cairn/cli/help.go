@@ -9,7 +9,6 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"cairn/cmd/cairn/cli/contexts"
 	"cairn/cmd/cairn/cli/layout"
 	"cairn/platform/terminal"
 )
@@ -47,11 +46,17 @@ func helpPage(c *cobra.Command, sections []Section, columns int) string {
 		}
 		add(s.Title, layout.List(rows, longestName(c), columns))
 	}
-	own, connection := flagRows(c)
-	add("Flags", layout.List(own, 0, columns))
-	add("Connection flags", layout.List(connection, 0, columns))
+	own, connection := FlagsOf(c)
+	add("Flags", flagList(own, columns))
+	if len(connection) > 0 {
+		add(connectionHeading, layout.Hanging("  ", "  ", connectionNames(connection), columns))
+	}
 	if c.HasAvailableSubCommands() {
-		parts = append(parts, layout.Prose("`"+c.CommandPath()+" COMMAND --help` describes a command, with examples.", columns))
+		hint := "`" + c.CommandPath() + " COMMAND --help` describes a command, with examples."
+		if !c.HasParent() {
+			hint += " `cairn help " + connectionTopic + "` describes the flags that select a cluster and log in."
+		}
+		parts = append(parts, layout.Prose(hint, columns))
 	}
 	return strings.Join(parts, "\n")
 }
@@ -89,32 +94,37 @@ func longestName(c *cobra.Command) (n int) {
 	return n
 }
 
-// flagRows describes a command's flags, with the most used connection flags first.
-func flagRows(c *cobra.Command) (own, connection []layout.Row) {
+// FlagsOf returns a command's visible flags. Its own flags end with --json and --help, and its
+// connection flags have the order of ConnectionFlags.
+func FlagsOf(c *cobra.Command) (own, connection []*pflag.Flag) {
 	c.InheritedFlags() // adds the parents' flags to c.Flags()
-	isConnection := func(f *pflag.Flag) bool { return f.Name != "json" && ConnectionFlag(c, f.Name) == f }
-	var flags []*pflag.Flag
 	c.Flags().VisitAll(func(f *pflag.Flag) {
-		if !f.Hidden {
-			flags = append(flags, f)
+		switch {
+		case f.Hidden:
+		case slices.Contains(connectionOrder, f.Name) && ConnectionFlag(c, f.Name) == f:
+			connection = append(connection, f)
+		default:
+			own = append(own, f)
 		}
 	})
-	order := slices.Concat([]string{"address", "context"}, contexts.Flags, []string{"auth", "json", "help"})
-	rank := func(f *pflag.Flag) int {
-		if f.Name != "json" && f.Name != "help" && !isConnection(f) {
-			return -1
-		}
-		return slices.Index(order, f.Name)
-	}
-	slices.SortStableFunc(flags, func(a, b *pflag.Flag) int { return cmp.Compare(rank(a), rank(b)) })
-	for _, f := range flags {
-		if !isConnection(f) {
-			own = append(own, flagRow(f))
-		} else {
-			connection = append(connection, flagRow(f))
-		}
-	}
+	sortFlags(own, []string{"json", "help"})
+	sortFlags(connection, connectionOrder)
 	return own, connection
+}
+
+// sortFlags moves the named flags to the end, in the order of their names.
+func sortFlags(flags []*pflag.Flag, names []string) {
+	slices.SortStableFunc(flags, func(a, b *pflag.Flag) int {
+		return cmp.Compare(slices.Index(names, a.Name), slices.Index(names, b.Name))
+	})
+}
+
+func flagList(flags []*pflag.Flag, columns int) string {
+	var rows []layout.Row
+	for _, f := range flags {
+		rows = append(rows, flagRow(f))
+	}
+	return layout.List(rows, 0, columns)
 }
 
 // flagRow splits pflag's line for a flag, which has the flag's type and default.

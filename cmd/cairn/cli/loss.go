@@ -24,12 +24,12 @@ var errNeedsYes = errors.New("nothing was changed: a script needs --yes to lose 
 
 // AddYes adds the flag for ConfirmLoss.
 func AddYes(c *cobra.Command) *cobra.Command {
-	c.Flags().Bool("yes", false, "do not ask before records are lost; a script needs it to lose a connector's backlog or to shorten retention")
+	c.Flags().Bool("yes", false, "do not ask for confirmation; required in a script if the change discards a connector's backlog or shortens retention")
 	return c
 }
 
-// IsInteractive reports whether a command may ask a question that earlier releases did not. A
-// script must not block, even if it runs in a terminal.
+// IsInteractive reports whether a command may ask for confirmation. A script must not block, even
+// if it runs in a terminal.
 func IsInteractive(c *cobra.Command) bool {
 	in, isFile := c.InOrStdin().(*os.File)
 	errs, _ := c.ErrOrStderr().(*os.File)

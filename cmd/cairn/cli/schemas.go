@@ -37,7 +37,7 @@ type AssumedSchema struct {
 // AddAssumedSchema adds the flags that AssumedSchemaOf reads.
 func AddAssumedSchema(c *cobra.Command) {
 	c.Flags().String("schema", "", "decode values that have no schema ID with the schema of this subject")
-	c.Flags().String("schema-version", "latest", "version of that subject; Avro needs a number after version 1")
+	c.Flags().String("schema-version", "latest", "version of that subject; required for an Avro subject whose latest version is not 1")
 	c.Flags().String("schema-message", "", "Protobuf message of that schema, if it has several")
 }
 

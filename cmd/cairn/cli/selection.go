@@ -13,7 +13,7 @@ import (
 
 // AddUncommitted adds the flag for Uncommitted.
 func AddUncommitted(c *cobra.Command) {
-	c.Flags().Bool("uncommitted", false, "also read the records of aborted and open transactions; otherwise a read that has an end waits up to 10 s for open transactions, and then fails")
+	c.Flags().Bool("uncommitted", false, "also read the records of aborted and open transactions; without this flag, a bounded read waits up to 10 s for open transactions, and then fails")
 }
 
 // Uncommitted reports whether the command reads with read_uncommitted.

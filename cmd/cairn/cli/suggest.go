@@ -35,14 +35,20 @@ func unknownCommand(c *cobra.Command, word string) error {
 // unknownHelpTopic returns an error if c's help is shown in place of that of a subcommand which does
 // not exist, as for `cairn help topc` and `cairn topic lst --help`.
 func unknownHelpTopic(c *cobra.Command) error {
-	words := c.Flags().Args()
-	if help, _, _ := c.Root().Find([]string{"help"}); help.HasParent() && help.Flags().Parsed() {
-		_, words, _ = c.Root().Find(help.Flags().Args()) // the help command has found c in this way
-	}
+	words := helpArguments(c)
 	if len(words) > 0 && (IsGroup(c) || c.HasSubCommands() && len(similarCommands(c, words[0])) > 0) {
 		return unknownCommand(c, words[0])
 	}
 	return nil
+}
+
+// helpArguments returns the words that follow c's path in a request for help.
+func helpArguments(c *cobra.Command) []string {
+	words := c.Flags().Args()
+	if help, _, _ := c.Root().Find([]string{"help"}); help.HasParent() && help.Flags().Parsed() {
+		_, words, _ = c.Root().Find(help.Flags().Args()) // the help command has found c in this way
+	}
+	return words
 }
 
 // similarCommands returns the paths of the commands that a user may have meant. These are the first

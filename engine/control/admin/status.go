@@ -20,7 +20,7 @@ import (
 func Cluster(m *cluster.Manager, conditions func(context.Context) []v1.NodeCondition) []httpserver.Section {
 	nodes := func(r *http.Request) []v1.NodeCondition { return conditions(r.Context()) }
 	return []httpserver.Section{
-		{Path: "/cluster", For: httpserver.Viewers, Title: "the members of the cluster", Handler: getAsync(m.Status)},
+		{Path: "/cluster", For: httpserver.Viewers, Title: "the nodes of the cluster", Handler: getAsync(m.Status)},
 		{Path: "/cluster/nodes", For: httpserver.Viewers, Title: "clock, disk and partitions of each node", Handler: httpjson.Get(nodes)},
 	}
 }

@@ -12,8 +12,8 @@ import (
 // would look expired.
 const binaryYearsMax = 20
 
-// Time is the commit time of this binary's source, or the date of the first release if the
-// commit time is not known.
+// Time is the commit time of this binary's source, or a fixed earlier date if the commit time is
+// not known.
 var Time = func() time.Time {
 	if t := clock.Built(); !t.IsZero() {
 		return t

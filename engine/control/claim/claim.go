@@ -141,9 +141,9 @@ func (g *Guard) setClaim(member string) {
 	switch before := g.member.Swap(member); {
 	case before != "" || member == "":
 	case g.used.Load():
-		g.log.Error("this node serves clients alone, although a cluster lists its address as a member's; see `cairn doctor`", "member", member)
+		g.log.Error("this node serves clients alone, although a cluster lists its address as one of its nodes; see `cairn doctor`", "member", member)
 	default:
-		g.log.Warn("refusing clients, because a cluster lists this address as a member's; run `cairn join`, or start with --expect 1", "member", member)
+		g.log.Warn("refusing clients, because a cluster lists this address as one of its nodes; run `cairn join`, or start with --expect 1", "member", member)
 	}
 }
 

@@ -206,7 +206,7 @@ func (m *Manager) FinishBootstrap() {
 		err = m.updateMembership(func(p *formation.Membership) { p.Bootstrapping = false })
 	}
 	if err != nil && !errors.Is(err, ensemble.ErrClosed) {
-		m.log.Warn("cannot store the join secret, so no node can join yet; the next start of a member will retry", "error", err)
+		m.log.Warn("cannot store the join secret, so no node can join yet; the next start of a node will retry", "error", err)
 	}
 }
 

@@ -88,7 +88,7 @@ func (f drainFacts) next() (drainStep, string, error) {
 	case f.left && f.self.ID == 0:
 		return drainDone, "", nil
 	case f.left:
-		return drainRemove, "the node's removal from the ensemble", nil
+		return drainRemove, "the node's removal from the cluster", nil
 	case f.self.ID == 0:
 		return drainWait, "", errors.New("this node is not a member of the cluster")
 	case f.staying == 0:
@@ -105,7 +105,7 @@ func (f drainFacts) next() (drainStep, string, error) {
 	case f.votes:
 		return drainWait, "the node to stop voting", nil
 	}
-	return drainRecord, "the node's removal from the ensemble", nil
+	return drainRecord, "the node's removal from the cluster", nil
 }
 
 func (f drainFacts) apartFromWitnesses() string {

@@ -33,7 +33,7 @@ func (m *Manager) Evict(ctx context.Context, node uint64) (unstarted []uint64, e
 	}
 	id := strconv.FormatUint(node, 10)
 	if _, err := m.RotateSecret(ctx, id); errors.Is(err, errNoSecret) && m.cfg.ZooCfg {
-		return nil, fmt.Errorf("an ensemble that zoo.cfg defines has no join secret to replace: run `cairn cluster remove %d`, which revokes the node's key", node)
+		return nil, fmt.Errorf("a cluster that zoo.cfg defines has no join secret to replace: run `cairn cluster remove %d`, which revokes the node's key", node)
 	} else if err != nil {
 		return nil, err
 	}
@@ -42,7 +42,7 @@ func (m *Manager) Evict(ctx context.Context, node uint64) (unstarted []uint64, e
 	}
 	err = m.store.Retry(ctx, func() error { return m.store.Reconfigure(jute.ReconfigRequest{Leaving: id, CurConfigID: -1}) })
 	if err != nil {
-		return nil, fmt.Errorf("the key of node %d is revoked and the join secret is replaced, but the node may still be listed as a member; if so, repeat the command: %w", node, err)
+		return nil, fmt.Errorf("the key of node %d is revoked and the join secret is replaced, but the node may still be listed in the cluster; if so, repeat the command: %w", node, err)
 	}
 	return unstarted, nil
 }

@@ -24,7 +24,7 @@ var (
 	// cluster.json, and must be closed and opened again to apply it.
 	ErrMembershipChanged = errors.New("this node's cluster membership has changed, and the node must restart")
 
-	errZooCfg = errors.New("the members of this cluster are defined by zoo.cfg: add the server there")
+	errZooCfg = errors.New("the nodes of this cluster are defined by zoo.cfg: add the node there")
 )
 
 // Config configures a Manager.

@@ -35,7 +35,7 @@ func problemWithoutLeader(problem string, rejected, bootstrapping bool) string {
 	const stillBootstrapping = "the cluster is still forming, which normally takes a few seconds: "
 	switch {
 	case bootstrapping && rejected:
-		return stillBootstrapping + "the other initial members do not accept this node yet; if this lasts, run `cairn cluster status` on them"
+		return stillBootstrapping + "the other initial nodes do not accept this node yet; if this lasts, run `cairn cluster status` on them"
 	case bootstrapping && problem != "":
 		return stillBootstrapping + problem
 	case rejected:

@@ -8,8 +8,8 @@ type ApplianceProblem struct {
 }
 
 const (
-	// A machine with the disk image booted in the last week without a shutdown before: it lost power,
-	// crashed or was reset. Three such boots in a day are bad. Grade: note or bad.
+	// In the last week, a machine with the disk image has booted after a power loss, a crash or a
+	// reset. Three such boots in a day are bad. Grade: note or bad.
 	codeBootUnclean Code = "boot-unclean"
 	// The data partition of the disk image, or its file system, does not fill the disk. Grade: note.
 	codeDiskSpaceUnused Code = "disk-space-unused"

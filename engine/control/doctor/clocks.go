@@ -11,13 +11,14 @@ const (
 	// minutes on, this is a problem, unless the machine has no hardware clock. Correct that clock or,
 	// if it is right, run `cairn cluster set-time`. Grade: note or bad.
 	codeClockDiffers Code = "clock-differs"
-	// The time has stepped forward, for example during a downtime, and nothing proves that this time
-	// has passed, so it does not count towards expiry. Run `cairn cluster set-time`. It is bad while
-	// clocks disagree by over 15 minutes. Grade: note or bad.
+	// The clock has jumped forward, for example while the cluster was off, and no reliable source
+	// confirms the new time. The skipped period does not count towards retention or expiry, so data
+	// is kept longer. Run `cairn cluster set-time`. It is bad while clocks disagree by over 15
+	// minutes. Grade: note or bad.
 	codeClockStepUnconfirmed Code = "clock-step-unconfirmed"
-	// No clock has kept the time, so timestamps continue from the last known time; or the time was
-	// corrected within the last week. The finding names the period of the guessed timestamps. Run an
-	// NTP client or `cairn cluster set-time`. Grade: note.
+	// No node knows the real time, so timestamps continue from the last known time. Run an NTP
+	// client or `cairn cluster set-time`. The finding names the period of the guessed timestamps,
+	// and remains for a week after the time is corrected. Grade: note.
 	codeTimeGuessed Code = "time-guessed"
 )
 

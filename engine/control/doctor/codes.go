@@ -13,8 +13,9 @@ import (
 type Code string
 
 const (
-	// Other machines can connect without a login, because they could before the upgrade. It is bad
-	// a week after the upgrade, until the owner confirms or ends that access. Grade: note or bad.
+	// An upgraded cluster has inherited anonymous access, so other machines can connect without a
+	// login. It is bad after a week. Run `cairn security access end` or `cairn security access
+	// confirm`. Grade: note or bad.
 	codeAccessInherited Code = "access-inherited"
 	// The cluster has a security policy but no admin. Grade: bad.
 	codeAdminMissing Code = "admin-missing"
@@ -28,9 +29,9 @@ const (
 	// The validity dates of client certificates are not checked until the clock is synchronised.
 	// Grade: note.
 	codeCertificateDatesUnchecked Code = "certificate-dates-unchecked"
-	// The server's TLS certificate has expired. Grade: bad.
+	// The node's TLS certificate has expired. Grade: bad.
 	codeCertificateExpired Code = "certificate-expired"
-	// The server's TLS certificate expires within 30 days. Grade: note.
+	// The node's TLS certificate expires within 30 days. Grade: note.
 	codeCertificateExpiring Code = "certificate-expiring"
 	// Users have no client certificate from the new CA yet. Grade: note.
 	codeCertificatesFromOldCA Code = "certificates-from-old-ca"
@@ -108,7 +109,7 @@ const (
 	// A node is more than 1,000 raft log entries behind. It is bad after an hour.
 	// Grade: note or bad.
 	codeNodeLagging Code = "node-lagging"
-	// A configured node has not joined the ensemble. It is bad after an hour. Grade: note or bad.
+	// A configured node has not joined the cluster. It is bad after an hour. Grade: note or bad.
 	codeNodeNotJoined Code = "node-not-joined"
 	// The node is not serving clients. Grade: bad.
 	codeNodeNotServing Code = "node-not-serving"
@@ -129,7 +130,8 @@ const (
 	codePartitionsLeaderless Code = "partitions-leaderless"
 	// Partitions have no leader, because no disk with a complete copy is available. Grade: bad.
 	codePartitionsLost Code = "partitions-lost"
-	// The nodes of the partitions without a leader must be started, or given up. Grade: note.
+	// Partitions have no leader because their nodes are offline. Start those nodes or, if they are
+	// lost for good, run `cairn topic recover`. Grade: note.
 	codePartitionsNeedNodes Code = "partitions-need-nodes"
 	// Partitions have fewer in-sync replicas than `min.insync.replicas`. Grade: bad.
 	codePartitionsUnderMinISR Code = "partitions-under-min-isr"

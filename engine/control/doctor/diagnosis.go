@@ -259,7 +259,7 @@ func (d *diagnosis) members(c ensemble.Cluster, replaced []Replacement) {
 		switch {
 		case m.State == "waiting":
 			d.addf(Note, codeNodeNotJoined, about(m.Server),
-				"node %d at %s has not joined the ensemble: start it, see its own findings if it runs, or remove it with `cairn cluster remove %d`", m.Server, m.Peer, m.Server)
+				"node %d at %s has not joined the cluster: start it, see its own findings if it runs, or remove it with `cairn cluster remove %d`", m.Server, m.Peer, m.Server)
 		case m.State == "leaving":
 		case !m.Alive && successor >= 0:
 			d.replacedMember(m, replaced[successor])
@@ -554,10 +554,10 @@ func (d *diagnosis) certificate(f *Facts) {
 	case f.Certificate.IsZero() || !f.Credible || left > certificateSoon:
 	case left <= 0:
 		d.addf(Bad, codeCertificateExpired, about(d.node),
-			"the server's TLS certificate expired on %s: replace the certificate in its file", f.Certificate.UTC().Format(time.DateOnly))
+			"the node's TLS certificate expired on %s: replace the certificate in its file", f.Certificate.UTC().Format(time.DateOnly))
 	default:
 		d.addf(Note, codeCertificateExpiring, about(d.node),
-			"the server's TLS certificate expires on %s: replace the certificate in its file before then", f.Certificate.UTC().Format(time.DateOnly))
+			"the node's TLS certificate expires on %s: replace the certificate in its file before then", f.Certificate.UTC().Format(time.DateOnly))
 	}
 	if !f.GoodClock && !f.Certificate.IsZero() {
 		d.addf(Note, codeCertificateDatesUnchecked, about(d.node),

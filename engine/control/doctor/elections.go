@@ -12,9 +12,10 @@ import (
 )
 
 const (
-	// After a restart, a replica leads only once its log has been compared with that of another of
-	// the last in-sync replicas, or after `cairn.election.wait.ms`. That other node is offline. A
-	// replica whose disk is known to be old waits without a time limit. Grade: bad.
+	// Partitions have no leader after a restart, because their replica waits to compare its log
+	// with that of an in-sync replica that is still offline. The wait ends after
+	// `cairn.election.wait.ms`. It has no time limit if the replica's disk is known to have
+	// outdated data. Grade: bad.
 	codeElectionWaiting Code = "election-waiting"
 	// Partitions have elected a leader without comparing its log with that of a node that is still
 	// offline. If that node returns with more records, they are restored or set aside. Grade: bad.
@@ -26,9 +27,10 @@ const (
 	// last writes, or its disk has lost them. The finding lasts for a day, or until the node
 	// restarts. Grade: note.
 	codeReplicasReturnedBehind Code = "replicas-returned-behind"
-	// A node that returned late had records that the leader lacked, and has set them aside. They were
-	// probably never acknowledged: two other replicas lacked them, or the node had not committed them
-	// when it stopped leading. The finding lasts for a day, or until the node restarts. Grade: note.
+	// A node that returned after an election had records that the new leader lacked, and has set
+	// them aside. They were probably never acknowledged: either two other replicas lacked them, or
+	// the node had not committed them when it stopped leading. The finding lasts for a day, or
+	// until the node restarts. Grade: note.
 	codeRecordsSetAside Code = "records-set-aside"
 )
 

@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// A node keeps the logs of partitions that the cluster no longer has, and whose deletion it has
-	// not seen. It deletes them when live records need the space. Removing the directories clears
+	// A node has logs of partitions that do not exist in the cluster, and it has not seen their
+	// deletion. It keeps them until other records need the space. Removing the directories clears
 	// this. Grade: note.
 	codeLogsOrphaned Code = "logs-orphaned"
 	// A node has set aside logs with records, because they are not the replicas that the cluster

@@ -11,7 +11,7 @@ const (
 	// The node serves clients alone, although its settings make it one node of a cluster. Grade:
 	// bad.
 	codeNodeAlone Code = "node-alone"
-	// A new node has replaced an offline member, which has no replicas and no vote any more.
+	// A new node has replaced an offline node, whose replicas and vote have moved to other nodes.
 	// Grade: note.
 	codeNodeReplaced Code = "node-replaced"
 	// Nodes with this cluster's join secret serve clients outside the cluster. Grade: bad.

@@ -15,8 +15,9 @@ const (
 	// Writes wait on a node while nothing commits. The node gives up its roles if other nodes can
 	// take them over. Grade: bad.
 	codeWritesStalled Code = "writes-stalled"
-	// A cluster on the LAN lists the address of a standalone node as a member's. An unused node refuses
-	// clients. A node in use keeps serving them, as a second cluster. Grade: bad.
+	// A cluster on the LAN lists this standalone node's address as one of its own nodes. If the
+	// standalone node has no data, it refuses clients. Otherwise it keeps serving them, as a second
+	// cluster. Grade: bad.
 	codeAddressClaimed Code = "address-claimed"
 	// A Kafka client keeps sending a request in an unsupported version, as a consumer from before Kafka
 	// 0.11 does. The finding ends 70 minutes after the last such request. Grade: bad.
@@ -90,11 +91,11 @@ func (d *diagnosis) network(n Network) {
 	case n.ClaimedBy == "":
 	case n.InUse:
 		d.addf(Bad, codeAddressClaimed, about(d.node),
-			"this node serves clients as a second cluster, although the cluster of %s lists its address as a member's, so that cluster lacks what they write here: "+
+			"this node serves clients as a second cluster, although the cluster of %s lists its address as one of its nodes, so that cluster lacks what they write here: "+
 				"export the records, erase this node and run `cairn join %s`, or start the node with --expect 1 to use it alone", n.ClaimedBy, n.ClaimedBy)
 	default:
 		d.addf(Bad, codeAddressClaimed, about(d.node),
-			"this unused node refuses clients, because a cluster lists its address as a member's: run `cairn join %s`, or start the node with --expect 1 to use it alone", n.ClaimedBy)
+			"this unused node refuses clients, because a cluster lists its address as one of its nodes: run `cairn join %s`, or start the node with --expect 1 to use it alone", n.ClaimedBy)
 	}
 	for _, c := range n.Refused {
 		d.addf(Bad, codeClientRefused, about(d.node, "client", c.Address),

@@ -12,7 +12,8 @@ const (
 	// File operations of a node lack descriptors, kernel memory, inodes, disk space or disk quota.
 	// The node resumes by itself when the shortage ends. Grade: bad.
 	codeResourceShortage Code = "resource-shortage"
-	// Partitions have no leader until a node's shortage ends. Their data is intact. Grade: bad.
+	// Partitions have no leader until a node has disk space or another resource again. Their data
+	// is intact. Grade: bad.
 	codePartitionsWaiting Code = "partitions-waiting"
 )
 

@@ -3,8 +3,8 @@ package doctor
 import "cairn/engine/kafka/catalog"
 
 const (
-	// A node has persistently delayed commits more than its peers. It keeps replicating, but leads
-	// and is in sync only where no other replica can take its place. Grade: bad.
+	// A node is persistently slower to store records than its peers. It keeps replicating, but it
+	// is a leader or an in-sync replica only where no other replica can take its place. Grade: bad.
 	codeNodeSuspended Code = "node-suspended"
 )
 

@@ -24,13 +24,13 @@ const (
 	// Replicas lack old records that they deleted for disk space. They are copied again once there
 	// is enough space. It is bad after a day. Grade: note or bad.
 	codeReplicasIncomplete Code = "replicas-incomplete"
-	// A node has set a log aside, because its leader had deleted the records that follow for disk
-	// space. Grade: bad.
+	// A node has set a log aside, because the leader had deleted the records after it to free disk
+	// space. Clients cannot read that log, but `cairn dump` can. Grade: bad.
 	codeTrimmedLogKept Code = "trimmed-log-kept"
 	// A node's log directory is full, so its replicas accept no records. Grade: bad.
 	codeLogDirectoryFull Code = "log-directory-full"
-	// A node's default retention is shorter than that of most nodes, and is not applied.
-	// Grade: note.
+	// A node's default retention is shorter than that of most nodes, so it applies their retention
+	// instead. Grade: note.
 	codeRetentionDiffers Code = "retention-differs"
 )
 

@@ -32,7 +32,7 @@ func (s *Store) Reconfigure(request jute.ReconfigRequest) error {
 func reconfigError(code jute.Code) error {
 	switch code {
 	case jute.NewConfigNoQuorum:
-		return errors.New("too few voters of the new configuration are online to form a quorum: start them first, each with all servers in its configuration")
+		return errors.New("too few voters of the new configuration are online to form a quorum: start them first, each with all nodes in its configuration")
 	case jute.ReconfigInProgress:
 		return ErrReconfigInProgress
 	case jute.BadVersion:

@@ -70,7 +70,7 @@ func (s *Service) Enable(ctx context.Context, q Enabling) (Change, error) {
 	case !target.Active():
 		return Change{}, errors.New("this policy would require nothing: use `cairn security disable` instead")
 	case q.OpenNodePort && !s.cfg.ZooCfg:
-		return Change{}, errors.New("the port for traffic between nodes can stay open only in an ensemble that is defined by zoo.cfg: add nodes to this cluster with `cairn join`")
+		return Change{}, errors.New("the port for traffic between nodes can stay open only in a cluster that is defined by zoo.cfg: add nodes to this cluster with `cairn join`")
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, metastore.RequestTimeout, ErrNoQuorum)
 	defer cancel()

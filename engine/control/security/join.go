@@ -73,7 +73,7 @@ func (s *Service) Admit(ctx context.Context, description json.RawMessage) (json.
 	}
 	if lost := members.lostBy(joiner, current.policy); lost != "" {
 		return nil, cluster.Refusal("the joining node would open a secured cluster, because it does not " + lost + ". " +
-			"Run `cairn security enable` on a member, so that every node adopts one security policy, and then join again. Or give the joining node the same security settings as the members")
+			"Run `cairn security enable` on a node of the cluster, so that every node adopts one security policy, and then join again. Or give the joining node the same security settings as the cluster's nodes")
 	}
 	terms := savedOf(current.policy)
 	if len(joiner.Listeners) == 0 { // `cairn join --data` does not know the settings of the stopped node
@@ -113,7 +113,7 @@ func (j Joiner) CheckJoined() error {
 	}
 	if lost := s.Joined.lostBy(Describe(j.Settings), s.policy()); lost != "" {
 		return fmt.Errorf("this node has joined a secured cluster and would open it, because the node does not %s. "+
-			"Give the node the same security settings as the members. Or run `cairn security enable` on a member, and then delete %s",
+			"Give the node the same security settings as the cluster's nodes. Or run `cairn security enable` on one of them, and then delete %s",
 			lost, path.Join(j.Disk.Dir, File.Name))
 	}
 	return nil

@@ -46,7 +46,7 @@ func Ignored(f *zoocfg.Config, strict bool) (list []settings.IgnoredSetting) {
 		if set {
 			list = append(list, settings.IgnoredSetting{
 				Name: name, Fatal: true,
-				Why: "the data directory was created by the first release, which ignored this setting: set heed-settings = true in cairn.toml, or CAIRN_HEED_SETTINGS=true, to enforce it",
+				Why: "this data directory ignores security settings by default: set heed-settings = true in cairn.toml, or CAIRN_HEED_SETTINGS=true, to enforce it",
 			})
 		}
 	}
@@ -54,9 +54,7 @@ func Ignored(f *zoocfg.Config, strict bool) (list []settings.IgnoredSetting) {
 }
 
 // CheckIgnored logs the zoo.cfg settings that cairn ignores. If strict is true and one of them
-// affects durability or security, it returns an error instead. The caller passes false for a data
-// directory created by cairn's first release: that release accepted all of these settings, and such
-// nodes must still start.
+// affects durability or security, it returns an error instead.
 func CheckIgnored(f *zoocfg.Config, strict bool, log *slog.Logger) error {
 	byReason := map[string][]string{}
 	var errs []error

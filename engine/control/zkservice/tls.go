@@ -23,9 +23,8 @@ func (c Config) SecureAddress() string {
 
 // security returns the effective security settings and the address of the TLS-only port.
 //
-// Without a zoo.cfg, the client port accepts both TLS and plaintext. cairn's first release ignored
-// the security settings, so clients of a node upgraded from it may not be set up to authenticate.
-// Unless Strict is set, those settings stay ignored, and zkconfig.Ignored reports them.
+// Without a zoo.cfg, the client port accepts both TLS and plaintext. Unless Strict is set, the
+// security settings are ignored, and zkconfig.Ignored reports them.
 func (c Config) security() (s zoocfg.Security, secureAddress string) {
 	switch {
 	case c.File == nil:

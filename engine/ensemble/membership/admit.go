@@ -19,7 +19,7 @@ func (m *Members) admitApplicant(stamp int64) Action {
 			continue
 		}
 		delete(m.applicants, server)
-		return m.proposeServers(next, stamp, fmt.Sprintf("server %d joins the ensemble", server))
+		return m.proposeServers(next, stamp, fmt.Sprintf("node %d joins the cluster", server))
 	}
 	return Action{}
 }

@@ -362,12 +362,12 @@ func (c *Comparison) comparing() string {
 	case !c.began || c.over || c.m.raft.Lead != 0 || c.until == 0:
 		return ""
 	case c.expired:
-		return fmt.Sprintf("this server's log has lost entries up to %d that it had acknowledged, and no reachable voter has them; "+
-			"bring the other servers back online, or see `cairn cluster recover --help`", c.required().promised)
+		return fmt.Sprintf("this node's log has lost entries up to %d that it had acknowledged, and no reachable voter has them; "+
+			"bring the other nodes back online, or see `cairn cluster recover --help`", c.required().promised)
 	case c.compared():
 		return ""
 	}
-	return fmt.Sprintf("this server has restarted, and waits up to %v more to compare its log with servers %v before it votes",
+	return fmt.Sprintf("this node has restarted, and waits up to %v more to compare its log with nodes %v before it votes",
 		(c.until - c.m.raft.Now).Round(time.Second), c.unknownServers(c.m.raft.Conf.Voters))
 }
 

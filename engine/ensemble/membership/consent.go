@@ -55,7 +55,7 @@ func (m *Members) refuseUnlisted(q *Request) Response {
 	if m.cfg.Admit {
 		remedy = "erase the new node's data and give it the cluster's join secret in the setting secret-file, or list it with `cairn cluster add`"
 	}
-	return m.refuse(q, StateUnknownServer, fmt.Sprintf("server %d is not in the cluster's list of members: %s", q.Server, remedy))
+	return m.refuse(q, StateUnknownServer, fmt.Sprintf("node %d is not in the cluster's list of nodes: %s", q.Server, remedy))
 }
 
 func (m *Members) refuse(q *Request, state State, why string) Response {
@@ -80,7 +80,7 @@ func (m *Members) checkAddress(q *Request) (_ Response, ok bool) {
 		return Response{State: StateWait}, false
 	}
 	listed, _ := m.servers.Server(int64(q.Server))
-	return m.refuse(q, StateWait, fmt.Sprintf("the leader does not reach the new server %d at its listed address %s: "+
+	return m.refuse(q, StateWait, fmt.Sprintf("the leader does not reach the new node %d at its listed address %s: "+
 		"make the node reachable there, or change the address with `cairn cluster add`", q.Server, listed.PeerAddress())), false
 }
 

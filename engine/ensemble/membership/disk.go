@@ -84,11 +84,11 @@ var Protected = smallfile.File{
 // ErrRejoin means that this node cannot continue with its log, and has noted that in member.json.
 // When the ensemble is reopened, the node moves the log to AsideDir and rejoins as a new raft
 // member, unless a Fence makes it wait for an admin. The wrapping error gives the reason.
-var ErrRejoin = errors.New("this node must rejoin the ensemble")
+var ErrRejoin = errors.New("this node must rejoin the cluster")
 
 // ErrRemoved means that this node was removed from the ensemble, or was replaced by a node with the
 // same server id and a different data directory.
-var ErrRemoved = errors.New("this node's disk is no longer a member of the ensemble")
+var ErrRemoved = errors.New("this node's disk is no longer a member of the cluster")
 
 // ReadDisk reads member.json, or creates it in an empty directory. If the file says that the node
 // must rejoin the ensemble, ReadDisk moves the log to AsideDir. ReadDisk must therefore be called

@@ -29,7 +29,7 @@ const splitsMax = 8
 
 // ErrSuperseded is the transport's error for a request to a recovered ensemble that has since
 // removed this node.
-var ErrSuperseded = errors.New("the ensemble was recovered without this node")
+var ErrSuperseded = errors.New("the cluster was recovered without this node")
 
 // Fence records that the ensemble was recovered without this member.
 type Fence struct {

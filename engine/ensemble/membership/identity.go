@@ -179,16 +179,16 @@ func (m *Members) fromOtherEnsemble(server uint64, a *Response) bool {
 		return false
 	}
 	j, log := &m.joining, m.deps.Log
-	whose := fmt.Sprintf("this node's disk belongs to ensemble %s, but the disk of server %d belongs to ensemble %s", shownID(m.disk.Ensemble), server, shownID(a.Ensemble))
+	whose := fmt.Sprintf("this node's disk belongs to cluster %s, but the disk of node %d belongs to cluster %s", shownID(m.disk.Ensemble), server, shownID(a.Ensemble))
 	switch {
 	case a.Led && !j.misplaced:
 		j.misplaced = true
-		j.foreign = whose + fmt.Sprintf(", which has a leader. This node's data is neither modified nor served. Unless the address of server %d is wrong, "+
+		j.foreign = whose + fmt.Sprintf(", which has a leader. This node's data is neither modified nor served. Unless the address of node %d is wrong, "+
 			"stop this node, and keep or discard its data with `cairn cluster rejoin`", server)
 		log.Error("this node belongs to a different ensemble", "reason", j.foreign, "dir", m.cfg.Dir)
 	case j.foreign == "":
-		j.foreign = whose + "; neither ensemble has a leader: start the other servers of the ensemble that you want to keep"
-		log.Warn("no quorum, and a server belongs to another ensemble", "reason", j.foreign)
+		j.foreign = whose + "; neither cluster has a leader: start the other nodes of the cluster that you want to keep"
+		log.Warn("no quorum, and a node belongs to another cluster", "reason", j.foreign)
 	}
 	return true
 }

@@ -185,7 +185,7 @@ func (m *Members) HandleResponse(server uint64, purpose Purpose, b []byte, err e
 	case m.disk.Fence.Split:
 	case a.State == StateRemoved && a.Given >= quorum.IncarnationOf(m.disk.Raft) && m.raft.LeaderlessFor(removedWait) && m.trusts(&a):
 		m.disk.reportUnrecovered(a.End, m.raft.Log.Committed())
-		return m.Rejoin(fmt.Errorf("%w (reported by server %d)", ErrRemoved, server))
+		return m.Rejoin(fmt.Errorf("%w (reported by node %d)", ErrRemoved, server))
 	}
 	return Action{}
 }
@@ -228,13 +228,13 @@ func (j *joining) logStatus(cfg *Config, log *slog.Logger, server uint64, a Resp
 			log.Info("waiting to be admitted to the ensemble", "server", cfg.Server, "asks", server)
 			break
 		}
-		log.Warn("this server is not a member of the ensemble yet: add it with reconfig", "server", cfg.Server, "says", server)
+		log.Warn("this node is not a member of the cluster yet: add it with reconfig", "server", cfg.Server, "says", server)
 	case StateOccupied:
 		log.Error("cannot join: another running node has the same server id", "server", cfg.Server, "says", server)
 	case StateOlder:
-		j.older = fmt.Sprintf("the tree has rules version %d, and this build (%s) supports up to version %d: start the build that server %d runs (%s)",
+		j.older = fmt.Sprintf("the tree has rules version %d, and this build (%s) supports up to version %d: start the build that node %d runs (%s)",
 			a.Rules, cfg.Build, cfg.Rules, server, a.Build)
-		log.Error("this server cannot join: "+j.older, "server", cfg.Server)
+		log.Error("this node cannot join: "+j.older, "server", cfg.Server)
 	default:
 		return
 	}
@@ -244,7 +244,7 @@ func (j *joining) logStatus(cfg *Config, log *slog.Logger, server uint64, a Resp
 func (j *joining) logRefusal(cfg *Config, log *slog.Logger, server uint64, why string) {
 	if j.refusal != why {
 		j.refusal = why
-		log.Warn("this server is not a member of the ensemble yet", "reason", why, "server", cfg.Server, "says", server)
+		log.Warn("this node is not a member of the cluster yet", "reason", why, "server", cfg.Server, "says", server)
 	}
 }
 
@@ -252,10 +252,10 @@ func (j *joining) logRefusal(cfg *Config, log *slog.Logger, server uint64, why s
 // "" if nothing does.
 func (m *Members) Waits() string {
 	if m.cfg.Salvaging {
-		return "this server's log is corrupt: it is waiting for the other servers to supply the lost entries or to elect a leader"
+		return "this node's log is corrupt: it is waiting for the other nodes to supply the lost entries or to elect a leader"
 	}
 	if m.Limbo() {
-		return "this server does not belong to an ensemble yet: " + m.joining.why(m.cfg.Admit, m.others())
+		return "this node does not belong to a cluster yet: " + m.joining.why(m.cfg.Admit, m.others())
 	}
 	return cmp.Or(m.disk.Fence.String(), m.joining.foreign, m.Comparison.comparing())
 }
@@ -266,11 +266,11 @@ func (j *joining) why(admit bool, others []uint64) string {
 	case j.refusal != "":
 		return j.refusal
 	case reported == StateUnknownServer && admit:
-		return "this server has asked to join; the leader's log output says why it was not admitted"
+		return "this node has asked to join; the leader's log output says why it was not admitted"
 	case reported == StateUnknownServer:
 		return "add it with reconfig, or with `cairn cluster add`"
 	case reported == StateOccupied:
-		return "another running node has the same server id"
+		return "another running node has the same ID"
 	case reported == StateOlder:
 		return j.older
 	}
@@ -280,7 +280,7 @@ func (j *joining) why(admit bool, others []uint64) string {
 			silent++
 		}
 	}
-	return fmt.Sprintf("this node is asking the other servers whether it is a member (not responding: %d of %d)", silent, len(others))
+	return fmt.Sprintf("this node is asking the other nodes whether it is a member (not responding: %d of %d)", silent, len(others))
 }
 
 // decide joins or bootstraps the ensemble if the other servers' responses allow it. The decided

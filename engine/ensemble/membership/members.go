@@ -40,7 +40,7 @@ type Config struct {
 	VoterWait time.Duration
 	// Origin becomes part of the quorum.Identity if this node bootstraps the ensemble.
 	Origin quorum.Origin
-	// Unnamed leaves the ensemble without an id, as older builds did. Only tests set it.
+	// Unnamed leaves the ensemble without an id. Only tests set it.
 	Unnamed bool
 	// Salvaging means that the log is corrupt. The node takes no part in raft, and the caller polls
 	// the other servers for a repair.
@@ -255,7 +255,7 @@ func (m *Members) Tend(stamp int64, reconfiguring bool) Action {
 		return m.proposeInitial()
 	}
 	if ops := m.nameOps(quorum.Origin{}); len(ops) > 0 {
-		m.deps.Log.Info("assigning an id to the ensemble")
+		m.deps.Log.Info("assigning an ID to the cluster")
 		return m.propose(ops, nil)
 	}
 	if next, ok := m.servers.WithoutStatic(m.cfg.Servers); ok && !m.roster.Changed {
@@ -263,7 +263,7 @@ func (m *Members) Tend(stamp int64, reconfiguring bool) Action {
 		return m.propose(RosterOps(m.roster), []byte(next.Lines()))
 	}
 	if next, ok := m.roster.Forget(stamp - LeaveGrace.Milliseconds()); ok {
-		return m.proposeRoster(next, "the grace period of removed servers has ended")
+		return m.proposeRoster(next, "the grace period of removed nodes has ended")
 	}
 	if len(m.raft.Conf.VotersOutgoing) > 0 {
 		return c.leaveJoint(m.raft)
@@ -327,7 +327,7 @@ func (m *Members) proposeInitial() Action {
 // proposeRoster proposes a change to the table of the servers' raft ids and data directories, and
 // leaves the server configuration unchanged.
 func (m *Members) proposeRoster(r quorum.Roster, why string) Action {
-	m.deps.Log.Info("updating the servers' raft ids and disk names", "reason", why)
+	m.deps.Log.Info("updating the nodes' raft ids and disk names", "reason", why)
 	return m.propose(RosterOps(r), nil)
 }
 
@@ -406,7 +406,7 @@ func (m *Members) Claimed(id uint64, disk string) Action {
 	if !ok || !m.raft.Ready || m.changes.proposing {
 		return Action{}
 	}
-	return m.proposeRoster(next, fmt.Sprintf("server %d reported which data directory uses its raft id", quorum.ServerOf(id)))
+	return m.proposeRoster(next, fmt.Sprintf("node %d reported which data directory uses its raft id", quorum.ServerOf(id)))
 }
 
 // Disk returns the random name that identifies this node's data directory.

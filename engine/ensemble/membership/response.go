@@ -171,8 +171,8 @@ func (m *Members) replaceDisk(q *Request) Action {
 		if !ok {
 			return Action{}
 		}
-		return m.proposeRoster(next, fmt.Sprintf("server %d came online", q.Server))
+		return m.proposeRoster(next, fmt.Sprintf("node %d came online", q.Server))
 	}
-	m.deps.Log.Warn("a server returned with an empty data directory; assigning it a new raft id", "server", q.Server)
-	return m.proposeRoster(m.roster.Replace(q.Server, q.Disk), fmt.Sprintf("server %d returned with a different disk", q.Server))
+	m.deps.Log.Warn("a node returned with an empty data directory; assigning it a new raft id", "server", q.Server)
+	return m.proposeRoster(m.roster.Replace(q.Server, q.Disk), fmt.Sprintf("node %d returned with a different disk", q.Server))
 }

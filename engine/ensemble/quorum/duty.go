@@ -44,5 +44,5 @@ func (r Roles) withBrokers() ([]int64, string) {
 		return nil, ""
 	}
 	next := slices.DeleteFunc(voters, func(id int64) bool { return id == out.Server })
-	return append(next, in.Server), fmt.Sprintf("server %d votes instead of server %d: most voters ran no Kafka broker", in.Server, out.Server)
+	return append(next, in.Server), fmt.Sprintf("node %d votes instead of node %d: most voters ran no Kafka broker", in.Server, out.Server)
 }

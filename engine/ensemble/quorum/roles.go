@@ -119,7 +119,7 @@ func (r Roles) grown() ([]int64, string) {
 			continue
 		}
 		if fresh := r.choose(voters, more); len(fresh) == more {
-			return append(voters, fresh...), fmt.Sprintf("%s too: there are enough servers for %d voters", vote(fresh), size)
+			return append(voters, fresh...), fmt.Sprintf("%s too: there are enough nodes for %d voters", vote(fresh), size)
 		}
 	}
 	return nil, ""
@@ -172,7 +172,7 @@ func (r Roles) spread() ([]int64, string) {
 		return nil, ""
 	}
 	next := slices.DeleteFunc(voters, func(id int64) bool { return id == out.Server })
-	return append(next, in.Server), fmt.Sprintf("server %d votes instead of server %d: rack %q has fewer voters than rack %q",
+	return append(next, in.Server), fmt.Sprintf("node %d votes instead of node %d: rack %q has fewer voters than rack %q",
 		in.Server, out.Server, rack[in.Server], rack[out.Server])
 }
 
@@ -207,9 +207,9 @@ func (r Roles) choose(voters []int64, n int) (chosen []int64) {
 func names(servers []int64) string {
 	list := strings.Trim(strings.ReplaceAll(fmt.Sprint(servers), " ", ", "), "[]")
 	if len(servers) == 1 {
-		return "server " + list
+		return "node " + list
 	}
-	return "servers " + list
+	return "nodes " + list
 }
 
 func vote(servers []int64) string {

@@ -134,7 +134,7 @@ func (s *Survivor) advances() (entries []znode.Entry, _ error) {
 func (s *Survivor) alone() (quorum.Roster, quorum.Config, error) {
 	roster, servers, known, err := membership.In(s.Tree)
 	if err == nil && !known {
-		err = errors.New("the tree lists no other servers: this node is standalone and needs no recovery")
+		err = errors.New("the tree lists no other nodes: this node is standalone and needs no recovery")
 	}
 	if err != nil {
 		return roster, servers, err
@@ -145,7 +145,7 @@ func (s *Survivor) alone() (quorum.Roster, quorum.Config, error) {
 		}
 	}
 	if _, ok := servers.Server(int64(s.Server)); !ok {
-		return roster, servers, fmt.Errorf("server %d is no longer a member of the ensemble: recover from another server", s.Server)
+		return roster, servers, fmt.Errorf("node %d is no longer a member of the cluster: recover from another node", s.Server)
 	}
 	return roster.Alone(servers), servers, nil
 }

@@ -55,7 +55,7 @@ func (s *Spool) awaitAlone() error {
 				return err
 			}
 		case <-late.C:
-			return errors.New("this node cannot serve alone because it is one of several servers; start them all, and restore into the running ensemble")
+			return errors.New("this node cannot serve alone because it is one of several nodes; start them all, and restore into the running cluster")
 		}
 	}
 	return nil

@@ -152,13 +152,13 @@ func (k *resolver) add(name, why string) {
 	k.ignored = append(k.ignored, IgnoredSetting{Name: name, Why: why})
 }
 
-const notEnforced = "the setting is ignored, as it was by the older cairn that created this data directory, so any client that reaches the node can read and write: set heed-settings = true to enforce it"
+const notEnforced = "the setting is ignored, because this data directory does not enforce security settings by default, so any client that reaches the node can read and write: set heed-settings = true to enforce it"
 
 // listenersWithoutEffect handles a data directory that was created by a cairn release that ignored
 // Kafka's listener settings. To keep the node's behaviour, it selects only the default listener. It
 // reports the listener settings as ignored where they differ from that listener.
 func (k *resolver) listenersWithoutEffect(configured []Listener, err error) {
-	const older = "the setting is ignored, as it was by the older cairn that created this data directory: set "
+	const older = "the setting is ignored, because this data directory does not enforce it by default: set "
 	_ = k.listen(nil) // the default listener cannot fail validation
 	invalid := (*Invalid)(nil)
 	if errors.As(err, &invalid) {

@@ -18,8 +18,9 @@ const (
 	codeStalled task.Code = "connector-stalled"
 	// No node can run the task. Grade: bad.
 	codeUnassigned task.Code = "connector-unassigned"
-	// The task does not fit into the node's free memory. Its retention hold stays. It starts when
-	// memory is free, takes turns with other tasks, or moves to another node. Grade: bad.
+	// The task does not fit into the node's free memory. Retention keeps its unsent records. It
+	// starts when memory is free, takes turns with other tasks, or moves to another node. Grade:
+	// bad.
 	codeWaitsForMemory task.Code = "connector-waits-for-memory"
 	// The kernel has recently killed the node or a child process for lack of memory, so the node
 	// starts its tasks one at a time. It is bad from the second kill on. Grade: note or bad.
@@ -35,8 +36,8 @@ const (
 	// The connector was restored from a backup, and waits for `cairn connect resume`. It is bad
 	// after a minute. Grade: note or bad.
 	codeRestored task.Code = "connector-restored"
-	// An earlier restore made several connectors share their positions, so they may have skipped
-	// or repeated records. Each now has its own. Grade: bad.
+	// A restore has made several connectors share their positions, so they may have skipped or
+	// repeated records. Each now has its own. Grade: bad.
 	codeSharedState task.Code = "connector-positions-shared"
 	// No `cairn.toml` has the connector's table, but its position is kept. It is bad a day after
 	// the last change of the connector, or a minute after a restore. Grade: note or bad.

@@ -83,7 +83,7 @@ func (s *snapshot) sharingOps(t *znode.Tree, c *connector, now expiry.Stamp) (op
 	}
 	book := ledger.Book{codeSharedState: {
 		Sum: ledger.Sum{Incidents: 1, Uncounted: 1}, Effect: task.Gap, Stamp: now,
-		Text: "it shared its positions with other connectors since an older release restored them; compare its target with its source",
+		Text: "it shared its positions with other connectors since a restore; compare its target with its source",
 	}}
 	for _, w := range writers {
 		if !w.duplicate {

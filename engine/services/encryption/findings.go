@@ -29,10 +29,11 @@ const (
 	codeKeysDiffer doctor.Code = "recovery-keys-differ"
 	// Some nodes have an encrypted data partition, and others have not. Grade: note.
 	codePartial doctor.Code = "encryption-partial"
-	// All nodes are encrypted, but the join secret or the CA was once on a plain disk. Grade: note.
+	// All nodes are encrypted, but the join secret or the CA was once on an unencrypted disk. Run
+	// `cairn cluster encryption finish`. Grade: note.
 	codeExposed doctor.Code = "encryption-secrets-old"
-	// A machine cannot use its TPM or store its unlock keys, or has refused settings that are still
-	// on its card. Grade: bad.
+	// A machine cannot use its TPM or store its unlock keys, or it has rejected settings that
+	// remain on its card. Grade: bad.
 	codeFailed doctor.Code = "encryption-failed"
 )
 
@@ -86,7 +87,7 @@ func diagnose(e v1.ClusterEncryption) (all []doctor.Finding) {
 	for _, r := range e.Revocations {
 		note(codeUnrevoked, fmt.Sprint("node/", r.Node), time.Minute,
 			"the eviction or removal of node %d is incomplete, because its unlock keys remain on %s: "+
-				"a member deletes them once it is online; erase a removed machine, and run `cairn cluster encryption forget ID`", r.Node, nodeList(r.Pending))
+				"a node of the cluster deletes them once it is online; erase a removed machine, and run `cairn cluster encryption forget ID`", r.Node, nodeList(r.Pending))
 	}
 	if groups := groupByRecoveryKey(e.Nodes); len(groups) > 1 {
 		note(codeKeysDiffer, "cluster", time.Hour, "one recovery key opens %s: "+

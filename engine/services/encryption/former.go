@@ -45,7 +45,7 @@ type nodePath struct {
 
 func (k *keeper) forget(ctx context.Context, in *nodePath) (route.None, error) {
 	if slices.Contains(*k.members.Load(), in.ID) {
-		return route.None{}, route.Errorf(http.StatusConflict, "still_member", "node %d is still a member, and deletes its keys once it is online", in.ID)
+		return route.None{}, route.Errorf(http.StatusConflict, "still_member", "node %d is still in the cluster, and deletes its keys once it is online", in.ID)
 	}
 	_, err := k.machines.Delete(ctx, strconv.Itoa(int(in.ID)))
 	return route.None{}, route.ChangeProblem(err)

@@ -25,9 +25,9 @@ import (
 	"cairn/engine/servicekit/service"
 )
 
-// A user's clients have worked, and are refused since a change of the ACLs or the password. This is a
-// note until the third refusal. It ends when the access is back, or a day after the last refusal.
-// Grade: note or bad.
+// Clients of a user are refused since a change of the ACLs or the password. It is bad from the
+// third refusal on. It ends when the access is restored, or a day after the last refusal. Grade:
+// note or bad.
 const codeLockedOut doctor.Code = "user-locked-out"
 
 const (

@@ -11,12 +11,13 @@ import (
 )
 
 const (
-	// Connections with one MQTT client ID have closed each other at least five times, with gaps below
-	// five minutes. This is bad if addresses take turns, or after 20 takeovers that are less than 10 s
-	// apart. Otherwise it may be one device that never closes its connection. Grade: note or bad.
+	// Connections with the same MQTT client ID have disconnected each other at least five times,
+	// less than five minutes apart. It is bad if they alternate between addresses, or after 20
+	// takeovers less than 10 s apart. Otherwise the cause may be one device that reconnects without
+	// closing its old connection. Grade: note or bad.
 	codeConflict doctor.Code = "mqtt-client-id-conflict"
-	// The MQTT server uses 80 % of a limit: for sessions, queues, retained messages, its log or a node's
-	// connections. The finding names who uses the most. Grade: note.
+	// The MQTT server uses 80 % of a limit: for sessions, queues, retained messages, its log or a
+	// node's connections. The finding names the largest consumer of that limit. Grade: note.
 	codeNearLimit doctor.Code = "mqtt-limit-near"
 )
 

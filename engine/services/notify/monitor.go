@@ -20,8 +20,8 @@ const (
 	// The ping of a notification target fails. This is a note for the first two attempts. Grade:
 	// note or bad.
 	codePingFailing doctor.Code = "notification-ping-failing"
-	// A notification target refuses some events even without their texts. They stay unsent and are
-	// retried, while the other events are sent. Grade: bad.
+	// A notification target refuses some events, even when they are sent without their text. Those
+	// events are retried, while the other events are sent. Grade: bad.
 	codeRefused doctor.Code = "notification-refused"
 	// A notification target was restored from a backup, and gets no messages or pings until
 	// `cairn notify resume`. It is bad after a day. Grade: note or bad.

@@ -18,8 +18,8 @@ const (
 	// The file of the setting `site-file` differs from the cluster, or cannot be read. A node applies
 	// that file only once, so a later edit needs `cairn apply`. Grade: note.
 	codeSiteChanged doctor.Code = "site-file-changed"
-	// The cluster has no user with the name and the password of `[admin]`, which a node applies only
-	// once. Grade: note.
+	// No user has the name and the password in the `[admin]` table. A node applies that table only
+	// once, so later edits have no effect. Grade: note.
 	codeAdminChanged doctor.Code = "admin-setting-unused"
 )
 

@@ -47,7 +47,7 @@ func (p *provisioner) missingNodes(ctx context.Context) []string {
 	defer cancel()
 	cluster, err := p.env.Cluster.AwaitStatus(ctx)
 	if err != nil {
-		return []string{"the cluster's members are unknown: " + err.Error()}
+		return []string{"the cluster's nodes are unknown: " + err.Error()}
 	}
 	return missingOf(cluster.Members, p.cfg.Nodes, func(node int32) bool { return p.serves(ctx, node) })
 }

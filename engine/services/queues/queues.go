@@ -32,9 +32,9 @@ const (
 	// A share group has missed records that compaction had removed. This lasts until
 	// `cairn acknowledge`, or for seven days. Grade: bad.
 	codeCompacted doctor.Code = "share-records-compacted"
-	// A share group has begun at the end of a partition that already had records. That is bad unless
-	// the group was new, for example in an added partition. This lasts until
-	// `cairn acknowledge`, or for seven days. Grade: note or bad.
+	// A share group has started at the end of a partition, and so has skipped its existing records.
+	// This is a note for a new group. Otherwise, as in a partition that was added later, it is bad.
+	// It lasts until `cairn acknowledge`, or for seven days. Grade: note or bad.
 	codeSkipped doctor.Code = "share-records-skipped"
 	// Records wait, and the workers of their share group have finished none for the group's
 	// cairn.share.progress.timeout.ms, by default a minute. Grade: bad.

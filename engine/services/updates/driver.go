@@ -132,7 +132,7 @@ func (d *driver) survey(ctx context.Context) (members []member, _ error) {
 		members, nodes = append(members, member{Node: rollout.NodeOf(m, cluster.Leader)}), append(nodes, int32(m.Server))
 	}
 	if err != nil || members == nil {
-		return nil, errors.Join(errors.New("the cluster's members are unknown"), err)
+		return nil, errors.Join(errors.New("the cluster's nodes are unknown"), err)
 	}
 	for i, r := range host.QueryEach(nodes, func(node int32) (nodeState, error) { return d.stateOf(ctx, node) }) {
 		m := &members[i]

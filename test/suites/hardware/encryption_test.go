@@ -92,7 +92,7 @@ func steal(s *shop, a *admin, v *vm, id string) {
 		"add rule bridge theft in iifname "+tap+" tcp dport 9602 drop")
 	run(t, "ip", "link", "set", tap, "master", "lan")
 	a.awaitOutput("node "+id+" is on, but locked", "doctor")
-	wantMatch(t, a.run("cluster", "evict", id), "no member can unlock it any more")
+	wantMatch(t, a.run("cluster", "evict", id), "no node can unlock it any more")
 	run(t, "nft", "delete table bridge theft")
 	asker := &admin{t: t, flags: []string{"--http", v.Address, "--secret-file", s.path("cairn.toml")}}
 	asker.awaitOutput("it is locked: .*has deleted its key.*has deleted its key", "machine", "status")
@@ -127,7 +127,7 @@ func TestEvictionWhileAPeerIsOffline(t *testing.T) {
 	pending := "have not deleted their unlock keys: " + offlineID + "."
 	a.refused(pending, "cluster", "evict", stolenID)
 	a.awaitOutput("unlock keys remain on node "+offlineID, "doctor")
-	a.refused("still a member", "cluster", "encryption", "forget", offlineID)
+	a.refused("still in the cluster", "cluster", "encryption", "forget", offlineID)
 	a.run("cluster", "encryption", "forget", stolenID)
 	wantMatch(t, a.run("cluster", "encryption"), pending)
 	offline.on()

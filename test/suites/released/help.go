@@ -22,6 +22,11 @@ type command struct {
 
 type flagHelp struct{ name, short, kind, fallback string }
 
+const (
+	connectionTopic   = "`cairn help connection`"
+	connectionHeading = "Connection flags (see " + connectionTopic + "):"
+)
+
 var flagLine = regexp.MustCompile(`^ +(?:-(\w), )? *--([\w-]+)(?: (\w+))?  +(.*)$`)
 
 // continuation matches the line break in a wrapped description.
@@ -32,17 +37,36 @@ var fallbackText = regexp.MustCompile(`\(default (.*)\)$`)
 // readHelp asks a build for the help of every command that it lists, and of every released command,
 // which it may have hidden.
 func readHelp(ctx context.Context, binary string, released commands) (commands, error) {
+	shared, err := readConnectionFlags(ctx, binary)
+	if err != nil {
+		return nil, err
+	}
 	all := commands{}
-	err := all.read(ctx, binary, "")
+	err = all.read(ctx, binary, "", shared)
 	for _, path := range slices.Sorted(maps.Keys(released)) {
 		if err == nil && all[path] == nil {
-			err = all.read(ctx, binary, path)
+			err = all.read(ctx, binary, path, shared)
 		}
 	}
 	return all, err
 }
 
-func (c commands) read(ctx context.Context, binary, path string) error {
+// readConnectionFlags returns the flags of `cairn help connection`. It returns none for a build
+// without that topic, which describes them in the help of each command.
+func readConnectionFlags(ctx context.Context, binary string) ([]flagHelp, error) {
+	text, err := exec.CommandContext(ctx, binary, "--help").Output()
+	if err != nil || !strings.Contains(strings.Join(strings.Fields(string(text)), " "), connectionTopic) {
+		return nil, err
+	}
+	if text, err = exec.CommandContext(ctx, binary, "help", "connection").Output(); err != nil {
+		return nil, fmt.Errorf("cairn help connection: %w", err)
+	}
+	_, list, _ := strings.Cut(string(text), "\nConnection flags:\n")
+	topic, _ := parseHelp("Usage:\nFlags:\n" + list)
+	return topic.flags, nil
+}
+
+func (c commands) read(ctx context.Context, binary, path string, shared []flagHelp) error {
 	text, err := exec.CommandContext(ctx, binary, append(strings.Fields(path), "--help")...).Output()
 	if err != nil {
 		return fmt.Errorf("cairn %s --help: %w", path, err)
@@ -51,6 +75,13 @@ func (c commands) read(ctx context.Context, binary, path string) error {
 		return fmt.Errorf("cairn %s is missing", path)
 	}
 	one, below := parseHelp(string(text))
+	if strings.Contains(string(text), connectionHeading) { // the page names only the common ones
+		offered, err := exec.CommandContext(ctx, binary, slices.Concat([]string{"__completeNoDesc"}, strings.Fields(path), []string{"-"})...).Output()
+		if err != nil {
+			return fmt.Errorf("complete the flags of cairn %s: %w", path, err)
+		}
+		one.addOffered(shared, strings.Fields(string(offered)))
+	}
 	if path != "" && !strings.Contains(string(text), "Global Flags:") {
 		one.inherit(c[path[:max(strings.LastIndexByte(path, ' '), 0)]])
 	}
@@ -59,7 +90,7 @@ func (c commands) read(ctx context.Context, binary, path string) error {
 		if name == "help" || name == "completion" { // cobra's own
 			continue
 		}
-		if err := c.read(ctx, binary, strings.TrimSpace(path+" "+name)); err != nil {
+		if err := c.read(ctx, binary, strings.TrimSpace(path+" "+name), shared); err != nil {
 			return err
 		}
 	}
@@ -79,7 +110,7 @@ func parseHelp(text string) (one *command, below []string) {
 			continue
 		}
 		switch section {
-		case "", "Aliases:", "Examples:":
+		case "", "Aliases:", "Examples:", connectionHeading:
 		case "Flags:", "Connection flags:", "Global Flags:":
 			m := flagLine.FindStringSubmatch(line)
 			if m == nil || m[2] == "help" {
@@ -101,6 +132,20 @@ func parseHelp(text string) (one *command, below []string) {
 		}
 	}
 	return one, below
+}
+
+// addOffered adds the shared flags that the shell completes for the command, unless its page
+// describes a flag of the same name.
+func (c *command) addOffered(shared []flagHelp, offered []string) {
+	for _, f := range shared {
+		if !slices.Contains(offered, "--"+f.name) || slices.ContainsFunc(c.flags, func(own flagHelp) bool { return own.name == f.name }) {
+			continue
+		}
+		if !slices.Contains(offered, "-"+f.short) {
+			f.short = ""
+		}
+		c.flags = append(c.flags, f)
+	}
 }
 
 // inherit moves the flags that the command above has too out of the command's own.

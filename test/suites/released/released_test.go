@@ -74,6 +74,15 @@ func TestWrappedHelpIsRead(t *testing.T) {
 	}
 }
 
+func TestNamedConnectionFlagsAreRead(t *testing.T) {
+	one, below := parseHelp("Usage:\n  cairn join\n\nFlags:\n      --data int  own\n\n" + connectionHeading + "\n  --bootstrap, --user\n")
+	shared := []flagHelp{{"bootstrap", "b", "string", "x"}, {"http", "", "string", ""}, {"data", "", "string", ""}, {"user", "u", "string", ""}}
+	one.addOffered(shared, []string{"--bootstrap", "-b", "--data", "--user"})
+	if !slices.Equal(one.flags, []flagHelp{{"data", "", "int", ""}, shared[0], {"user", "", "string", ""}}) || below != nil {
+		t.Errorf("%+v, below %v", one, below)
+	}
+}
+
 // A released flag that no line has is found, also where a command above defines it.
 func TestWhatNoLineRuns(t *testing.T) {
 	all := commands{

@@ -24,7 +24,7 @@ func TestPolicyRefusalDuringBootstrap(t *testing.T) {
 	l.awaitReady(1)
 	l.start(2, harness.Binary(t), "--lan", "--secret-file", secret, "--anonymous=kafka")
 	harness.Eventually(t, "doctor names the refusal and the remedy", func() error {
-		if out, err := l.try(2, "", "doctor"); err == nil || !strings.Contains(out, "Run `cairn security enable` on a member") {
+		if out, err := l.try(2, "", "doctor"); err == nil || !strings.Contains(out, "Run `cairn security enable` on a node of the cluster") {
 			return fmt.Errorf("%s (%w)", out, err)
 		}
 		return nil

@@ -309,7 +309,7 @@ func TestPolicyListedClusterWithSecretFile(t *testing.T) {
 	c.Stop(c.Nodes[2])
 	harness.Must(t, os.RemoveAll(c.Nodes[2].Data()))
 	c.Start(c.Nodes[2])
-	if status, _ := c.Nodes[0].TryCLI("", "cluster", "status"); !strings.Contains(status, "server 4 joins") && !strings.Contains(status, "\n4 ") {
+	if status, _ := c.Nodes[0].TryCLI("", "cluster", "status"); !strings.Contains(status, "node 4 joins") && !strings.Contains(status, "\n4 ") {
 		t.Errorf("the node with the new disk is not node 4:\n%s", status)
 	}
 }

@@ -22,7 +22,7 @@ var (
 	errNeedsSecret = errors.New("a new cluster on the network needs a join secret, because any machine could otherwise act as one of its nodes: " +
 		"run `cairn cluster secret new > secret` once, copy that file to every node, and name it in the setting secret-file. " +
 		"If this node belongs to an existing cluster, give it the secret that `cairn cluster invite` prints there; " +
-		"to replace a member's disk without a secret, start the other members first")
+		"to replace a node's disk without a secret, start the other nodes first")
 	errLeavesLoopback = errors.New("this cluster was created on loopback, and needs a join secret on the network: " +
 		"start its nodes on loopback again, run `cairn cluster invite`, and then change join or link-listen")
 )
@@ -71,7 +71,7 @@ func checkMembership(ctx context.Context, cfg *configs.Config, site *discovery.N
 	}
 	if _, listed := members.Server(int64(number)); !listed {
 		return fmt.Errorf("node %d is not a member of the cluster in join, and needs the join secret to become one: "+
-			"run `cairn cluster invite` on a member, save the secret in a file, and name that file in the setting secret-file", number)
+			"run `cairn cluster invite` on a node of that cluster, save the secret in a file, and name that file in the setting secret-file", number)
 	}
 	return nil
 }

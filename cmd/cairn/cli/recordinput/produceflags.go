@@ -63,7 +63,7 @@ func AddRecordFlags(c *cobra.Command) *RecordFlags {
 	f.IntVar(&r.csv.DataLine, "csv-data-line", 0, "number of the first line with data, to skip rows of units below the column names (default: detected)")
 	f.IntVar(&r.csv.FooterLines, "csv-footer-lines", 0, "number of lines to skip at the end of the file, such as statistics below the table; blank lines do not count")
 	f.StringArrayVar(&r.csv.Missing, "csv-missing", nil, "mark for a missing value, such as ERR or -9999, whose cells become null; COLUMN=MARK applies to one column (repeatable)")
-	f.StringArrayVar(&r.csv.Numbers, "csv-number", nil, "number such as -9999 that is a real value, although instruments often mark a missing one with it; COLUMN=NUMBER applies to one column (repeatable)")
+	f.StringArrayVar(&r.csv.Numbers, "csv-number", nil, "treat this number as a real value, although it looks like a mark for a missing value, such as -9999; COLUMN=NUMBER applies to one column (repeatable)")
 	f.BoolVar(&r.csv.ShortRows, "csv-short-rows", false, "accept rows that omit their last cells, which become null")
 	f.StringSliceVar(&r.csv.Columns, "csv-columns", nil, "comma-separated column names, for a file without a header row")
 	f.StringArrayVar(&r.csv.Text, "csv-text", nil, "column whose cells stay strings even if they look like numbers, or * for all columns (repeatable)")

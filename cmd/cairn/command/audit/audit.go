@@ -61,9 +61,11 @@ func auditKey() *cobra.Command {
 func auditNewOrigins() *cobra.Command {
 	return &cobra.Command{
 		Use: "new-origins", Short: "Continue all audit trails under new origins, after a cold restore", Args: cobra.NoArgs,
-		Long: "A cold backup, a disk snapshot and `cairn cluster recover` roll back the stored checkpoints. Run\n" +
-			"this command before producers resume, so that no origin gets a second history. Each new origin\n" +
-			"keeps the tree, and names the last checkpoint of the old one. `cairn restore` does this itself.",
+		Long: "Start a new history (an origin) for each audit trail, after the cluster's data was rolled back.\n\n" +
+			"Run this command after you have restored a cold backup or a disk snapshot, or have run `cairn\n" +
+			"cluster recover`, and before producers resume. Otherwise new checkpoints contradict those that\n" +
+			"were signed before the rollback. Each new origin keeps the Merkle tree, and names the last\n" +
+			"checkpoint of the old origin. `cairn restore` starts new origins by itself.",
 		Example: "  cairn audit new-origins",
 		RunE: func(c *cobra.Command, _ []string) error {
 			var result api.AuditOrigins
@@ -78,7 +80,8 @@ func auditNewOrigins() *cobra.Command {
 func auditCheckpoint() *cobra.Command {
 	c := &cobra.Command{
 		Use: "checkpoint TOPIC", Short: "Sign a topic's records now, and print its checkpoints", Args: cobra.ExactArgs(1),
-		Long:    "Print a checkpoint for each partition, which covers all records that were committed before.",
+		Long: "Sign and print a checkpoint for each partition of an audited topic. A checkpoint covers all\n" +
+			"records that are committed so far.",
 		Example: "  cairn audit checkpoint payments >> payments.checkpoints",
 	}
 	partition := c.Flags().Int32P("partition", "p", 0, "only this partition")

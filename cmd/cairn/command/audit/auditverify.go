@@ -37,21 +37,22 @@ type auditVerifier struct {
 func auditVerify() *cobra.Command {
 	c := &cobra.Command{
 		Use: "verify [TOPIC] --key FILE", Short: "Check a topic, its copy, or a proof against signed checkpoints", Args: cobra.MaximumNArgs(1),
-		Long: "Read the records, compute the tree on this machine, and compare it with the checkpoints that you\n" +
-			"have kept and with the cluster's latest. The exit code is 0 only if all partitions match.",
+		Long: "Read a topic's records, compute their Merkle tree on this machine, and compare it with the\n" +
+			"checkpoints that you have kept and with the cluster's latest checkpoints. The exit code is 0\n" +
+			"only if all partitions match.",
 		Example: "  cairn audit verify payments --key site.pub --checkpoints payments.checkpoints\n" +
 			"  cairn audit verify shop7.payments --copy-of payments --key site.pub --checkpoint-topic shop7.cairn-audit -b kafka.example.com\n" +
 			"  cairn audit verify --key site.pub --proof payment.proof",
 	}
 	cli.AddBootstrap(c)
 	v, f := new(auditVerifier), c.Flags()
-	f.StringVar(&v.keyFlag, "key", "", "file with public keys, one a line as cairn audit key prints them, or - for standard input, or a key itself")
+	f.StringVar(&v.keyFlag, "key", "", "public key from cairn audit key, or a file with one such key per line, or - for standard input")
 	f.StringArrayVar(&v.files, "checkpoints", nil, "file with checkpoints that you have kept, or - for standard input; can be repeated")
 	f.StringVar(&v.checkpointTopic, "checkpoint-topic", "", "topic with checkpoints, in the same cluster as TOPIC")
 	f.StringVar(&v.origin, "origin", "", "use only the checkpoints whose origin contains this text, such as a topic ID")
 	f.Int32SliceVarP(&v.partitions, "partition", "p", nil, "only these partitions")
 	f.BoolVar(&v.allowTrimmed, "allow-trimmed", false, "accept that DeleteRecords or the disk budget has deleted the oldest records")
-	f.BoolVar(&v.noRetention, "no-retention", false, "the topic keeps all records: fail unless every record of your checkpoints is verified")
+	f.BoolVar(&v.noRetention, "no-retention", false, "fail if a record that your checkpoints cover has been deleted; for topics without a retention limit")
 	f.StringVar(&v.copyOf, "copy-of", "", "TOPIC is an uplink's copy of the topic with this name, in any Kafka cluster")
 	f.Int64Var(&v.shift, "shift", 0, "with --copy-of: a record's original offset minus its offset in the copy")
 	f.StringVar(&v.proof, "proof", "", "check a file of cairn audit prove instead of a topic, or standard input if it is -")

@@ -25,9 +25,9 @@ func addImportFlags(c *cobra.Command) {
 	f.String("kafka-zookeeper-auth", "", "with --kafka-zookeeper: user:password for ZooKeeper's digest authentication")
 	f.String("kafka-metadata", "", "with --from-kafka: a copy of a KRaft controller's metadata directory, to import SCRAM passwords too")
 	f.Var(new(commaList), "exclude-topic", "with --from-kafka: omit the topics that match these patterns, such as 'test-*,scratch'")
-	f.Bool("dry-run", false, "with --from-kafka: list what would move and what cannot, check that it fits, and change nothing")
+	f.Bool("dry-run", false, "with --from-kafka: list what would be imported and what cannot be, check that it fits, and change nothing")
 	f.Bool("follow", false, "with --from-kafka: keep copying while Kafka's clients run, and show the lag")
-	f.Bool("finish", false, "with --from-kafka: take over from --follow once the clients have stopped, copy the rest, and serve clients")
+	f.Bool("finish", false, "with --from-kafka: after --follow, once Kafka's clients have stopped, copy the remaining records and start serving clients")
 	f.Bool("allow-unprotected", false, "with --from-kafka: import even if Kafka requires logins or enforces ACLs, and this cluster does not")
 }
 

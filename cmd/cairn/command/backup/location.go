@@ -45,8 +45,8 @@ const locationHelp = "LOCATION is the directory or the URL of a backup connector
 	"private CA, SSL_CERT_FILE."
 
 func addRepositoryFlags(c *cobra.Command) {
-	c.Flags().String("series", "", "use only this series of scheduled backups")
-	c.Flags().Var(new(fileNames), "signing-key-file", "accept only scheduled backups that were signed with a signing.key in this file; may be repeated")
+	c.Flags().String("series", "", "use only the series of scheduled backups with this name (see cairn backup list)")
+	c.Flags().Var(new(fileNames), "signing-key-file", "accept only scheduled backups that were signed with the signing.key in this file; can be repeated")
 }
 
 // repositoryOf returns the scheduled backups at a location.

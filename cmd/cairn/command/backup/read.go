@@ -38,8 +38,8 @@ func (Reader) AddFlags(c *cobra.Command) {
 	f.String("passphrase-file", "", "with --backup: decrypt a file with the passphrase in the first line of this file")
 	f.Int64("run", 0, "with --backup: the number of the last run to read (default: the newest that has the topic)")
 	f.String("at", "", "with --backup: read only the runs up to this time, such as 2026-12-24T18:00 or 2h")
-	f.Bool("skip-gaps", false, "with --backup: name the offsets that it lacks and read the rest, instead of failing")
-	f.Bool("skip-damaged", false, "with --backup: name the missing, altered or archived objects and read the rest, instead of failing")
+	f.Bool("skip-gaps", false, "with --backup: list the offsets that the backup lacks and read the rest, instead of failing")
+	f.Bool("skip-damaged", false, "with --backup: list the missing, altered or archived objects and read the rest, instead of failing")
 	addRepositoryFlags(c)
 }
 

@@ -22,8 +22,8 @@ func addRunFlags(c *cobra.Command) {
 	f.String("from", "", "restore a run of the scheduled backups in this directory or at this URL")
 	f.Int64("run", 0, "with --from: the number of the run (default: the newest)")
 	f.String("at", "", "with --from: the last run up to this time, such as 2026-12-24T18:00 or 2h")
-	f.String("since", "", "with --from and --topic: join the runs, and restore the records from this time on, such as 2026-11-01, 30d or start")
-	f.String("until", "", "with --from and --topic: join the runs, and restore the records before this time")
+	f.String("since", "", "with --from and --topic: restore the records of all runs from this time on, such as 2026-11-01, 30d or start")
+	f.String("until", "", "with --from and --topic: restore the records of all runs before this time")
 	f.Bool("skip-damaged", false, "with --from: restore everything except what is in missing, altered or archived objects")
 	addRepositoryFlags(c)
 }

@@ -22,7 +22,7 @@ import (
 // onRepository completes a command whose argument is a location.
 func onRepository(c *cobra.Command, run func(*series.Repository, cli.Printer) error) *cobra.Command {
 	addRepositoryFlags(c)
-	c.Args, c.Long = cobra.ExactArgs(1), c.Long+" No node and no private key is needed.\n\n"+locationHelp
+	c.Args, c.Long = cobra.ExactArgs(1), c.Long+" The command needs no node and no private key.\n\n"+locationHelp
 	c.RunE = func(c *cobra.Command, args []string) error {
 		r, err := repositoryOf(c, args[0])
 		if err == nil {
@@ -80,11 +80,11 @@ func verifyCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "verify LOCATION", Short: "Check that scheduled backups are complete and unaltered",
 		Long: "Read every object that a run needs, and name those that are missing, altered or archived, with the\n" +
-			"offsets and the metadata that are lost. The exit status is then 1. Topics are shown by their IDs,\n" +
+			"offsets and the metadata that are lost. The exit code is then 1. Topics are shown by their IDs,\n" +
 			"unless you pass --identity.",
 		Example: "  cairn backup verify /mnt/usb/cairn\n  cairn backup verify https://s3.example.com/backups/shop7 --quick",
 	}
-	quick := c.Flags().Bool("quick", false, "check only that the packs exist and are not archived, without downloading them")
+	quick := c.Flags().Bool("quick", false, "check only that the objects with the records exist and are not archived, without downloading them")
 	c.Flags().StringArray("identity", nil, "show the names of damaged topics, with the age private key in this file; can be repeated")
 	c.Flags().Bool("quiet", false, "do not show progress")
 	return onRepository(c, reportingOtherKeys(func(r *series.Repository, out cli.Printer) error {

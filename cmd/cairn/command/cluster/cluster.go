@@ -27,11 +27,11 @@ import (
 
 // Command returns `cairn cluster`.
 func Command() *cobra.Command {
-	c := &cobra.Command{Use: "cluster", Short: "Show the state of the cluster and change its membership"}
+	c := &cobra.Command{Use: "cluster", Short: "Show the state of the cluster, and add or remove nodes"}
 	cli.AddHTTP(c)
 	cli.Group(c)
-	c.AddCommand(clusterStatus(), clusterMembers(), clusterAdd(), clusterRole("promote", "participant", "Promote observers (non-voting nodes) to voters, in a single configuration change"),
-		clusterRole("demote", "observer", "Demote voting nodes to observers, which do not count toward the quorum"), clusterRemove(), clusterDrain(), clusterCA(), clusterInvite(), clusterSecret(), clusterEvict(), clusterTransfer(), clusterUpdate(), clusterRebalance(), clusterRecover(), clusterRejoin(),
+	c.AddCommand(clusterStatus(), clusterMembers(), clusterAdd(), clusterRole("promote", "participant", "Promote observers to voters, in a single configuration change"),
+		clusterRole("demote", "observer", "Demote voters to observers, which do not count toward the quorum"), clusterRemove(), clusterDrain(), clusterCA(), clusterInvite(), clusterSecret(), clusterEvict(), clusterTransfer(), clusterUpdate(), clusterRebalance(), clusterRecover(), clusterRejoin(),
 		clusterTime(), clusterSetTime(), clusterConfirmTime(), clusterEncryption())
 	return c
 }
@@ -107,31 +107,39 @@ func printMembers(out cli.Printer, got ensemble.Cluster) error {
 		if m.Alive {
 			alive = "yes"
 		}
-		role := m.Role
+		role := roleName(m.Role)
 		if m.Witness {
 			role = "witness"
 		}
 		rows = append(rows, []any{m.Server, role, m.State, alive, behind, cmp.Or(m.Build, "-"), cmp.Or(m.Peer, "-"), cmp.Or(m.Client, "-")})
 	}
-	return out.Table([]string{"SERVER", "ROLE", "STATE", "ALIVE", "BEHIND", "BUILD", "PEERS AT", "CLIENTS AT"}, rows)
+	return out.Table([]string{"NODE", "ROLE", "STATE", "ALIVE", "BEHIND", "BUILD", "PEERS AT", "CLIENTS AT"}, rows)
 }
 
 func clusterAdd() *cobra.Command {
 	return &cobra.Command{
-		Use: "add SERVER-LINE…", Short: "Add running nodes to the ensemble, given their ZooKeeper-style lines server.N=host:port:port[:role][;client port]", Args: cobra.MinimumNArgs(1),
-		Example: "  cairn cluster add 'server.4=box4:2888:3888:observer;2181'",
+		Use: "add SERVER-LINE…", Short: "Add running nodes to the cluster, given their zoo.cfg lines server.N=host:port:port[:role][;client port]", Args: cobra.MinimumNArgs(1),
+		Example: "  cairn cluster add 'server.4=node-4.lan:2888:3888:observer;2181'",
 		RunE: func(c *cobra.Command, args []string) error {
 			return reconfigure(c, api.ClusterReconfiguration{Joining: strings.Join(args, ",")}, "Added "+strings.Join(args, ", "))
 		},
 	}
 }
 
-// serverList names servers in a sentence.
-func serverList(ids []string) string {
-	if len(ids) == 1 {
-		return "server " + ids[0]
+// roleName returns the manual's word for a role. The JSON output has ZooKeeper's word.
+func roleName(role string) string {
+	if role == "participant" {
+		return "voter"
 	}
-	return "servers " + strings.Join(ids, ", ")
+	return role
+}
+
+// nodeList names nodes in a sentence.
+func nodeList(ids []string) string {
+	if len(ids) == 1 {
+		return "node " + ids[0]
+	}
+	return "nodes " + strings.Join(ids, ", ")
 }
 
 // lineOf returns the server.N configuration line of a server, with its role changed to the given
@@ -146,7 +154,7 @@ func lineOf(c ensemble.Cluster, server, role string) (string, error) {
 // clusterRole returns a command that changes the role of servers in a single reconfiguration.
 func clusterRole(name, role, short string) *cobra.Command {
 	return &cobra.Command{
-		Use: name + " SERVER…", Short: short, Args: cobra.MinimumNArgs(1), Example: "  cairn cluster " + name + " 4 5",
+		Use: name + " NODE…", Short: short, Args: cobra.MinimumNArgs(1), Example: "  cairn cluster " + name + " 4 5",
 		RunE: clusterRun(func(c *cobra.Command, got ensemble.Cluster, args []string) error {
 			var lines []string
 			for _, arg := range args {
@@ -156,14 +164,14 @@ func clusterRole(name, role, short string) *cobra.Command {
 				}
 				lines = append(lines, line)
 			}
-			return reconfigure(c, api.ClusterReconfiguration{Joining: strings.Join(lines, ","), Version: new(api.Int64(got.Version))}, "Gave "+serverList(args)+" the role "+role)
+			return reconfigure(c, api.ClusterReconfiguration{Joining: strings.Join(lines, ","), Version: new(api.Int64(got.Version))}, "Gave "+nodeList(args)+" the role "+roleName(role))
 		}),
 	}
 }
 
 func clusterRemove() *cobra.Command {
 	return &cobra.Command{
-		Use: "remove SERVER…", Short: "Permanently remove stopped nodes from the cluster", Args: cobra.MinimumNArgs(1), Example: "  cairn cluster remove 4",
+		Use: "remove NODE…", Short: "Permanently remove stopped nodes from the cluster", Args: cobra.MinimumNArgs(1), Example: "  cairn cluster remove 4",
 		Long: "Remove nodes from the cluster permanently. Stop them first, then run this command against one\n" +
 			"of the remaining nodes. A majority of the voters must be running.",
 		RunE: clusterRun(func(c *cobra.Command, got ensemble.Cluster, args []string) error {
@@ -172,14 +180,14 @@ func clusterRemove() *cobra.Command {
 					return err
 				}
 			}
-			return reconfigure(c, api.ClusterReconfiguration{Leaving: strings.Join(args, ","), Version: new(api.Int64(got.Version))}, "Removed "+serverList(args))
+			return reconfigure(c, api.ClusterReconfiguration{Leaving: strings.Join(args, ","), Version: new(api.Int64(got.Version))}, "Removed "+nodeList(args))
 		}),
 	}
 }
 
 func clusterTransfer() *cobra.Command {
 	return &cobra.Command{
-		Use: "transfer SERVER", Short: "Make another voting node the leader of the ensemble (the Raft leader)", Args: cobra.ExactArgs(1), Example: "  cairn cluster transfer 2",
+		Use: "transfer NODE", Short: "Make another voter the raft leader", Args: cobra.ExactArgs(1), Example: "  cairn cluster transfer 2",
 		RunE: func(c *cobra.Command, args []string) error {
 			server, err := strconv.ParseUint(args[0], 10, 31)
 			if err != nil {
@@ -195,10 +203,10 @@ func clusterTransfer() *cobra.Command {
 					requestedTerm = got.Term
 				}
 				if err == nil && got.Leader == server {
-					return cli.NewPrinter(c).Result(fmt.Sprintf("server %d leads", server), map[string]any{"leader": server})
+					return cli.NewPrinter(c).Result(fmt.Sprintf("node %d leads", server), map[string]any{"leader": server})
 				}
 				if time.Now().After(deadline) {
-					return fmt.Errorf("the leader is server %d, not server %d: %w", got.Leader, server, errors.Join(err, errors.New("the requested server may be offline or lagging")))
+					return fmt.Errorf("the leader is node %d, not node %d: %w", got.Leader, server, errors.Join(err, errors.New("the requested node may be offline or lagging")))
 				}
 				time.Sleep(20 * time.Millisecond)
 			}
@@ -207,7 +215,7 @@ func clusterTransfer() *cobra.Command {
 }
 
 // recoverWarning explains the risks and the procedure of a recovery.
-const recoverWarning = `Make one node the only voter of its ensemble, using the data on its own disk. This is a last resort
+const recoverWarning = `Make one node the only voter of its cluster, using the data on its own disk. This is a last resort
 for when a majority of the voters is permanently lost. Acknowledged writes that this disk does not
 have are lost. Other voters that still run are fenced only once they reach this node, so until then
 clients can see two clusters. For a running node, use the console or cairn machine recover.
@@ -254,7 +262,7 @@ func printRecovery(out cli.Printer, got ensemble.Recovery, next string) error {
 	if out.JSON {
 		return out.Object(got)
 	}
-	out.Line(fmt.Sprintf("server %d is now the only voter, with %s at zxid 0x%x.", got.NodeID, cli.Count(got.Nodes, "znode"), got.Zxid))
+	out.Line(fmt.Sprintf("Node %d is now the only voter, with %s at zxid 0x%x.", got.NodeID, cli.Count(got.Nodes, "znode"), got.Zxid))
 	if got.Entries > 0 {
 		out.Line(fmt.Sprintf("Kept %s from its raft log that may never have been acknowledged.", cli.Count(got.Entries, "proposal")))
 	}

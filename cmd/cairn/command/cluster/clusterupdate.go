@@ -43,7 +43,7 @@ func clusterUpdate() *cobra.Command {
 			"continues it if this command ends. It is safe to run the command again at any time.",
 		Example: "  cairn cluster update cairn-amd64.update cairn-pi.update --address press-3.lan --user anna --ca ca.pem",
 	}
-	cancel := c.Flags().Bool("cancel", false, "update no further machine, and dismiss a failed upgrade")
+	cancel := c.Flags().Bool("cancel", false, "stop the upgrade before the next machine, or clear a failed upgrade")
 	c.Args = func(c *cobra.Command, args []string) error {
 		if *cancel {
 			return cobra.NoArgs(c, args)

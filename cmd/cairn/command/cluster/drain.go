@@ -27,9 +27,10 @@ const (
 func clusterDrain() *cobra.Command {
 	c := &cobra.Command{
 		Use: "drain", Short: "Move a running node's replicas to other nodes, and then remove the node from the cluster", Args: cobra.NoArgs,
-		Long: "Drain the node that the command connects to. Each replica is dropped only after its replacement\n" +
-			"is in sync. The command returns when the node has left the cluster; stop the node then. Its next\n" +
-			"start deletes its data, and with secret-file it then waits until you run `cairn join`.\n\n" +
+		Long: "Move all replicas off the node that the command connects to, and then remove that node from the\n" +
+			"cluster. Each replica is dropped only after its replacement is in sync.\n\n" +
+			"The command returns when the node has left the cluster; stop the node then. At its next start,\n" +
+			"the node deletes its data. If it has a secret-file, it then waits until you run `cairn join`.\n\n" +
 			"If you interrupt the command, the replicas keep moving. Run it again to finish. Until the node\n" +
 			"has left, --cancel or a restart of the node cancels the drain.",
 		Example: "  cairn cluster drain\n  cairn cluster drain --cancel",

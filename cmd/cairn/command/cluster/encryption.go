@@ -40,9 +40,10 @@ func clusterEncryption() *cobra.Command {
 		Use: "new-key FILE", Short: "Generate a recovery key in a new file, without contacting a node", Args: cobra.ExactArgs(1),
 		Example: "  cairn cluster encryption new-key cairn-recovery-key.txt", RunE: newRecoveryKey,
 	}, &cobra.Command{
-		Use: "finish", Short: "Replace the secrets that plain disks have held, once all machines are encrypted", Args: cobra.NoArgs,
-		Long: "Replace the join secret and the audit key, and begin to replace the CA with an overlap, which\n" +
-			"disturbs no client. The command lists the remaining steps, and is safe to repeat.",
+		Use: "finish", Short: "Replace the secrets that were stored on unencrypted disks, once all machines are encrypted", Args: cobra.NoArgs,
+		Long: "Replace the secrets that were stored on unencrypted disks, once all machines are encrypted. The\n" +
+			"command replaces the join secret and the audit key, and starts a CA rotation with an overlap, so\n" +
+			"that clients keep working. It lists the remaining steps, and is safe to repeat.",
 		Example: "  cairn cluster encryption finish", RunE: finishEncryption,
 	})
 	return c
@@ -81,7 +82,9 @@ func printEncryption(out cli.Printer, e api.ClusterEncryption) error {
 func forgetCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "forget ID", Short: "Confirm that a removed node's machine was erased", Args: cobra.ExactArgs(1),
-		Long:    "A machine that was removed after a theft can still unlock the stolen one. Reset it or destroy its\ndisk, and then run this command to complete the eviction.",
+		Long: "Confirm that a removed node's machine was erased, which completes an eviction.\n\n" +
+			"A machine that was removed from the cluster keeps the keys that unlock its peers, including a\n" +
+			"stolen one. Reset that machine or destroy its disk before you run this command.",
 		Example: "  cairn cluster encryption forget 3",
 		RunE: func(c *cobra.Command, args []string) error {
 			if err := encryptionRoutes.Send(c, http.MethodDelete, "/cluster/encryption/"+cli.PathSegment(args[0]), nil, nil); err != nil {
@@ -94,7 +97,7 @@ func forgetCommand() *cobra.Command {
 
 func incomplete(r api.UnlockRevocation) error {
 	return fmt.Errorf("the eviction of node %d is incomplete, because these nodes have not deleted their unlock keys: %s. "+
-		"A member does once it is online. Erase a removed machine, and run `cairn cluster encryption forget ID`", r.Node, strings.Trim(fmt.Sprint(r.Pending), "[]"))
+		"A node of the cluster does so once it is online. Erase a removed machine, and run `cairn cluster encryption forget ID`", r.Node, strings.Trim(fmt.Sprint(r.Pending), "[]"))
 }
 
 // newRecoveryKey writes no newline, so that the file also works as the --key-file of cryptsetup.
@@ -167,7 +170,7 @@ func awaitRevocation(c *cobra.Command, node int32, timeout time.Duration) error 
 	for began := time.Now(); ; {
 		e, err := fetchEncryption(c)
 		if slices.ContainsFunc(e.Nodes, func(n api.NodeEncryption) bool { return n.Node == node }) {
-			err = errors.New("it is still listed as a member")
+			err = errors.New("it is still listed as a node of the cluster")
 		}
 		if i := slices.IndexFunc(e.Revocations, func(r api.UnlockRevocation) bool { return r.Node == node }); i >= 0 {
 			err = incomplete(e.Revocations[i])
@@ -191,6 +194,6 @@ func describeEvictedDisk(e api.ClusterEncryption, node int32, revoked bool) stri
 	case !revoked:
 		return "is encrypted, but a peer can still unlock it. It holds the recovery key, and"
 	}
-	return "is encrypted, and no member can unlock it any more. It is safe unless it was taken\n" +
+	return "is encrypted, and no node can unlock it any more. It is safe unless it was taken\n" +
 		"while running or with another machine, or has reached this network since. It holds the recovery key, and"
 }

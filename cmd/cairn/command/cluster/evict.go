@@ -17,7 +17,7 @@ import (
 
 func clusterEvict() *cobra.Command {
 	return &cobra.Command{
-		Use: "evict SERVER", Short: "Permanently revoke the access of a node that may be stolen or compromised", Args: cobra.ExactArgs(1),
+		Use: "evict NODE", Short: "Permanently revoke the access of a node that may be stolen or compromised", Args: cobra.ExactArgs(1),
 		Long: "Remove a node, revoke its key and replace the join secret, with immediate effect. The node's\n" +
 			"disk still holds data, password hashes and the CA's private key, so the command lists what else\n" +
 			"to replace. A node that is partitioned from the cluster learns of the eviction when it reconnects.\n" +

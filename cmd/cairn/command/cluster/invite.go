@@ -133,7 +133,7 @@ func rotateSecret(c *cobra.Command, _ []string) error {
 	}
 	secret.Unstarted = current.Unstarted
 	if len(secret.Unstarted) > 0 {
-		_, _ = fmt.Fprintf(c.ErrOrStderr(), "These nodes have joined but never started, and can still become members without the new secret: %s.\n"+
+		_, _ = fmt.Fprintf(c.ErrOrStderr(), "These nodes have joined but never started, and can still enter the cluster without the new secret: %s.\n"+
 			"If you did not add them, run `cairn cluster evict %d`, which revokes all of them.\n", nodeIDs(secret.Unstarted), secret.Unstarted[0])
 	}
 	return printSecret(cli.NewPrinter(c), secret)
@@ -244,7 +244,7 @@ func awaitMembership(c *cobra.Command) error {
 				names = append(names, fmt.Sprintf("%d (%s)", m.Server, m.Peer))
 				servers = append(servers, map[string]any{"server": m.Server, "peer": m.Peer})
 			}
-			return cli.NewPrinter(c).Result("This machine has joined the cluster of servers "+strings.Join(names, ", ")+".",
+			return cli.NewPrinter(c).Result("This machine has joined the cluster of nodes "+strings.Join(names, ", ")+".",
 				map[string]any{"joined": true, "servers": servers})
 		}
 		if !backoff.Sleep(ctx, 200*time.Millisecond) {

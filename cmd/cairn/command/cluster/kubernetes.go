@@ -64,7 +64,7 @@ func kubernetesPreStop() *cobra.Command {
 			return err
 		}
 		if !scaledDown {
-			return cli.NewPrinter(c).Result("The StatefulSet was not scaled down, so the node stays a member.", map[string]any{"left": false})
+			return cli.NewPrinter(c).Result("The StatefulSet was not scaled down, so the node stays in the cluster.", map[string]any{"left": false})
 		}
 		at, err := drainTarget(c)
 		if err != nil {
@@ -78,9 +78,10 @@ func kubernetesPreStop() *cobra.Command {
 func kubernetesSetup() *cobra.Command {
 	c := &cobra.Command{
 		Use: "setup ADMIN", Short: "Wait for a new cluster, create its first admin, and enable the security policy", Args: cobra.ExactArgs(1),
-		Long: "The command authenticates with the join secret, and retries until it succeeds. It is safe to\n" +
-			"repeat: it changes nothing if the cluster has ever had a security policy, or if the user exists\n" +
-			"with another password or role.",
+		Long: "Wait for a new cluster, create its first admin, and enable the security policy.\n\n" +
+			"The command authenticates with the join secret, and retries until it succeeds. It is safe to\n" +
+			"repeat: it changes nothing if the cluster has or has had a security policy, or if the user\n" +
+			"exists with another password or role.",
 		Example: "  cairn kubernetes setup admin --node cairn-nodes:9601 --secret-file secret --password-file password",
 	}
 	f := c.Flags()

@@ -10,17 +10,18 @@ import (
 	"cairn/configs"
 )
 
-const rejoinHelp = `A node whose data belongs to a different ensemble than that of its peers refuses to serve clients
-and leaves its data unchanged. This happens when most disks of a cluster were replaced and the
-remaining nodes started late, or when a node was given the address of another cluster. Stop the
-node, and choose what to do with its data:
+const rejoinHelp = `Keep or discard the data of a node that belongs to a different cluster than its peers.
 
---discard  The node joins its peers and copies their data. Its own data is archived: the znodes in
-           ensemble/aside, and the partitions in directories that end in -stray.
---keep     The node continues alone with its own data, as after cairn cluster recover. Its peers
-           keep running separately. To make a peer join this node, stop the peer, run this command
-           with --discard on it, and start it. Kafka partitions stay without a leader if this node
-           may lack records that its peers had; cairn doctor explains how to recover them.`
+Such a node refuses to serve clients, and leaves its data unchanged. This happens when most disks
+of a cluster were replaced and the remaining nodes started late, or when a node was given the
+address of another cluster. Stop the node, and choose what to do with its data:
+
+- With --discard, the node joins its peers and copies their data. Its own data is archived: the
+  znodes in ensemble/aside, and the partitions in directories that end in -stray.
+- With --keep, the node continues alone with its own data, as after cairn cluster recover. Its
+  peers keep running separately. To make a peer join this node, stop the peer, run this command
+  with --discard on it, and start it. Kafka partitions stay without a leader if this node may lack
+  records that its peers had; cairn doctor explains how to recover them.`
 
 // keptNext tells the user what to do after --keep. The other nodes have their own data and never
 // discard it automatically.

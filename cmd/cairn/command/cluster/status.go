@@ -74,7 +74,7 @@ func printCluster(out cli.Printer, got clusterState) error {
 		}
 	}
 	if got.Leader != 0 {
-		line := fmt.Sprintf("server %d leads; %d of %s alive; zxid 0x%x, term %d, rules %d", got.Leader, alive, cli.Count(voters, "voter"), got.Zxid, got.Term, got.Rules)
+		line := fmt.Sprintf("node %d leads; %d of %s alive; zxid 0x%x, term %d, rules %d", got.Leader, alive, cli.Count(voters, "voter"), got.Zxid, got.Term, got.Rules)
 		if len(got.Ensemble) > api.ClusterDigits {
 			// the same prefix of the cluster ID as in mDNS announcements
 			line += "; cluster " + got.Ensemble[:api.ClusterDigits]
@@ -112,7 +112,7 @@ func printNodes(out cli.Printer, nodes []api.NodeCondition) error {
 		}
 		rows = append(rows, []any{n.Server, clock, fmt.Sprintf("%d %%", n.DiskUsed), n.Partitions, n.Leads, cmp.Or(n.Kafka, "-")})
 	}
-	return out.Table([]string{"SERVER", "CLOCK", "DISK USED", "PARTITIONS", "LEADS", "KAFKA AT"}, rows)
+	return out.Table([]string{"NODE", "CLOCK", "DISK USED", "PARTITIONS", "LEADS", "KAFKA AT"}, rows)
 }
 
 // printActs prints the actions that the cluster is taking or has taken by itself, such as moving

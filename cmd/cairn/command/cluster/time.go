@@ -31,10 +31,12 @@ func clusterTime() *cobra.Command {
 func clusterSetTime() *cobra.Command {
 	return statingTime((*client.Client).SetTime, &cobra.Command{
 		Use: "set-time [TIME]", Short: "Set and confirm the cluster's time", Args: cobra.MaximumNArgs(1),
-		Long: "State that it is now TIME (RFC 3339), or the time of this computer. Machines that run the cairn\n" +
-			"image set their clocks. Elsewhere, first correct the clock of at least one node; the clocks that\n" +
-			"still differ lose their vote. Downtime then counts towards expiry. Records that were stamped\n" +
-			"while the time was wrong keep their full retention.",
+		Long: "Set the cluster's time to TIME (RFC 3339), or to the time of this computer.\n\n" +
+			"Machines that run the cairn image set their clocks. On other machines, first correct the clock\n" +
+			"of at least one node; the cluster then ignores the clocks that still differ.\n\n" +
+			"Once the time is confirmed, the time for which the cluster was off counts towards retention and\n" +
+			"expiry. Records that got their timestamps while the time was wrong are kept for their full\n" +
+			"retention.",
 		Example: "  cairn cluster set-time\n  cairn cluster set-time 2027-03-01T14:30:00+01:00",
 	})
 }
@@ -42,8 +44,9 @@ func clusterSetTime() *cobra.Command {
 func clusterConfirmTime() *cobra.Command {
 	return statingTime((*client.Client).ConfirmTime, &cobra.Command{
 		Use: "confirm-time [TIME]", Short: "Confirm the time that a node's clock shows", Args: cobra.MaximumNArgs(1),
-		Long: "Like `cairn cluster set-time`, but the clock of a reachable node must already show the time,\n" +
-			"within five minutes.",
+		Long: "Confirm that it is now TIME (RFC 3339), or the time of this computer. Unlike `cairn cluster\n" +
+			"set-time`, this requires that the clock of a reachable node already shows that time, within five\n" +
+			"minutes.",
 		Example: "  cairn cluster confirm-time\n  cairn cluster confirm-time 2027-03-01T14:30:00+01:00",
 	})
 }

@@ -38,7 +38,7 @@ func contextSet() *cobra.Command {
 			"  cairn context set cloud --bootstrap kafka.example.com:9093",
 	}
 	f := c.Flags()
-	f.String("host", "", "comma-separated nodes: hosts, or the URLs of their web consoles if they do not use the default ports")
+	f.String("host", "", "host names of nodes, separated by commas; if a node does not use the default ports, give the URL of its web console")
 	cli.AliasFlag(c, "address", "host")
 	f.StringP("bootstrap", "b", "", "Kafka bootstrap servers, as a comma-separated list of host:port")
 	f.String("http", "", "HTTP API of the nodes, as a comma-separated list of host:port")

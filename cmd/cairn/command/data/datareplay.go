@@ -27,10 +27,9 @@ import (
 func dataReplay() *cobra.Command {
 	c := &cobra.Command{
 		Use: "replay", Short: "Write the records in a crashed node's commit journal to their segment files", Args: cobra.NoArgs,
-		Long: "After a crash, a node's latest records may exist only in the commit journals of its log\n" +
-			"directories. The node replays the journals when it starts. This command does so without\n" +
-			"starting the node, so that an older cairn or another tool can read the segment files. It\n" +
-			"changes nothing after a clean shutdown.\n\n" +
+		Long: "Write the records in a crashed node's commit journals to their segment files, so that other\n" +
+			"tools can read them. A node does this itself when it starts. The command changes nothing after a\n" +
+			"clean shutdown.\n\n" +
 			"Pass the node's --config and --data, from which the command finds all log directories. If root\n" +
 			"runs the command, it writes as the owner of each log directory.",
 		Example: "  cairn data replay --data ./cairn-data\n  sudo cairn data replay --config /etc/cairn/cairn.toml",

@@ -20,8 +20,9 @@ const cancellation = "cancellation"
 func cancelCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "cancel [SITE...]", Short: "Withdraw the sites' unfinished orders, and dismiss their failed ones",
-		Long: "After its next report, a site reverts a site file that is on trial, and updates no further machine.\n" +
-			"What it has already kept stays.",
+		Long: "Cancel the sites' unfinished orders, and clear their failed ones. After its next report, a site\n" +
+			"reverts a site file that is still on trial, and updates no further machine. Changes that have\n" +
+			"passed their trial remain.",
 		Example: "  cairn fleet cancel shop7\n  cairn fleet cancel --all --kind update",
 	}
 	var sites selection

@@ -18,14 +18,15 @@ import (
 func initCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "init", Short: "Create the keys that sign orders", Args: cobra.NoArgs,
-		Long: "Create an order key and a spare. Sites that `cairn fleet add` then adds accept orders from both.\n" +
-			"Keep the directory away from the centre, and spare.key on another medium. After the loss of the\n" +
-			"directory, put spare.key into an empty one, and add --renew.",
+		Long: "Create the key that signs orders, and a spare key. Sites that you then add with `cairn fleet\n" +
+			"add` accept orders from both keys.\n\n" +
+			"Do not keep the directory on the centre's machines, and keep spare.key on another medium. If you\n" +
+			"lose the directory, put spare.key into an empty directory, and run this command with --renew.",
 		Example: "  cairn fleet init\n  cairn fleet init --renew",
 	}
 	dir := addDir(c)
-	renew := c.Flags().Bool("renew", false, "replace the order key by its spare, and create a new spare")
-	force := c.Flags().Bool("force", false, "renew even if a site may not trust the spare")
+	renew := c.Flags().Bool("renew", false, "replace the order key with the spare key, and create a new spare key")
+	force := c.Flags().Bool("force", false, "with --renew: proceed even if a site may not trust the spare key")
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		cli.CreatePrivately()
 		create, text := dir.Init, "Created the order keys."
@@ -43,8 +44,8 @@ func initCommand() *cobra.Command {
 func rotateCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "rotate [SITE...]", Short: "Give sites the current order keys, and optionally new passwords",
-		Long: "Make each site trust exactly the keys in DIR/keys.pub. With --login, it also gets another user at\n" +
-			"the centre, and the old user is deleted once the site has changed over.\n\n" + rolloutHelp,
+		Long: "Make each site trust exactly the order keys in DIR/keys.pub. With --login, the site also gets a\n" +
+			"new user at the centre, and its old user is deleted once the site uses the new one.\n\n" + rolloutHelp,
 		Example: "  cairn fleet rotate --all\n  cairn fleet rotate shop7 --login",
 	}
 	r := &rollout{kind: order.Rotate}

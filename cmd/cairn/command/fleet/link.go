@@ -29,9 +29,10 @@ var linkArea = cli.APIArea{Feature: "fleet reports", Timeout: 20 * time.Second, 
 func linkCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "link [FILE]", Short: "Make this cluster report to a centre, or show whether its reports arrive", Args: cobra.MaximumNArgs(1),
-		Long: "FILE has the output of `cairn fleet add --json`, and - means standard input. The command stores\n" +
-			"those settings in the cluster, and waits for the first report. If that fails, the exit status is\n" +
-			"1, and the cluster keeps trying. Without FILE, it shows the result of the last report.",
+		Long: "Make this cluster report to a centre. FILE has the output of `cairn fleet add --json`, and -\n" +
+			"means standard input. The command stores those settings in the cluster, and waits for the first\n" +
+			"report. If that report fails, the exit code is 1, and the cluster keeps trying.\n\n" +
+			"Without FILE, the command shows the result of the last report.",
 		Example: "  cairn fleet link shop7.json\n  cairn fleet link",
 	}
 	cli.AddHTTP(c)
@@ -122,7 +123,8 @@ func printLink(out cli.Printer, link api.FleetLink) error {
 func resumeCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "resume", Short: "Let a restored cluster report to its centre", Args: cobra.NoArgs,
-		Long:    "A restored cluster sends no reports and gets no orders. Resume it once the original site no longer runs.",
+		Long: "Let a restored cluster report to its centre. After a restore, a cluster sends no reports and\n" +
+			"gets no orders. Run this command once the original site has stopped for good.",
 		Example: "  cairn fleet resume",
 		RunE: func(c *cobra.Command, _ []string) error {
 			if err := linkArea.Send(c, http.MethodPost, linkPath+"/resume", nil, nil); err != nil {
@@ -138,7 +140,8 @@ func resumeCommand() *cobra.Command {
 func unlinkCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "unlink", Short: "Stop this cluster's reports, and delete its copy of the login", Args: cobra.NoArgs,
-		Long:    "The centre shows the site as silent until you run `cairn fleet remove` there.",
+		Long: "Stop this cluster's reports, and delete its copy of the login. The centre shows the site as\n" +
+			"silent until you run `cairn fleet remove` there.",
 		Example: "  cairn fleet unlink",
 		RunE: func(c *cobra.Command, _ []string) error {
 			if err := linkArea.Send(c, http.MethodDelete, linkPath, nil, nil); err != nil {

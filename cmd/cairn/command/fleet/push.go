@@ -22,17 +22,18 @@ import (
 func pushCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "push FILE [SITE...]", Short: "Apply a site file at sites, with a trial and in stages", Args: cobra.MinimumNArgs(1),
-		Long: "Each site tests changed connections, applies the file, and reverts its settings if something that\n" +
-			"worked fails. It makes irreversible changes last. ${site} is the site's name, and DIR/SITE.toml\n" +
-			"has its other variables.\n\n" + rolloutHelp,
+		Long: "Apply a site file at remote sites. Each site tests the connections that the file changes, and\n" +
+			"applies the file on trial. If something that worked before then fails, the site reverts its\n" +
+			"settings. It makes irreversible changes last. In the file, ${site} is the site's name, and the\n" +
+			"other variables come from DIR/SITE.toml.\n\n" + rolloutHelp,
 		Example: "  cairn fleet push site.toml shop7\n  cairn fleet push site.toml --all --stages 1,10%,100% --soak 30m",
 	}
 	r, source := &rollout{kind: order.Apply}, &siteSource{}
 	r.addFlags(c)
 	source.AddVariables(c)
 	losses := c.Flags().StringArray("allow-loss", nil, "allow irreversible changes of a resource, such as topic/orders, or the lockout of user/NAME (repeatable)")
-	restore := c.Flags().Bool("restore-access", false, "if the file locks a user out, give it its old password and rights back; do not use this after a leak")
-	trial := c.Flags().Duration("trial", 5*time.Minute, "how long a site must be healthy before it keeps the file; it reverts after three times as long")
+	restore := c.Flags().Bool("restore-access", false, "if the file locks a user out, restore that user's old password and rights; do not use this if the password has leaked")
+	trial := c.Flags().Duration("trial", 5*time.Minute, "how long a site must be healthy before it keeps the file; if it has not achieved that within three times this period, it reverts")
 	return asOwner(c, func(ctx context.Context, o *owner, args []string) error {
 		if *trial < time.Second || *trial > 24*time.Hour {
 			return cli.Usage("--trial is %v, and must be between 1s and 24h", *trial)

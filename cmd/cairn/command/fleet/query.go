@@ -24,8 +24,9 @@ const replyTime = 6 * time.Minute
 func diagnoseCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "diagnose SITE", Short: "Fetch a site's support bundle through the centre", Args: cobra.ExactArgs(1),
-		Long: "The site replies after its next report, also without a quorum or disk space. Without a quorum,\n" +
-			"each node replies for itself, and further bundles get the node's number in their names.",
+		Long: "Fetch a site's support bundle through the centre. The site replies after its next report, even\n" +
+			"if it has no quorum or no disk space. Without a quorum, each node sends its own bundle, and the\n" +
+			"additional files have the node's ID in their names.",
 		Example: "  cairn fleet diagnose shop7 --to shop7.tar.gz",
 	}
 	to := c.Flags().String("to", "", "file to write, or - for standard output (default: SITE.tar.gz)")
@@ -100,7 +101,7 @@ type query struct {
 }
 
 func newQuery(c *cobra.Command, kind string) query {
-	return query{kind, c.Flags().Duration("timeout", 0, "how long to wait for the reply (default: two of the site's intervals and 6m)")}
+	return query{kind, c.Flags().Duration("timeout", 0, "how long to wait for the reply (default: twice the site's report interval, plus 6m)")}
 }
 
 // send sends the order, and passes on each node's reply until one is the last.

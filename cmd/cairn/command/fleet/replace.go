@@ -65,7 +65,9 @@ func (r *rollout) checkStillWaiting(ctx context.Context, progress []stages.Progr
 	return err
 }
 
-func addYes(c *cobra.Command) { c.Flags().Bool("yes", false, "do not ask after a warning") }
+func addYes(c *cobra.Command) {
+	c.Flags().Bool("yes", false, "do not ask for confirmation after a warning")
+}
 
 // confirm asks a person whether to continue after a warning. A script continues.
 func confirm(c *cobra.Command) error {

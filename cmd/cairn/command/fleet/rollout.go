@@ -59,10 +59,10 @@ type participant struct {
 func (r *rollout) addFlags(c *cobra.Command) {
 	r.add(c)
 	addYes(c)
-	c.Flags().StringVar(&r.stages, "stages", "1,10%,100%", "how many of the sites have the order after each stage")
-	c.Flags().DurationVar(&r.soak, "soak", 10*time.Minute, "how long a stage's sites must stay well before the next stage")
+	c.Flags().StringVar(&r.stages, "stages", "1,10%,100%", "total number or percentage of sites that have received the order after each stage")
+	c.Flags().DurationVar(&r.soak, "soak", 10*time.Minute, "how long the sites of a stage must stay healthy before the next stage starts")
 	c.Flags().StringSliceVar(&r.ignored, "ignore", nil, "codes of new problems that do not stop the rollout, such as dead-letters")
-	c.Flags().BoolVar(&r.again, "again", false, "repeat the order at the sites where it has failed or, if there are none, at all sites")
+	c.Flags().BoolVar(&r.again, "again", false, "send the order again to the sites where it failed; if it failed nowhere, send it to all sites")
 }
 
 // start selects the sites.

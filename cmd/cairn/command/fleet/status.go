@@ -24,10 +24,11 @@ func statusCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "status [SITE]", Short: "Show the state of all sites, or the findings of one", Args: cobra.MaximumNArgs(1), PreRunE: checkNames,
 		Aliases: []string{"list", "ls"},
-		Long: "Read the last reports at the centre, and list the most urgent sites first. The exit status is 1\n" +
-			"unless every site is ok, has never reported, or is within its tolerated silence. This machine's\n" +
-			"clock must agree with the centre's. CONFIG compares a site with its orders: current, waiting or\n" +
-			"drifted.",
+		Long: "Show the state of all sites, with the most urgent first, or the findings of one site. The\n" +
+			"command reads the last reports at the centre, so this machine's clock must agree with the\n" +
+			"centre's. The column CONFIG says whether a site matches its orders: current, waiting or drifted.\n\n" +
+			"The exit code is 0 if every site is ok, has never reported, or is within its tolerated silence.\n" +
+			"Otherwise it is 1.",
 		Example: "  cairn fleet status\n  cairn fleet status shop7 --json",
 	}
 	cli.AddBootstrap(c)

@@ -19,12 +19,13 @@ import (
 
 func syncCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use: "sync", Short: "Exchange the sites' enrolments and order serials with the centre", Args: cobra.NoArgs,
-		Long: "The centre keeps a signed and encrypted copy of each site's file in DIR, for a second laptop and\n" +
-			"for the spare key. Each command that sends orders also does this first.",
+		Use: "sync", Short: "Synchronise the sites' files in --dir with the centre", Args: cobra.NoArgs,
+		Long: "Synchronise the sites' files in --dir with their signed and encrypted copies at the centre.\n" +
+			"These copies let you send orders from a second computer, or with the spare key. Every command\n" +
+			"that sends orders also synchronises first.",
 		Example: "  cairn fleet sync",
 	}
-	trusted := c.Flags().StringArray("trust", nil, "also adopt the unknown sites that this earlier public key of yours has signed (repeatable)")
+	trusted := c.Flags().StringArray("trust", nil, "one of your earlier public keys; also download the files of unknown sites that were signed with it (repeatable)")
 	return asOwner(c, func(ctx context.Context, o *owner, _ []string) error {
 		x, err := o.sync(ctx, nil, *trusted...)
 		if err != nil {
@@ -119,7 +120,7 @@ func (o *owner) change(ctx context.Context, site string, modify func(*fleetdir.S
 	return o.publish(ctx, record)
 }
 
-// publish only warns if the owner lacks a right that earlier releases did not need.
+// publish only warns if the owner lacks the right to store the copies, which orders do not need.
 func (o *owner) publish(ctx context.Context, records fleetdir.Records) (err error) {
 	if len(records) == 0 || o.unshared {
 		return nil

@@ -29,7 +29,7 @@ type selection struct {
 }
 
 func (s *selection) add(c *cobra.Command) {
-	c.Flags().BoolVar(&s.all, "all", false, "add all other sites of the directory, after the named ones")
+	c.Flags().BoolVar(&s.all, "all", false, "select all sites in --dir; sites that you name come first")
 	c.Flags().StringSliceVar(&s.except, "except", nil, "leave out these sites")
 }
 

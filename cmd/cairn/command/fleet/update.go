@@ -22,8 +22,9 @@ const rateMin = 4 << 10
 func updateCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "update UPDATE... [SITE...]", Short: "Update the image at sites, one machine at a time and in stages", Args: cobra.MinimumNArgs(1),
-		Long: "Give one .update file for each board type. Each site downloads it once from the centre. A machine\n" +
-			"rolls back if the new version fails or no longer reaches the centre.\n\n" + rolloutHelp,
+		Long: "Update the image at remote sites, one machine at a time. Give one .update file for each board\n" +
+			"type. Each site downloads the file once from the centre. A machine rolls back if the new version\n" +
+			"fails or cannot reach the centre.\n\n" + rolloutHelp,
 		Example: "  cairn fleet update cairn-pi.update shop7\n  cairn fleet update cairn-pi.update --all --stages 1,100% --window 02:00-04:00+01:00",
 	}
 	r := &rollout{kind: order.Update}

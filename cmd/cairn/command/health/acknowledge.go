@@ -21,9 +21,10 @@ var findingsArea = cli.APIArea{Feature: "this acknowledgement", Timeout: time.Mi
 func AcknowledgeCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "acknowledge [CODE] [SUBJECT]", Aliases: []string{"ack"}, Short: "Clear findings about records that were lost, repeated or altered", Args: cobra.MaximumNArgs(2),
-		Long: "Clear the findings of `cairn doctor` that have a code, a subject, or both. This also clears the other\n" +
-			"losses of the same connector, group or service, and prints all of them. Without arguments, the\n" +
-			"command lists the findings that can be acknowledged.",
+		Long: "Clear the findings of `cairn doctor` about lost, repeated or altered records. Select them by\n" +
+			"code, by subject, or by both. The command also clears the other losses of the same connector,\n" +
+			"group or service, and prints all that it has cleared. Without arguments, it lists the findings\n" +
+			"that can be acknowledged.",
 		Example: "  cairn acknowledge\n  cairn acknowledge records-deleted-early\n  cairn acknowledge connector/cloud",
 		RunE:    acknowledge,
 	}

@@ -28,7 +28,7 @@ func machineEncrypt() *cobra.Command {
 		Example: "  cairn machine encrypt --recovery-key-file cairn-recovery-key.txt --address press-3.lan --user anna --ca ca.pem",
 	}
 	readKey := addRecoveryKey(c)
-	tpm := c.Flags().Bool("tpm", false, "also let the machine's TPM unlock it, wherever the machine is")
+	tpm := c.Flags().Bool("tpm", false, "also let the machine's TPM unlock it, even away from its peers")
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		key, err := readKey()
 		if err != nil {

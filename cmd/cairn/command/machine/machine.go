@@ -27,7 +27,7 @@ func Command() *cobra.Command {
 	}
 	cli.AddHTTP(c)
 	c.PersistentFlags().String("secret-file", "",
-		"authenticate with the join secret in this file, instead of --user and --ca; works without a cluster")
+		"file with the join secret, with which the machine commands can authenticate instead of --user and --ca; works even if the machine has no cluster")
 	cli.Group(c)
 	c.AddCommand(machineStatus(), machineLog(), machineLicences(), machineSettings(), machineSetTime(), machineDisks(), rebooting(machineInstall()), machineDataDisk(),
 		machineAction("confirm", "Confirm the settings applied with `cairn machine settings`, so that they are not rolled back", "/appliance/settings/confirmation", "the settings are confirmed"),

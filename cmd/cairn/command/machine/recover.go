@@ -20,8 +20,9 @@ const recoveredNext = `The node restarts as the only voter. Then:
 func machineRecover() *cobra.Command {
 	c := &cobra.Command{
 		Use: "recover", Short: "Rebuild the cluster from this machine after the quorum is permanently lost (last resort)", Args: cobra.NoArgs,
-		Long: "Make the machine's node the only voter. Without the flag, the command only says which machines\n" +
-			"must be off, and what may be lost. It refuses while a quorum or a newer log is reachable.",
+		Long: "Make the machine's node the only voter, as a last resort after the quorum is permanently lost.\n" +
+			"Without --i-know-that-data-may-be-lost, the command only shows which machines must be off, and\n" +
+			"what may be lost. It refuses while a quorum or a node with a newer log is reachable.",
 		Example: "  cairn machine recover --http 192.168.1.10 --secret-file cairn-recovery.toml",
 	}
 	sure := c.Flags().Bool("i-know-that-data-may-be-lost", false, "confirm that the absent machines are off, and that acknowledged writes may be lost")
@@ -65,11 +66,12 @@ func describeRecovery(plan api.RecoveryPlan) string {
 func machineRejoin() *cobra.Command {
 	c := &cobra.Command{
 		Use: "rejoin", Short: "Set the machine's data aside, and join the cluster that its peers have formed", Args: cobra.NoArgs,
-		Long: "Make a machine that is fenced, or whose peers belong to another cluster, join those peers. To\n" +
-			"continue with the machine's own data instead, use `cairn machine recover`.",
+		Long: "Set the machine's data aside, and join the cluster of its peers. Use this if the machine was\n" +
+			"fenced by a recovery, or if its peers have formed another cluster. To continue with the\n" +
+			"machine's own data instead, use `cairn machine recover`.",
 		Example: "  cairn machine rejoin --discard --http 192.168.1.11 --secret-file cairn-recovery.toml",
 	}
-	discard := c.Flags().Bool("discard", false, "confirm that clients can no longer read what only this machine has")
+	discard := c.Flags().Bool("discard", false, "confirm that data which only this machine has becomes unavailable to clients")
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		if !*discard {
 			return cli.Usage("this command sets aside what only this machine has. To proceed, add --discard")

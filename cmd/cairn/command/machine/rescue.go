@@ -59,7 +59,7 @@ func machineAddPeer() *cobra.Command {
 func machineReach() *cobra.Command {
 	c := &cobra.Command{
 		Use: "reach HOST:PORT", Args: cobra.ExactArgs(1),
-		Short: "Try a connection from the machine, and name the step that fails",
+		Short: "Test a connection from the machine, and show which step fails",
 		Long: "Make the machine connect to HOST:PORT, and show each step: dns, route, tcp, and if requested\n" +
 			"proxy and tls. With a proxy, the first three steps lead to the proxy. The exit code is 1 if a\n" +
 			"step fails.",

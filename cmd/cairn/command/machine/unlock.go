@@ -32,9 +32,9 @@ var (
 func machineUnlock() *cobra.Command {
 	c := &cobra.Command{
 		Use: "unlock", Short: "Open a locked machine with the recovery key", Args: cobra.NoArgs,
-		Long: "Send the recovery key to an encrypted machine that no peer or TPM unlocks. The command needs no\n" +
-			"login. It sends the key only to a machine that was encrypted with it. A stolen machine is one of\n" +
-			"those, so use --fingerprint after a theft.",
+		Long: "Unlock an encrypted machine with the recovery key, if no peer or TPM unlocks it. The command\n" +
+			"needs no login, and sends the key only to a machine that was encrypted with that key. A stolen\n" +
+			"machine passes this check too, so add --fingerprint after a theft.",
 		Example: "  cairn machine unlock --http 192.168.1.10 --recovery-key-file cairn-recovery-key.txt",
 	}
 	readKey := addRecoveryKey(c)

@@ -19,8 +19,8 @@ import (
 func clientsCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "clients [ID]", Short: "List the clients, with their addresses and why they last disconnected", Args: cobra.MaximumNArgs(1),
-		Long: "List the connected clients, and the sessions of offline ones. A clean session ends with its\n" +
-			"connection. Its client is then gone, and is shown only with --all, or if you give its ID.",
+		Long: "List the connected clients, and the offline clients that have a session. A client with a clean\n" +
+			"session is not listed after it disconnects, unless you use --all or give its ID.",
 		Example: "  cairn mqtt clients\n  cairn mqtt clients --all\n  cairn mqtt clients pump-1",
 	}
 	all := c.Flags().Bool("all", false, "also list the recent clients whose sessions have ended")

@@ -36,7 +36,7 @@ type importer struct {
 
 func importCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use: "import MOSQUITTO.CONF", Short: "Take over Mosquitto's users, ACLs, bridges and retained messages", Args: cobra.ExactArgs(1),
+		Use: "import MOSQUITTO.CONF", Short: "Import Mosquitto's users, ACLs, bridges and retained messages", Args: cobra.ExactArgs(1),
 		Long: "Read Mosquitto's configuration with its password file and ACL file, and copy the retained messages\n" +
 			"from the running broker. The command first shows what it will do, names each line that it cannot\n" +
 			"take over, and asks for confirmation. It refuses if a client could gain a right, for example\n" +

@@ -126,7 +126,8 @@ func listTargets(c *cobra.Command) ([]api.NotificationTarget, error) {
 func resumeCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "resume [NAME...]", Short: "Resume the notification targets that a restore has paused",
-		Long:    "A restored target gets no messages or pings. Resume it once the original site no longer runs. Without a name, all are resumed.",
+		Long: "Resume the named notification targets, or all of them. After a restore, targets get no messages\n" +
+			"or pings. Run this command once the original site has stopped for good.",
 		Example: "  cairn notify resume",
 		RunE: func(c *cobra.Command, names []string) error {
 			if len(names) == 0 {

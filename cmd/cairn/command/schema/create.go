@@ -25,8 +25,8 @@ func createCommand() *cobra.Command {
 			"  cairn schema create orders-value order.proto --reference money.proto=money:1",
 	}
 	f := addFileFlags(c)
-	c.Flags().Int32Var(&f.ID, "id", 0, "ID to give the schema, in the mode import")
-	c.Flags().Int32Var(&f.Version, "version", 0, "version to give the schema, in the mode import")
+	c.Flags().Int32Var(&f.ID, "id", 0, "ID to give the schema; requires the import mode")
+	c.Flags().Int32Var(&f.Version, "version", 0, "version to give the schema; requires the import mode")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if err := f.read(c, args[1]); err != nil {
 			return err

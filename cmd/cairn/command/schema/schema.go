@@ -149,7 +149,7 @@ func alterCommand() *cobra.Command {
 	}
 	compatibility := c.Flags().String("compatibility", "", "none, backward, forward or full, the last three optionally with _transitive; or default")
 	mode := c.Flags().String("mode", "", "readwrite, readonly, readonly_override, import or default")
-	force := c.Flags().Bool("force", false, "allow the mode import although schemas exist")
+	force := c.Flags().Bool("force", false, "allow --mode import even if schemas exist")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if *compatibility+*mode == "" {
 			return cli.Usage("specify --compatibility, --mode or both")
@@ -173,7 +173,8 @@ func constant(value string) string { return strings.ToUpper(strings.ReplaceAll(v
 func deleteCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "delete SUBJECT", Short: "Delete a subject or one version", Args: cobra.ExactArgs(1),
-		Long:    "A soft-deleted schema still decodes its records. Only a soft-deleted schema can be deleted permanently.",
+		Long: "Delete a subject or one version. By default this is a soft deletion, after which the schema\n" +
+			"still decodes its records. Only a soft-deleted schema can be deleted with --permanent.",
 		Example: "  cairn schema delete sensors-value --version 2",
 	}
 	version := c.Flags().String("version", "", "delete only this version: a number, or latest")

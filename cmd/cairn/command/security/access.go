@@ -12,10 +12,10 @@ import (
 
 func securityAccess() *cobra.Command {
 	c := &cobra.Command{
-		Use: "access", Short: "Confirm or end the access that clients had before an upgrade",
-		Long: "A client on another machine needs TLS, a login and an ACL. A cluster that was upgraded from a\n" +
-			"release without that rule keeps the access that it had, so that no client is locked out.\n" +
-			"`cairn security status` shows that access.",
+		Use: "access", Short: "Confirm or end the anonymous access that an upgraded cluster has inherited",
+		Long: "A client on another machine needs TLS, a login and an ACL. An upgraded cluster that has served\n" +
+			"such clients anonymously keeps doing so, so that no client is locked out. `cairn security\n" +
+			"status` shows this inherited access.",
 	}
 	cli.Group(c)
 	c.AddCommand(accessConfirm(), accessEnd())
@@ -24,8 +24,9 @@ func securityAccess() *cobra.Command {
 
 func accessConfirm() *cobra.Command {
 	return &cobra.Command{
-		Use: "confirm", Short: "Keep the inherited access, and end its finding", Args: cobra.NoArgs,
-		Long:    "Keep the access that clients had before the upgrade. You can still end it later.",
+		Use: "confirm", Short: "Keep the inherited access, and clear the finding access-inherited", Args: cobra.NoArgs,
+		Long: "Keep the inherited access, and clear the finding access-inherited. You can still end the access\n" +
+			"later.",
 		Example: "  cairn security access confirm",
 		RunE: func(c *cobra.Command, _ []string) error {
 			if err := cli.CallAPI(c, http.MethodPost, "/security/access/confirm", nil, nil); err != nil {
@@ -39,9 +40,9 @@ func accessConfirm() *cobra.Command {
 func accessEnd() *cobra.Command {
 	c := &cobra.Command{
 		Use: "end", Short: "Require TLS, a login and an ACL of clients on other machines", Args: cobra.NoArgs,
-		Long: "End the access that clients had before the upgrade. The command first lists the Kafka, ZooKeeper\n" +
-			"and MQTT clients that would be refused. If there are any, it asks for confirmation. To keep a\n" +
-			"protocol open, first set `anonymous` on all nodes.",
+		Long: "End the inherited access, so that clients on other machines need TLS, a login and an ACL. The\n" +
+			"command first lists the Kafka, ZooKeeper and MQTT clients that would be refused. If there are\n" +
+			"any, it asks for confirmation. To keep a protocol open, first set `anonymous` on all nodes.",
 		Example: "  cairn security access end --dry-run\n  cairn security access end",
 	}
 	var q api.AccessEnding

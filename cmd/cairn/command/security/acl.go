@@ -137,7 +137,8 @@ func operationsOf(words []string) ([]kadm.ACLOperation, error) {
 func aclAdd(verb, short string) *cobra.Command {
 	c := &cobra.Command{
 		Use: verb + " USER OPERATION…", Short: short, Args: cobra.MinimumNArgs(2),
-		Long: "Valid operations are read, write, create, delete, alter, describe, describe-configs,\n" +
+		Long: short + ".\n\n" +
+			"Valid operations are read, write, create, delete, alter, describe, describe-configs,\n" +
 			"alter-configs, cluster-action, idempotent-write and all. The user * matches all users.",
 		Example: "  cairn acl " + verb + " sensor-7 write --topic readings\n  cairn acl " + verb + " dashboard read --topic 'readings*' --group dashboard\n" +
 			"  cairn acl " + verb + " '*' write --mqtt 'plant/{user}/#'",
@@ -178,8 +179,9 @@ func aclAdd(verb, short string) *cobra.Command {
 func aclRemove() *cobra.Command {
 	c := &cobra.Command{
 		Use: "remove USER [OPERATION…]", Short: "Remove a user's allow and deny ACLs", Args: cobra.MinimumNArgs(1),
-		Long: "Remove the user's ACLs that match the given operations and resources. If you give no operation,\n" +
-			"all operations match. If you give no resource flag, all Kafka resources match.",
+		Long: "Remove the user's allow and deny ACLs that match the given operations and resources. If you give\n" +
+			"no operation, all operations match. If you give no resource flag, all Kafka resources match.\n" +
+			"MQTT ACLs are removed only with --mqtt or --all-mqtt.",
 		Example: "  cairn acl remove sensor-7 write --topic readings\n  cairn acl remove sensor-7",
 	}
 	on := addACLResourceFlags(c)

@@ -14,9 +14,10 @@ import (
 func userInitialPassword() *cobra.Command {
 	return &cobra.Command{
 		Use: "initial-password", Short: "Print the generated password of the user admin, until it is changed", Args: cobra.NoArgs,
-		Long: "When a cluster without an admin first listens on the network, it generates the user admin. This\n" +
-			"command prints that user's password. Run it on a node's machine, as root, as the node's user or\n" +
-			"as a member of the group cairn. `cairn user passwd admin` replaces the password.",
+		Long: "Print the generated password of the user admin, until `cairn user passwd admin` replaces it. A\n" +
+			"cluster without an admin generates that user when it first listens on the network.\n\n" +
+			"Run the command on a node's machine, as root, as the node's user or as a member of the group\n" +
+			"cairn.",
 		Example: "  sudo cairn user initial-password",
 		RunE: func(c *cobra.Command, _ []string) error {
 			var got api.InitialPassword

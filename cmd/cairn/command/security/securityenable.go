@@ -33,7 +33,7 @@ func securityEnable() *cobra.Command {
 	f.BoolVar(&q.NoAuthentication, "no-authentication", false, "do not require Kafka, ZooKeeper and MQTT clients to authenticate")
 	f.BoolVar(&q.NoTLS, "no-tls", false, "do not require Kafka, ZooKeeper and MQTT clients to use TLS")
 	f.BoolVar(&q.NoACLs, "no-acls", false, "do not enforce Kafka and MQTT ACLs")
-	f.BoolVar(&q.OpenNodePort, "open-node-port", false, "leave the port for traffic between nodes unauthenticated, in order to add a server to an ensemble that is defined by zoo.cfg")
+	f.BoolVar(&q.OpenNodePort, "open-node-port", false, "leave the port for traffic between nodes unauthenticated, in order to add a node to a cluster that is defined by zoo.cfg")
 	c.RunE = func(c *cobra.Command, _ []string) error { return enableSecurity(c, q) }
 	return c
 }
@@ -131,7 +131,7 @@ func printChange(out cli.Printer, got policyChange) error {
 	}
 	switch {
 	case got.SecuredNodePort && got.ZooCfg:
-		out.Line("The nodes now authenticate each other. To add or replace a server, first run this command with --open-node-port.")
+		out.Line("The nodes now authenticate each other. To add or replace a node, first run this command with --open-node-port.")
 	case got.SecuredNodePort:
 		out.Line("The nodes now authenticate each other. To add a node or replace a disk, use `cairn cluster invite` and `cairn join`.")
 	}

@@ -42,7 +42,8 @@ func UserCommand() *cobra.Command {
 func userWithPassword(verb, short string) *cobra.Command {
 	c := &cobra.Command{
 		Use: verb + " NAME", Short: short, Args: cobra.ExactArgs(1),
-		Long: "The command prompts for the password, or reads it from the first line of standard input or\n" +
+		Long: short + ".\n\n" +
+			"The command prompts for the password, or reads it from the first line of standard input or\n" +
 			"--password-file.",
 		Example: "  cairn user " + verb + " sensor-7\n  cairn user " + verb + " sensor-7 --password-file password.txt",
 	}
@@ -158,8 +159,9 @@ func userCall(c *cobra.Command, method, name string, body any) error {
 func userRole() *cobra.Command {
 	return &cobra.Command{
 		Use: "role NAME [ROLE]", Short: "Set a user's role to admin or viewer, or remove the role", Args: cobra.RangeArgs(1, 2),
-		Long: "An admin has full access. A viewer can read metrics and the cluster status. A user without a\n" +
-			"role can do only what the ACLs allow. Omit ROLE to remove the user's role.",
+		Long: "Set a user's role to admin or viewer, or omit ROLE to remove the role. An admin has full access.\n" +
+			"A viewer can read metrics and the cluster status. A user without a role can do only what the\n" +
+			"ACLs allow.",
 		Example: "  cairn user role anna admin\n  cairn user role anna",
 		RunE: func(c *cobra.Command, args []string) error {
 			role, err := auth.ParseRole(strings.Join(args[1:], ""))
@@ -196,7 +198,7 @@ func userCertificate() *cobra.Command {
 		Example: "  cairn user certificate sensor-7\n  cairn user certificate sensor-7 --renew --to new.pem",
 	}
 	to := c.Flags().String("to", "", "new file to write the key and certificate to, or - for standard output; the file must not exist yet (default: NAME.pem)")
-	renew := c.Flags().Bool("renew", false, "revoke the user's earlier certificates; only MQTT connections are closed")
+	renew := c.Flags().Bool("renew", false, "revoke the user's earlier certificates; this closes their MQTT connections, but open Kafka and ZooKeeper connections stay open")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if cli.IsStdout(*to) {
 			return issueCertificate(c, args[0], *renew, c.OutOrStdout())

@@ -28,8 +28,9 @@ func DiffCommand() *cobra.Command {
 	return o.add(&cobra.Command{
 		Use:   "diff FILE",
 		Short: "Compare the cluster with a site file",
-		Long: "Validates a site file, and shows what `cairn apply` would change. The exit code is 0 without differences,\n" +
-			"1 with differences, 2 if the file or the request is refused, and 3 if the cluster is unavailable.",
+		Long: "Validate a site file, and show what `cairn apply` would change. The exit code is 0 without\n" +
+			"differences, 1 with differences, 2 if the file or the request is refused, and 3 if the cluster\n" +
+			"is unavailable.",
 		Example: "  cairn diff site.toml --var site=shop7",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -47,8 +48,9 @@ func ApplyCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "apply FILE",
 		Short: "Make the cluster match a site file",
-		Long: "Validates a site file, and then makes the changes that `cairn diff` shows. If a change cannot be undone,\n" +
-			"nothing happens unless --allow-loss names its resource. After an interruption, run the command again.",
+		Long: "Validate a site file, and then make the changes that `cairn diff` shows. If a change cannot be\n" +
+			"undone, nothing is applied unless --allow-loss names its resource. After an interruption, run\n" +
+			"the command again.",
 		Example: "  cairn apply site.toml --var site=shop7\n  cairn apply site.toml --allow-loss topic/orders",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -63,8 +65,8 @@ func ApplyCommand() *cobra.Command {
 		},
 	}
 	c.Flags().StringArrayVar(&q.AllowLoss, "allow-loss", nil, "allow irreversible changes of a resource, such as topic/orders (repeatable)")
-	c.Flags().StringVar(&q.Version, "if-version", "", "make no changes other than those of the comparison with this version (see cairn diff --json)")
-	c.Flags().BoolVar(&q.Adopt, "adopt", false, "record that the file owns its resources, even if none differs")
+	c.Flags().StringVar(&q.Version, "if-version", "", "apply only the changes that an earlier cairn diff --json has shown, identified by the version in its output")
+	c.Flags().BoolVar(&q.Adopt, "adopt", false, "mark the file's resources as managed by it, even if nothing needs to change")
 	c.Flags().BoolVar(&initial, "initial", false, "apply the file only once, to a new cluster, as a disk image does at its first boot")
 	return o.add(c)
 }

@@ -35,8 +35,9 @@ func ExportCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "export",
 		Short: "Describe the cluster's setup as a site file",
-		Long: "Prints the topics, users, ACLs, quotas, connectors and other resources as a site file for `cairn apply`.\n" +
-			"Secrets become references to files. It exports no records: use `cairn consume` or `cairn backup` for those.",
+		Long: "Print the topics, users, ACLs, quotas, connectors and other resources as a site file for `cairn\n" +
+			"apply`. Secrets become references to files. To export records, use `cairn consume` or `cairn\n" +
+			"backup`.",
 		Example: "  cairn export\n  cairn export --to site.toml",
 		Args:    cobra.NoArgs,
 		RunE:    func(c *cobra.Command, _ []string) error { return export(c, to) },

@@ -61,7 +61,7 @@ func topicTrim() *cobra.Command {
 	}
 	partition := c.Flags().Int32("partition", 0, "partition whose records to delete")
 	before := c.Flags().Int64("before", -1, "delete the records before this offset; -1 deletes all records up to the high watermark")
-	yes := c.Flags().Bool("yes", false, "do not ask before all records or a connector's backlog are deleted; a script needs it for the latter")
+	yes := c.Flags().Bool("yes", false, "do not ask for confirmation; required in a script if the records include a connector's backlog")
 	c.RunE = kafkaops.Run(func(c *cobra.Command, client *kgo.Client, args []string) error {
 		lost, counted := loss.OfTrim(c.Context(), client, kafkaops.TopicPartition{Topic: args[0], Partition: *partition}, *before)
 		prompts := !c.Flags().Changed("before") && !*yes && terminal.Is(c.InOrStdin())

@@ -18,7 +18,7 @@ const stepsHint = "`cairn transform step-types` describes the steps, with exampl
 func stepsOverview() string {
 	var b strings.Builder
 	b.WriteString("A file for --steps has one [[step]] table for each step, in TOML, and records pass through them\n" +
-		"in order. `cairn transform step-types` lists all settings. These are the types:")
+		"in order. These are the types:")
 	for _, t := range stephelp.Types() {
 		fmt.Fprintf(&b, "\n\n  %-10s %s\n    %s", t.Name, t.Summary, strings.ReplaceAll(strings.TrimSpace(t.Example), "\n", "\n    "))
 	}
@@ -42,7 +42,7 @@ func transformStepTypes() *cobra.Command {
 	}
 	return &cobra.Command{
 		Use: "step-types [TYPE...]", Short: "Describe the types of steps, with their settings and an example", ValidArgs: names, Args: cobra.ArbitraryArgs,
-		Long:    "Prints a steps file with an example of each type, and its settings as comments. It needs no node.\n\n" + stepsOverview(),
+		Long:    "Print a steps file with an example of each type, and its settings as comments. It needs no node.\n\n" + stepsOverview(),
 		Example: "  cairn transform step-types\n  cairn transform step-types decode window > shifts.toml",
 		RunE: func(c *cobra.Command, wanted []string) error {
 			if len(wanted) == 0 {

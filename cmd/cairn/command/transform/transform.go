@@ -92,7 +92,7 @@ func addTransformFlags(c *cobra.Command) {
 	c.Flags().String("from", "", "topic to read")
 	c.Flags().String("to", "", "topic to write; it is created if it is missing")
 	c.Flags().String("dead-letters", "", "topic for the records that fail (default: the output's name followed by .dead-letters)")
-	c.Flags().Duration("commit-interval", time.Second, "shortest time between two commits, from 1s to 30s; if it is not given, a target life adds up to 5s")
+	c.Flags().Duration("commit-interval", time.Second, "shortest time between two commits, from 1s to 30s; without this flag, cairn.flash.life.years may lengthen it by up to 5s")
 }
 
 // transformBody returns the fields of a request for the flags that are set.
@@ -211,7 +211,7 @@ func transformUpdate() *cobra.Command {
 	}
 	addTransformFlags(c)
 	cli.AddYes(c)
-	takeOver := c.Flags().Bool("take-over", false, "run the transform with your rights from now on, as an admin, instead of its creator's")
+	takeOver := c.Flags().Bool("take-over", false, "run the transform with your rights instead of its creator's; requires an admin")
 	c.RunE = func(c *cobra.Command, names []string) error {
 		body, err := transformBody(c)
 		if err != nil {

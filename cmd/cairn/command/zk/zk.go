@@ -18,7 +18,7 @@ import (
 func Command() *cobra.Command {
 	c := &cobra.Command{Use: "zk", Short: "Read and write znodes of a ZooKeeper server"}
 	c.PersistentFlags().Var(cli.NewServers("CAIRN_SERVERS", "2181", true), "servers", "ZooKeeper connect string: a comma-separated list of host:port, optionally followed by a chroot path [env: CAIRN_SERVERS]")
-	c.PersistentFlags().String("auth", "", "user:password for ZooKeeper's digest authentication")
+	c.PersistentFlags().String("auth", "", "user:password for ZooKeeper's digest authentication, in the zk commands")
 	cli.AddLogin(c)
 	cli.Group(c)
 	c.AddCommand(zkGet(), zkList(), zkSet(), zkCreate(), zkDelete(), zkStat(), zkWatch(), zkGetACL(), zkSetACL())

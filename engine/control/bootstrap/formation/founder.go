@@ -143,7 +143,7 @@ func (f *Bootstrap) waitsWithData(now time.Duration) string {
 	switch members, others := f.knownMembers(now), f.withData(now); {
 	case f.holding == HoldsClusterData:
 		return "an admin, because it was a member of a cluster, and so founds no other: restore its setting join or its file cluster.json, " +
-			"and run `cairn cluster recover` if the other members are gone for good; or, to add it as a new node, " + removeData
+			"and run `cairn cluster recover` if the other nodes are gone for good; or, to add it as a new node, " + removeData
 	case len(members) > 0:
 		return fmt.Sprintf("its data to be removed: a cluster with the same join secret runs at %s, and joining it would delete this node's topics and znodes; %s",
 			members[0], removeData)

@@ -31,7 +31,6 @@ const (
 	// a minute a month.
 	Tolerance = 5 * minute
 	// silentWait is how long a node that has a quorum waits for a majority to report their clocks.
-	// The first releases do not report them.
 	silentWait = 30 * second
 )
 

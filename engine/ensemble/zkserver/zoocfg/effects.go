@@ -37,7 +37,7 @@ const (
 	ownTLS     = "servers use TLS 1.3 with keys that cairn generates, instead of ZooKeeper's quorum TLS and SASL; to enable this encryption between servers, remove this setting, start the servers, create an admin, and run cairn security enable"
 	noRevoked  = "certificate revocation is not checked; to lock out a client, remove its CA from the trust store or delete its user"
 	noKerberos = "Kerberos is not supported: clients authenticate with DIGEST-MD5 or a certificate"
-	noOracle   = "oracle quorums are not supported: a quorum is always a majority of the voting servers"
+	noOracle   = "oracle quorums are not supported: a quorum is always a majority of the voters"
 	noMetrics  = "cairn serves metrics at GET /metrics and has no equivalent of this metrics provider option"
 )
 
@@ -49,7 +49,7 @@ var ignoredKeys = map[string]ignored{
 	"initLimit":                               {why: ownTimes},
 	"syncLimit":                               {why: ownTimes},
 	"electionAlg":                             {why: "cairn always elects its leader with Raft", same: "3"},
-	"peerType":                                {why: "the role in a server's server.N line determines whether it is a participant or an observer", same: "*"},
+	"peerType":                                {why: "the role in a server's server.N line determines whether it is a voter (participant) or an observer", same: "*"},
 	"autopurge.snapRetainCount":               {why: ownPurge},
 	"autopurge.purgeInterval":                 {why: ownPurge},
 	"observerMasterPort":                      {why: ownPeers},

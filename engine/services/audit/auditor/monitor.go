@@ -19,7 +19,8 @@ const (
 	codeAuditTrailBroken doctor.Code = "audit-trail-broken"
 	// Audit checkpoints cannot be signed or published. Grade: bad.
 	codeAuditFailing doctor.Code = "audit-failing"
-	// Records left an audit trail by DeleteRecords or the disk budget. Grade: note.
+	// Records of an audited topic were deleted, by DeleteRecords or because the disk budget was
+	// reached. Grade: note.
 	codeAuditTrimmed doctor.Code = "audit-trimmed"
 	// `cairn.audit` is set on the topic of the checkpoints, where it has no effect. Grade: note.
 	codeAuditIgnored doctor.Code = "audit-ignored"

@@ -13,8 +13,7 @@ import (
 const earlierTime = time.Hour
 
 // The connector started without a position, and stored log entries that its topic already had. It
-// was renamed or recreated, or the topic is from a backup of a release that did not save positions.
-// Grade: bad.
+// was renamed or recreated, or the topic was restored from a backup without positions. Grade: bad.
 const codeReadAgain task.Code = "log-read-again"
 
 // earlier describes the records that a partition had before a task's first write.

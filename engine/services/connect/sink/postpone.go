@@ -10,9 +10,9 @@ import (
 	"cairn/engine/services/connect/task"
 )
 
-// The server fails the last record of a partition, and no other record shows whether the record or
-// its destination is at fault. The sink retries it, and meanwhile sends the other partitions.
-// Grade: bad.
+// The server returns an error for the last record of a partition, and the sink cannot yet tell
+// whether the record or the server is at fault. It retries that record, and meanwhile sends the
+// other partitions. Grade: bad.
 const codePostponed task.Code = "sink-record-postponed"
 
 // postponement is the one record of a batch that has no outcome yet.

@@ -21,9 +21,9 @@ func CommonSettings() []settings.Setting {
 	return []settings.Setting{
 		{Name: NameSetting, Doc: "The connector's name."},
 		{Name: TypeSetting, Doc: "The connector's type."},
-		{Name: TasksSetting, Kind: settings.Int, Default: "1", Min: 1, Doc: "Accepted for Kafka Connect's tools. The type decides on the number of tasks."},
+		{Name: TasksSetting, Kind: settings.Int, Default: "1", Min: 1, Doc: "Ignored, because the type determines the number of tasks. It is accepted for Kafka Connect's tools."},
 		{Name: DeadLettersSetting, Kind: settings.Topic, Default: "_dead_letters", Doc: "The topic for records that the connector cannot deliver. It is created when first needed."},
-		{Name: StallSetting, Kind: settings.Duration, Default: "15m", Min: int64(time.Second), Max: int64(365 * 24 * time.Hour), Doc: "How long a backlog may make no progress before that is a finding."},
+		{Name: StallSetting, Kind: settings.Duration, Default: "15m", Min: int64(time.Second), Max: int64(365 * 24 * time.Hour), Doc: "How long a backlog may make no progress before the finding connector-stalled reports it."},
 	}
 }
 

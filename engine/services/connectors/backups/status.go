@@ -30,16 +30,16 @@ const (
 	// was late, as after an outage. Otherwise the topic keeps less than an interval's records: shorten
 	// the interval, or lengthen the retention. Grade: note or bad.
 	codeMissed task.Code = "backup-missed-records"
-	// The target had lost or archived objects of the previous backups, so the connector has begun a
-	// new series. This is bad, unless a directory's disk was swapped or emptied.
-	// Grade: note or bad.
+	// Objects of earlier backups are missing or archived at the target, so the connector has begun
+	// a new series. This is only a note if the target is a directory whose disk was swapped or
+	// emptied. Grade: note or bad.
 	codeDiverged task.Code = "backup-target-changed"
-	// The newest run cannot be restored, although its series has just replaced a damaged one. The
-	// next full copy waits until that series is a day old. Grade: bad.
+	// The newest run cannot be restored, although its series was just started to replace a damaged
+	// series. The connector makes the next full copy when this series is a day old. Grade: bad.
 	codeDamaged task.Code = "backup-damaged"
-	// The connector could not confirm that a restore would find and read the newest run. A key that
-	// may not read or list is a note for a day. It is bad if the target does not list the run, or
-	// if the check fails twice. Grade: note or bad.
+	// The connector could not confirm that a restore would find and read the newest run. If the
+	// access key lacks the permission to read or list, this is a note for a day. It is bad if the
+	// target does not list the run, or if the check fails twice. Grade: note or bad.
 	codeUnconfirmed task.Code = "backup-unconfirmed"
 	// Old runs could not be deleted from the backup directory. Grade: bad.
 	codePruneFailed task.Code = "backup-prune-failed"

@@ -76,10 +76,10 @@ func ownSettings() []settings.Setting {
 		{Name: intervalSetting, Kind: settings.Duration, Default: "1h", Min: second, Max: year, Doc: "The time from one run to the next."},
 		{Name: urlSetting, Destination: true, Check: checkURL, Doc: "The bucket and this site's prefix, as `https://HOST/BUCKET/PREFIX` or `https://BUCKET.HOST/PREFIX`."},
 		{Name: directorySetting, FileOnly: true, Check: checkDirectory, Doc: "A directory instead of a bucket, prepared with `cairn backup init`."},
-		{Name: keepSetting, Kind: settings.Int, Default: "168", Max: 1_000_000, Doc: "The least number of runs that a directory keeps, or 0 for all. The node never prunes a bucket."},
+		{Name: keepSetting, Kind: settings.Int, Default: "168", Max: 1_000_000, Doc: "The minimum number of runs that a directory keeps, or 0 for all. The node never prunes a bucket."},
 		{Name: holdSetting, Kind: settings.List, Doc: "The topics whose retention waits until a run has copied their records: names, or patterns with * and ?. A wildcard does not match a leading underscore."},
 		{Name: excludeSetting, Kind: settings.List, Doc: "The topics that are not backed up, in the same forms. Their retention does not wait either."},
-		{Name: signingSetting, Secret: true, Check: checkSigningKey, Doc: "A random text that signs each run, so that a restore can detect a forged backup."},
+		{Name: signingSetting, Secret: true, Check: checkSigningKey, Doc: "A random secret with which each run is signed, so that a restore can detect a forged backup."},
 		{Name: pauseSetting, Kind: settings.Duration, Default: "1h", Min: second, Max: year, Doc: "How long a run may pause compaction to copy the compacted topics. After that, the run fails."},
 		{Name: timeoutSetting, Kind: settings.Duration, Default: "10m", Min: second, Max: year, Doc: "How long the target may take to store one object of about 4 MiB, besides the time that max.bytes.per.second requires."},
 	}

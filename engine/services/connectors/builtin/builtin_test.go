@@ -82,11 +82,38 @@ func reference() string {
 	placements := map[task.Placement]string{
 		task.Once: "It runs once in the cluster.", task.EveryNode: "It runs on every node.", task.Machine: "Only `cairn.toml` can define it, and it runs on that node.",
 	}
-	for _, typ := range allTypes() {
+	types := allTypes()
+	uplink := types[slices.IndexFunc(types, func(typ *task.Type) bool { return typ.Name == "uplink" })].Settings
+	network := slices.DeleteFunc(slices.Clone(uplink), func(s settings.Setting) bool {
+		return !strings.HasPrefix(s.Name, "ssl.") && !strings.HasPrefix(s.Name, "proxy.")
+	})
+	for _, typ := range types {
 		fmt.Fprintf(w, "\n## %s\n\n%s\n%s\n\n", typ.Name, typ.Doc, placements[typ.Placement])
-		writeSettings(w, typ.Settings)
+		own := typ.Settings
+		if typ.Name == "downlink" && slices.EqualFunc(own, uplink, func(a, b settings.Setting) bool { return a.Name == b.Name }) {
+			w.WriteString("It has the settings of an [uplink](#uplink), with these differences:\n\n")
+			own = without(own, uplink)
+		} else if len(without(network, own)) == 0 {
+			w.WriteString("It also has the settings for [TLS and proxies](#tls-and-proxies).\n\n")
+			own = without(own, network)
+		}
+		writeSettings(w, own)
 	}
+	w.WriteString("\n## TLS and proxies\n\nThe types that connect to another system share these settings.\n\n")
+	writeSettings(w, network)
 	return w.String()
+}
+
+// without returns the settings whose rows differ from those of all others.
+func without(all, others []settings.Setting) []settings.Setting {
+	table := func(s settings.Setting) string {
+		var w strings.Builder
+		writeSettings(&w, []settings.Setting{s})
+		return w.String()
+	}
+	return slices.DeleteFunc(slices.Clone(all), func(s settings.Setting) bool {
+		return slices.ContainsFunc(others, func(other settings.Setting) bool { return table(other) == table(s) })
+	})
 }
 
 func writeSettings(w *strings.Builder, all []settings.Setting) {

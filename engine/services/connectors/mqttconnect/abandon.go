@@ -16,8 +16,8 @@ import (
 // The filters of a subscription at the built-in server also apply to its backlog, so a change of
 // settings can drop waiting messages. This file predicts that loss, and counts it when it happens.
 
-// A source or a bridge got settings that no longer select messages that were waiting for it at the
-// built-in MQTT server. Grade: bad.
+// The settings of a source or a bridge were changed so that they do not select messages that were
+// already waiting for it at the built-in MQTT server. Grade: bad.
 const codeBacklogAbandoned task.Code = "mqtt-backlog-abandoned"
 
 // feedRoutes returns what a connector reads from the built-in server with some settings.

@@ -37,8 +37,8 @@ func Bridge(b Builtin) *task.Type {
 				"PATTERN [DIRECTION [QOS [LOCAL-PREFIX [REMOTE-PREFIX]]]]`. The direction is in, out or both. The defaults are out and QoS 1."},
 			{Name: retainSetting, Kind: settings.Bool, Default: "true", Doc: "Whether messages keep their retain flag on the way to the remote broker."},
 			{Name: tryPrivateSetting, Kind: settings.Bool, Default: "true", Doc: "Whether to try Mosquitto's bridge flag with MQTT 3.1.1. Turn it off for a broker that accepts the flag and ignores it."},
-			{Name: matchSetting, Kind: settings.Bool, Default: "false", Doc: "Whether topics may go both ways with a broker that has neither MQTT 5 nor that flag. " +
-				"The bridge then discards one equal message for each that it sends, which may be another client's."},
+			{Name: matchSetting, Kind: settings.Bool, Default: "false", Doc: "Whether topics may be bridged in both directions with a broker that supports neither MQTT 5 nor Mosquitto's bridge flag. " +
+				"Such a broker echoes the bridge's messages, so the bridge discards one identical message for each that it sends. That can discard another client's identical message."},
 			{Name: cleanSetting, Kind: settings.Bool, Default: "false", Doc: "Whether the remote broker discards the session, and so queues nothing, while the bridge is disconnected."},
 			{Name: stateTopicSetting, Check: mqttclient.CheckTopic, Doc: "An MQTT topic on both brokers, whose retained message is 1 while the bridge is connected, and otherwise 0."},
 			{Name: stateLocalSetting, Kind: settings.Bool, Default: "false", Doc: "Whether only the built-in server gets the messages of " + stateTopicSetting + "."},

@@ -18,9 +18,8 @@ const (
 	// The built-in MQTT server's log was damaged where a source or a bridge had not read it yet.
 	// Grade: bad.
 	codeBacklogDamaged task.Code = "mqtt-backlog-damaged"
-	// The built-in MQTT server no longer had a connector's subscription, for example after damage
-	// to its log, or because a node of an earlier release deleted a bridge's queue. The connector
-	// subscribed again. Grade: bad.
+	// The built-in MQTT server has lost a connector's subscription, for example after damage to its
+	// log. The connector has subscribed again. Grade: bad.
 	codeSubscriptionReset task.Code = "mqtt-subscription-reset"
 )
 

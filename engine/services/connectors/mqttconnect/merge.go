@@ -20,9 +20,9 @@ const (
 	replayTime = 10 * time.Minute
 )
 
-// While an MQTT source was away, the broker queued many messages that only a widened subscription
-// matches. If the queue overflowed, wanted messages are missing. The source narrows its
-// subscriptions. Grade: bad.
+// While an MQTT source was disconnected, the broker queued many messages that match only a merged
+// subscription (`mqtt.topics.merge`), and none of the source's filters. If the queue overflowed,
+// wanted messages are missing. The source narrows its subscriptions. Grade: bad.
 const codeQueueCrowded task.Code = "mqtt-queue-crowded"
 
 // unwanted reports whether only a merged filter matches a topic.

@@ -46,7 +46,7 @@ func Source(b Builtin) *task.Type {
 		Settings: slices.Concat([]settings.Setting{
 			{Name: filtersSetting, Kind: settings.List, Required: true, Doc: "The MQTT topic filters, such as plant/+/temperature or sensors/#."},
 			{Name: kafkaTopicSetting, Kind: settings.Topic, Required: true, Doc: "The topic for the records. It is created if it does not exist."},
-			{Name: lingerSetting, Kind: settings.Duration, Default: "1000", Max: int64(time.Minute), Doc: "How long the built-in server's messages gather after a write. A longer time saves writes to the disk."},
+			{Name: lingerSetting, Kind: settings.Duration, Default: "1000", Max: int64(time.Minute), Doc: "With the built-in MQTT server, how long messages are collected before the next write. A longer time saves writes to the disk."},
 		}, sessionSettings(), brokerSettings(), outbound.ClientTLSSettings()),
 		Validate: validateSource, Test: b.testSource, Run: b.runRemoteSource,
 		Queued: b.queued(sourceFeed), Abandons: abandons(sourceFeed),
@@ -57,8 +57,8 @@ func Source(b Builtin) *task.Type {
 func sessionSettings() []settings.Setting {
 	return []settings.Setting{
 		{Name: expirySetting, Kind: settings.Duration, Default: "7d", Min: int64(time.Second), Doc: "How long an MQTT 5 broker keeps messages while the connector is disconnected."},
-		{Name: mergeSetting, Default: mergeAuto, OneOf: []string{mergeAuto, "true", "false"}, Doc: "Whether one wider subscription replaces filters that overlap in part, if the broker has no subscription identifiers. " +
-			"With auto, that ends if most of the messages match no filter."},
+		{Name: mergeSetting, Default: mergeAuto, OneOf: []string{mergeAuto, "true", "false"}, Doc: "Whether filters that partly overlap are merged into one wider subscription, so that a broker without subscription identifiers sends each message once. " +
+			"With auto, the connector stops merging if most messages match none of its filters."},
 	}
 }
 

@@ -43,7 +43,7 @@ func Type() *task.Type {
 				Name: "protocols", Kind: settings.List, Default: "udp,tcp,relp", OneOf: []string{udp, tcp, relp, tlsTCP, tlsRELP},
 				Doc: "The protocols to accept. All but udp share one TCP port.",
 			},
-			{Name: "max.connections", Kind: settings.Int, Min: 1, Max: 100_000, Doc: "The most TCP connections on each node. The default is 256 to 1,024, depending on the node's memory."},
+			{Name: "max.connections", Kind: settings.Int, Min: 1, Max: 100_000, Doc: "The maximum number of TCP connections on each node. The default is 256 to 1,024, depending on the node's memory."},
 			{Name: "linger.ms", Kind: settings.Duration, Default: "20", Max: int64(10 * time.Second), Doc: "How long messages are gathered for one write to the disk."},
 		}, outbound.ServerTLSSettings()...),
 		Validate: validate, Test: test, Run: run,

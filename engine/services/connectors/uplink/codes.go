@@ -41,9 +41,8 @@ const (
 
 // The codes of events that have harmed no record.
 const (
-	// In the last week, a topic or the remote cluster of a connector was deleted or replaced.
-	// Events that an older release has recorded have this code too. It is bad only for a loss that
-	// an older release has recorded. Grade: note or bad.
+	// In the last week, a topic or the remote cluster of a connector was deleted or replaced. It is
+	// bad if the event was stored with a loss that has no finding of its own. Grade: note or bad.
 	codeChanged task.Code = "link-changed"
 	// In the last week, a connector has created a target topic without a setting that the target
 	// refuses, or with fewer than three replicas. Grade: note.
@@ -72,9 +71,10 @@ const (
 	// counts the records that the site no longer has. Grade: bad.
 	codeTargetGap task.Code = "link-target-gap"
 	// A connector has sent records that are older than the target topic's retention, so the target
-	// may delete them at once. Without `DescribeConfigs` on that topic, the connector assumes seven
-	// days. An uplink measures their age by the target's time. If that is unknown and the site's
-	// time is a guess, it counts all records. Grade: bad.
+	// may delete them at once. If the connector lacks `DescribeConfigs` on that topic, it assumes a
+	// retention of seven days. An uplink measures the records' age by the target's clock. If it
+	// cannot read that clock, and the site's time is a guess, it counts every record as old. Grade:
+	// bad.
 	codeOldRecords task.Code = "link-old-records"
 	// An uplink has replaced timestamps that are too old or too new for the target topic to accept.
 	// Correct the site's time or the producer's clock, or raise the topic's limit. Grade: bad.

@@ -19,9 +19,10 @@ import (
 	"cairn/engine/services/connectors/uplink/translate"
 )
 
-// A connector does not copy into the topic `_schemas`, because the target's registry has other
-// schemas, whose IDs could collide, or versions that a restore has lost. Translate the IDs instead,
-// or import those versions. It is bad once the refusal has lasted. Grade: note or bad.
+// A connector does not copy into the target's topic `_schemas`. Either the target's registry has
+// other schemas, whose IDs could collide, or it has versions that the source has lost in a restore.
+// Translate the IDs instead, or import those versions. It is bad if the refusal persists. Grade:
+// note or bad.
 const codeMirrorRefused task.Code = "link-mirror-refused"
 
 var (

@@ -30,8 +30,8 @@ const (
 	importAdvice    = "this cluster has no schemas to translate them from, so import the producers' schemas with their IDs"
 )
 
-// A topic waits, because its schema IDs can mean other schemas in the target cluster. A connector
-// that release 6 has created copies them unchanged instead. Mirror the registry or translate the
+// A topic's schema IDs can mean other schemas in the target cluster. The topic waits, unless the
+// finding says that the connector copies the IDs unchanged. Mirror the registry or translate the
 // IDs. If both clusters use one registry, set `schema.check=false`. Grade: bad.
 const codeSchemaIDs task.Code = "link-schema-ids"
 
@@ -52,7 +52,7 @@ type schemas struct {
 
 func schemaSettings() []settings.Setting {
 	return append(translate.Settings(), settings.Setting{
-		Name: schemaCheckSetting, Kind: settings.Bool, Default: "true", Doc: "Wait at a record whose schema ID is neither mirrored nor translated, and do not copy into a _schemas that has other schemas.",
+		Name: schemaCheckSetting, Kind: settings.Bool, Default: "true", Doc: "Stop a partition at a record whose schema ID is neither mirrored nor translated, because it could mean another schema at the target. Also refuse to copy into a target topic _schemas that has other schemas.",
 	})
 }
 

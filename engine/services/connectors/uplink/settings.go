@@ -63,8 +63,8 @@ func copySettings(template string) []settings.Setting {
 		{Name: "site", Kind: settings.Topic, Doc: "The name of this site, for topic.template."},
 		{Name: "topic.template", Default: template, Doc: "The name of the target topic. {site} and {topic} are replaced."},
 		{Name: "start.from", Default: "earliest", OneOf: []string{"earliest", "latest"}, Doc: "Where to start in the topics that exist when the connector first runs."},
-		{Name: "relay", Kind: settings.Bool, Default: "false", Doc: "Also copy records that another connector has delivered, unless they have passed the target cluster."},
-		{Name: "create.topics", Kind: settings.Bool, Default: "true", Doc: "Create a missing target topic when its first record is due."},
+		{Name: "relay", Kind: settings.Bool, Default: "false", Doc: "Also copy records that another connector has delivered to the source cluster. Records that have already been in the target cluster are skipped, which prevents loops."},
+		{Name: "create.topics", Kind: settings.Bool, Default: "true", Doc: "Create a missing target topic before sending its first record."},
 		{Name: "linger.ms", Kind: settings.Duration, Default: "1000", Max: int64(time.Hour), Doc: "How long to gather records when there is no backlog. A longer time saves bytes on the link and writes to the disk. " +
 			"If it is not set, `cairn.flash.life.years` adds up to 5 s for an uplink."},
 		{Name: "max.connections", Kind: settings.Int, Default: "4", Min: 1, Max: 16, Doc: "The maximum number of concurrent produce requests."},
@@ -72,7 +72,7 @@ func copySettings(template string) []settings.Setting {
 		{Name: "compression.type", Default: "auto", OneOf: []string{"auto", "zstd", "gzip", "none"}, Doc: "With auto, the first of zstd, gzip and none that the target accepts."},
 		{Name: "enable.idempotence", Kind: settings.Bool, Default: "true", Doc: "With false, delivery is at least once. Use it only for a target that fails with idempotent producers."},
 		{Name: "target.exclusive", Default: "auto", OneOf: []string{"auto", "true", "false"}, Doc: "Whether only this connector writes to the target topics. With auto, that is assumed if topic.template has {site}."},
-		{Name: "remote.cluster.id", Doc: "The cluster ID that the remote cluster must have. The default is the first one seen. Set it to accept another cluster."},
+		{Name: "remote.cluster.id", Doc: "The cluster ID that the remote cluster must have. The default is the ID that the connector saw when it first connected. Set it to accept another cluster."},
 		{Name: "client.id", Default: "cairn-link", Check: checkClientID, Doc: "The client ID in the remote cluster, to which its quotas can refer."},
 	}
 }

@@ -12,8 +12,9 @@ import (
 	"cairn/engine/control/doctor"
 )
 
-// A site reports a problem, whose code ends the subject. This is a note until a second report has that
-// code too. It stays open while the site is silent or has no quorum. Grade: note or bad.
+// A site reports a problem. The finding's subject ends with that problem's code. It is a note until
+// a second report has the same code, and it remains while the site is silent or has no quorum.
+// Grade: note or bad.
 const codeBad doctor.Code = "fleet-site-bad"
 
 // problemFindingsMax limits the findings for a single site and code. A report has at most 20 codes, so

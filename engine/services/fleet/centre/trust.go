@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	// Sites trust only a CA that the centre no longer uses. They fall silent when their connections
-	// close. Grade: bad.
+	// Sites trust only a CA that the centre no longer uses. They cannot reconnect once their
+	// current connections close. Grade: bad.
 	codeCAUntrusted doctor.Code = "fleet-ca-untrusted"
 	// During an overlap of two CAs, sites have not reported that they trust the new one.
 	// Grade: note.

@@ -13,12 +13,11 @@ import (
 )
 
 const (
-	// This site has refused or reverted its owner's last order of a kind. `cairn fleet cancel` or a new
-	// order ends the finding. Grade: bad.
+	// This site has refused or reverted the latest order of some kind, such as a site file or an
+	// update. `cairn fleet cancel` or a new order ends the finding. Grade: bad.
 	codeFailed doctor.Code = "fleet-order-failed"
-	// This site cannot read its orders, or has found a record that is not a new, genuine order for it.
-	// The record has changed nothing. An outdated order, which a restore leaves behind, is a note.
-	// Grade: note or bad.
+	// This site cannot read its orders, or has ignored a record that is not a new, correctly signed
+	// order for it. An outdated order, as after a restore, is only a note. Grade: note or bad.
 	codeRejected doctor.Code = "fleet-order-rejected"
 )
 

@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// This site's reports do not reach the centre. This is a note until three reports are missing,
-	// and within `tolerated.silence`. Grade: note or bad.
+	// This site's reports do not reach the centre. It is bad once three reports are missing and
+	// `tolerated.silence` has passed. Grade: note or bad.
 	codeReportsFailing doctor.Code = "fleet-reports-failing"
 	// The site's link to its centre was restored from a backup. The site sends no reports, and gets no
 	// orders, until `cairn fleet resume`. It is bad after a day. Grade: note or bad.

@@ -24,14 +24,14 @@ func (n *routes) addMemberRoutes(t *route.Table) {
 	route.Handle(t, newRoute("removeNode", http.MethodDelete, "/cluster/nodes/{id}", "Remove a stopped node for good, and revoke its key", ""), n.remove)
 	route.Handle(t, newRoute("evictNode", http.MethodPost, "/cluster/nodes/{id}/eviction", "Remove a stolen node, and replace the join secret", ""), n.evict)
 	route.Handle(t, newRoute("promoteNode", http.MethodPost, "/cluster/nodes/{id}/promotion", "Make an observer a voter", ""), n.promote)
-	r := newRoute("reconfigureCluster", http.MethodPost, "/cluster/reconfiguration", "Add, change and remove members in one step",
+	r := newRoute("reconfigureCluster", http.MethodPost, "/cluster/reconfiguration", "Add, change and remove nodes in one step",
 		"The keys of the removed nodes are revoked.")
 	r.Timeout = 2 * metastore.RequestTimeout // the revocation is a second write
 	route.Handle(t, r, n.reconfigure)
 	r = newRoute("getJoinSecret", http.MethodGet, "/cluster/secret", "Get the join secret", "")
 	r.NeedsLeader = true
 	route.Handle(t, r, n.joinSecret)
-	route.Handle(t, newRoute("rotateJoinSecret", http.MethodPost, "/cluster/secret/rotation", "Replace the join secret", "Members are not affected."), n.rotateSecret)
+	route.Handle(t, newRoute("rotateJoinSecret", http.MethodPost, "/cluster/secret/rotation", "Replace the join secret", "The cluster's nodes are not affected."), n.rotateSecret)
 	route.Handle(t, newRoute("transferLeadership", http.MethodPut, "/cluster/leader", "Ask a voter to become the raft leader", ""), n.transfer)
 
 	route.Handle(t, newRoute("previewDrain", http.MethodGet, "/cluster/drain", "Tell whether this node can be drained", ""), n.previewDrain)

@@ -15,14 +15,16 @@ import (
 )
 
 const (
-	// This node has refused MQTT clients in the last 15 minutes, for their TLS handshake, CONNECT
-	// packet, login or web page. Grade: note.
+	// This node has refused MQTT clients in the last 15 minutes, because of a failed TLS handshake,
+	// an invalid CONNECT packet, a failed login or a WebSocket origin that is not allowed. Grade:
+	// note.
 	codeRefused doctor.Code = "mqtt-logins-refused"
 	// This node has refused MQTT clients in the last 15 minutes, because it has too many. Grade: bad.
 	codeFull doctor.Code = "mqtt-connections-full"
 	// MQTT ACLs exist, but have no effect. Grade: note.
 	codeUnenforced doctor.Code = "mqtt-acls-unenforced"
-	// This node cannot read an MQTT ACL, and so ignores all that allow an operation. Grade: bad.
+	// This node cannot read an MQTT ACL, and so ignores all ACLs that allow an operation. Grade:
+	// bad.
 	codeUnreadable doctor.Code = "mqtt-acls-unreadable"
 )
 

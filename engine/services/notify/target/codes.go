@@ -14,7 +14,7 @@ import (
 //go:embed codes.txt
 var codes string
 
-// retiredCodes belonged to findings of earlier releases. Site files may still ignore them.
+// retiredCodes belong to no finding, but stored targets and site files may ignore them.
 var retiredCodes = []string{
 	"connector-finding-without-code", "records-arrived-expired", "share-groups-suspended", "topic-feature-unsupported",
 }

@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// Sizes returns how many of the sites have the order after each stage of a list such as 1,10%,100%.
+// Sizes returns total number or percentage of sites that have received the order after each stage of a list such as 1,10%,100%.
 // A share is rounded up.
 func Sizes(list string, sites int) (sizes []int, _ error) {
 	for stage := range strings.SplitSeq(list, ",") {
