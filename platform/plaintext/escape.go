@@ -32,6 +32,10 @@ func EscapeJSON(encoded []byte) []byte {
 	var out []byte
 	copied := 0
 	for i := 0; i < len(encoded); {
+		if encoded[i] < 0x7f {
+			i++
+			continue
+		}
 		r, size := utf8.DecodeRune(encoded[i:])
 		if r >= ' ' && isControl(r) {
 			out = fmt.Appendf(append(out, encoded[copied:i]...), `\u%04x`, r)
@@ -66,11 +70,16 @@ func continuesEscape(rest string) bool {
 }
 
 // escape escapes invalid UTF-8, and each character for which unsafe returns true. The second
-// argument of unsafe is the text that follows the character.
+// argument of unsafe is the text that follows the character. Of the printable ASCII characters, it
+// gets only the backslash.
 func escape(text string, unsafe func(r rune, rest string) bool) string {
 	var b strings.Builder
 	copied := 0
 	for i := 0; i < len(text); {
+		if c := text[i]; c >= ' ' && c < 0x7f && c != '\\' {
+			i++
+			continue
+		}
 		r, size := utf8.DecodeRuneInString(text[i:])
 		if r == utf8.RuneError && size == 1 || unsafe(r, text[i+size:]) {
 			b.WriteString(text[copied:i])

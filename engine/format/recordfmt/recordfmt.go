@@ -16,8 +16,11 @@
 package recordfmt
 
 import (
+	"bytes"
+	"encoding/base64"
 	"encoding/json"
-	"unicode/utf8"
+	"encoding/json/jsontext"
+	"strconv"
 
 	"cairn/platform/plaintext"
 )
@@ -39,55 +42,70 @@ type Header struct {
 	Value []byte
 }
 
-// object is the JSON of a record or a header.
-type object struct {
-	Headers     []object `json:"headers,omitempty"`
-	Key         *string  `json:"key"`
-	KeyBase64   []byte   `json:"key_base64,omitempty"`
-	Offset      *int64   `json:"offset,omitempty"`
-	Partition   *int32   `json:"partition,omitempty"`
-	Timestamp   *int64   `json:"timestamp,omitempty"`
-	Topic       string   `json:"topic,omitempty"`
-	Value       *string  `json:"value"`
-	ValueBase64 []byte   `json:"value_base64,omitempty"`
-}
-
 // Marshal returns a record as a line, with its line break. The line is safe to print on a terminal.
-func Marshal(r Record) []byte {
-	o := objectOf(r.Key, r.Value)
-	o.Topic, o.Partition, o.Offset, o.Timestamp, o.Headers = r.Topic, r.Partition, r.Offset, r.Timestamp, objectsOf(r.Headers)
-	return append(encode(o), '\n')
+func Marshal(r Record) []byte { return Append(nil, r) }
+
+// Append appends the result of Marshal. It writes the fields itself, in alphabetical order, because
+// reflection takes three times as long.
+func Append(dst []byte, r Record) []byte {
+	start := len(dst)
+	dst = append(dst, '{')
+	if len(r.Headers) > 0 {
+		dst = append(appendHeaders(append(dst, `"headers":`...), r.Headers), ',')
+	}
+	dst = appendBytes(dst, "key", r.Key)
+	dst = appendNumber(dst, `,"offset":`, r.Offset)
+	dst = appendNumber(dst, `,"partition":`, r.Partition)
+	dst = appendNumber(dst, `,"timestamp":`, r.Timestamp)
+	if r.Topic != "" {
+		dst, _ = jsontext.AppendQuote(append(dst, `,"topic":`...), r.Topic) // as in appendBytes
+	}
+	dst = append(appendBytes(append(dst, ','), "value", r.Value), '}')
+	return append(append(dst[:start], escape(dst[start:])...), '\n')
 }
 
 // MarshalHeaders returns the value of the field headers.
-func MarshalHeaders(headers []Header) []byte { return encode(objectsOf(headers)) }
+func MarshalHeaders(headers []Header) []byte { return escape(appendHeaders(nil, headers)) }
 
-func encode(v any) []byte {
-	text, _ := json.Marshal(v) // strings, bytes and integers always encode
+// escape makes JSON safe for a terminal and for HTML. It returns its argument if that is safe.
+func escape(text []byte) []byte {
+	if bytes.IndexByte(text, '<') >= 0 || bytes.IndexByte(text, '>') >= 0 || bytes.IndexByte(text, '&') >= 0 {
+		var escaped bytes.Buffer
+		json.HTMLEscape(&escaped, text)
+		text = escaped.Bytes()
+	}
 	return plaintext.EscapeJSON(text)
 }
 
-func objectsOf(headers []Header) []object {
-	list := make([]object, len(headers))
+func appendHeaders(dst []byte, headers []Header) []byte {
+	dst = append(dst, '[')
 	for i, h := range headers {
-		list[i] = objectOf([]byte(h.Key), h.Value)
+		if i > 0 {
+			dst = append(dst, ',')
+		}
+		dst = appendBytes(append(dst, '{'), "key", append([]byte{}, h.Key...))
+		dst = append(appendBytes(append(dst, ','), "value", h.Value), '}')
 	}
-	return list
+	return append(dst, ']')
 }
 
-func objectOf(key, value []byte) (o object) {
-	o.Key, o.KeyBase64 = textOf(key)
-	o.Value, o.ValueBase64 = textOf(value)
-	return o
+// appendBytes appends a field with b as text, and another with its exact bytes if it is not valid UTF-8.
+func appendBytes(dst []byte, name string, b []byte) []byte {
+	dst = append(append(append(dst, '"'), name...), `":`...)
+	if b == nil {
+		return append(dst, "null"...)
+	}
+	dst, invalid := jsontext.AppendQuote(dst, b) // it replaces each invalid byte with U+FFFD
+	if invalid == nil {
+		return dst
+	}
+	dst = append(append(append(dst, `,"`...), name...), `_base64":"`...)
+	return append(base64.StdEncoding.AppendEncode(dst, b), '"')
 }
 
-// textOf returns b as text, and also as exact bytes if it is not valid UTF-8.
-func textOf(b []byte) (text *string, exact []byte) {
-	switch {
-	case b == nil:
-		return nil, nil
-	case utf8.Valid(b):
-		return new(string(b)), nil
+func appendNumber[T int32 | int64](dst []byte, prefix string, n *T) []byte {
+	if n == nil {
+		return dst
 	}
-	return new(string(b)), b // the encoder replaces each invalid byte with U+FFFD
+	return strconv.AppendInt(append(dst, prefix...), int64(*n), 10)
 }

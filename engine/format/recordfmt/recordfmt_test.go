@@ -1,10 +1,13 @@
 package recordfmt
 
 import (
+	"encoding/json"
 	"reflect"
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"cairn/platform/plaintext"
 )
 
 func TestEveryRecordSurvivesTheRoundTrip(t *testing.T) {
@@ -20,6 +23,11 @@ func TestEveryRecordSurvivesTheRoundTrip(t *testing.T) {
 		stored := want
 		stored.Topic, stored.Offset = "t", new(int64(0))
 		line := Marshal(stored)
+		var decoded any
+		_ = json.Unmarshal(line, &decoded) // the next check would fail
+		if again, _ := json.Marshal(decoded); string(line) != string(plaintext.EscapeJSON(again))+"\n" {
+			t.Fatalf("encoding/json writes %s as %s", line, again)
+		}
 		if got, err := Unmarshal(line); err != nil || !reflect.DeepEqual(got, want) || !Detect(line) || Detect(Marshal(want)) {
 			t.Fatalf("%s gives %+v, %v", line, got, err)
 		}

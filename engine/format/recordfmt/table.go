@@ -143,6 +143,7 @@ func editFormulas(text string, decimalComma, add bool) string {
 	copied, starts := 0, true // a spreadsheet could start a cell here
 	for i, r := range text {
 		switch {
+		case r > ';' && !starts: // spares most characters the search below
 		case strings.ContainsRune(separators, r):
 			starts = true
 		case !starts || r == '"' || r == '\ufeff' || unicode.IsSpace(r):

@@ -115,20 +115,22 @@ func (e *UnreadableError) Error() string {
 type jsonLines struct {
 	w     io.Writer
 	topic string
+	line  []byte
 }
 
 // NewJSONLines returns an Exporter that writes the JSON format of package recordfmt.
-func NewJSONLines(w io.Writer, topic string) Exporter { return jsonLines{w, topic} }
+func NewJSONLines(w io.Writer, topic string) Exporter { return &jsonLines{w: w, topic: topic} }
 
-func (e jsonLines) Write(r *Record) error {
+func (e *jsonLines) Write(r *Record) error {
 	line := r.exported()
 	line.Topic = e.topic
 	line.Key, line.Value = r.stored()
-	_, err := e.w.Write(recordfmt.Marshal(line))
+	e.line = recordfmt.Append(e.line[:0], line)
+	_, err := e.w.Write(e.line)
 	return err
 }
 
-func (jsonLines) Flush() error { return nil }
+func (*jsonLines) Flush() error { return nil }
 
 func (r *Record) exported() recordfmt.Record {
 	e := recordfmt.Record{Partition: &r.Partition, Offset: &r.Offset, Timestamp: &r.Timestamp, Key: r.Key, Value: r.Value}

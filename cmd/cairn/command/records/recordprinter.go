@@ -81,7 +81,8 @@ func (p *recordPrinter) write(partition *kgo.FetchPartition, r *kgo.Record) erro
 		_, err := p.buffer.Write(p.out.Payload(p.formatted))
 		return err
 	case p.out.JSON:
-		return printExported(p.out, r, positionOf(r))
+		_, err := p.buffer.Write(recordfmt.Append(p.buffer.AvailableBuffer(), withContents(positionOf(r), r)))
+		return err
 	}
 	return printText(p.out, r, p.keys)
 }

@@ -1,6 +1,7 @@
 package kafkaapi
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -133,10 +134,11 @@ func (in *exportInput) write(ctx context.Context, export *records.Export, option
 	if in.Format == "csv" {
 		w.contentType, w.name, exporter = csvType+"; charset=utf-8", name+".csv", records.NewCSV(w, options)
 	}
-	if err := run(exporter); err != nil {
+	err := run(exporter)
+	if err != nil && !w.started {
 		return err
 	}
-	return w.start()
+	return cmp.Or(err, w.send())
 }
 
 func (in *exportInput) omissionNotes(o records.Omitted) (notes []string) {
@@ -154,10 +156,12 @@ func (in *exportInput) omissionNotes(o records.Omitted) (notes []string) {
 	return notes
 }
 
-// A download is held back until it has heldBytesMax, or gets more bytes after heldTimeMax.
 const (
+	// A download is held back until it has heldBytesMax, or gets more bytes after heldTimeMax.
 	heldBytesMax = 256 << 10
 	heldTimeMax  = 5 * time.Second
+	// From then on it is sent in pieces of this size, because net/http makes a system call for every 4 KiB.
+	sentBytesMax = 64 << 10
 )
 
 // heldDownload holds back the beginning of a download. Until then, a failure still gets an error
@@ -165,32 +169,32 @@ const (
 type heldDownload struct {
 	out               *route.Download
 	contentType, name string
-	since             time.Time
+	since             time.Time // of the request, or of the last piece
 	held              []byte
 	started           bool
 }
 
-// start sends what is held, unless the download has started.
-func (d *heldDownload) start() error {
-	if d.started {
-		return nil
+// send sends what is held, and starts the download if necessary.
+func (d *heldDownload) send() error {
+	if !d.started {
+		d.out.Start(d.contentType, d.name)
 	}
-	d.out.Start(d.contentType, d.name)
 	_, err := d.out.Write(d.held)
-	d.started, d.held = true, nil
+	d.started, d.held, d.since = true, d.held[:0], time.Now()
 	return err
 }
 
 // Write implements io.Writer.
 func (d *heldDownload) Write(b []byte) (int, error) {
+	bytesMax := heldBytesMax
 	if d.started {
-		return d.out.Write(b)
+		bytesMax = sentBytesMax
 	}
-	if len(d.held)+len(b) <= heldBytesMax && time.Since(d.since) < heldTimeMax {
+	if len(d.held)+len(b) <= bytesMax && time.Since(d.since) < heldTimeMax {
 		d.held = append(d.held, b...)
 		return len(b), nil
 	}
-	if err := d.start(); err != nil {
+	if err := d.send(); err != nil {
 		return 0, err
 	}
 	if _, err := d.out.Write(b); err != nil {
