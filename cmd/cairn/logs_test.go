@@ -3,6 +3,9 @@ package main
 import (
 	"context"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"path"
 	"strings"
 	"testing"
 	"time"
@@ -12,6 +15,41 @@ import (
 	"cairn/cmd/cairn/cli"
 	"cairn/cmd/cairn/cli/clitest"
 )
+
+// A node ends a stream that waits too long for a pager, and a node of the previous release has none.
+func TestLogsResumeAStreamAndFallBackToPages(t *testing.T) {
+	t.Parallel()
+	for refusal, want := range map[string]string{"": "pages: pages:1 pages:2", "unknown_route": "pages: logs: logs:1 logs:2", "busy": "pages: logs: logs:1 logs:2"} {
+		requests := make(chan string, 10)
+		node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			route, after := path.Base(r.URL.Path), r.URL.Query().Get("after")
+			requests <- route + ":" + after
+			if route == "pages" && refusal != "" {
+				w.Header().Set("Content-Type", "application/problem+json")
+				w.WriteHeader(http.StatusNotFound)
+				fmt.Fprintf(w, `{"status":404,"code":%q,"message":"no"}`, refusal)
+				return
+			}
+			next := map[string]string{"": "1", "1": "2"}[after]
+			fmt.Fprintf(w, `{"items":[{"message":{"text":"<%s>"}}],"next":%q,"tail":"t"}`+"\n", after, next)
+			if route == "pages" && next != "" {
+				fmt.Fprint(w, `{"items":[{"mess`)
+				w.(http.Flusher).Flush()
+				panic(http.ErrAbortHandler)
+			}
+		}))
+		r := cairn("", "logs", "t", "--since", "start", "--format", "%v", "--http", node.Listener.Addr().String())
+		node.Close()
+		close(requests)
+		var got []string
+		for request := range requests {
+			got = append(got, request)
+		}
+		if r.code != cli.ExitOK || r.out != "<><1><2>" || strings.Join(got, " ") != want {
+			t.Errorf("%q: requests %q, result %+v", refusal, got, r)
+		}
+	}
+}
 
 func TestLogs(t *testing.T) {
 	t.Parallel()

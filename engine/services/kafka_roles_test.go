@@ -38,6 +38,7 @@ var kafkaRows = []row{
 	{ID: "streamSummary", Path: "/topics/roles/summary/stream?key=none", Want: reading, Prepare: prepareTopic},
 	{ID: "tailRecords", Path: "/topics/roles/tail", Want: reading, Prepare: prepareTopic},
 	{ID: "readLogs", Path: "/topics/roles/logs", Want: reading, Prepare: prepareTopic},
+	{ID: "streamLogs", Path: "/topics/roles/logs/pages", Want: reading, Prepare: prepareTopic},
 	{ID: "tailLogs", Path: "/topics/roles/logs/tail", Want: reading, Prepare: prepareTopic},
 	{ID: "exportRecords", Path: "/topics/roles/export", Want: reading, Prepare: prepareTopic},
 

@@ -3,7 +3,6 @@ package client
 import (
 	"bufio"
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -45,6 +44,18 @@ func List[T any](ctx context.Context, c *Client, path string, each func(*T) erro
 // Stream calls each for every JSON value of a response, such as the events of a tail, and stops at
 // the first error. It also fails if the node stays silent for a minute.
 func Stream[T any](ctx context.Context, c *Client, path string, each func(*T) error) error {
+	return Lines(ctx, c, path, func(line []byte) error {
+		var value T
+		if err := decode(bytes.NewReader(line), &value); err != nil {
+			return fmt.Errorf("read the response: %w", err)
+		}
+		return each(&value)
+	})
+}
+
+// Lines is like Stream, for a caller that decodes the lines itself. A line is borrowed until each
+// returns.
+func Lines(ctx context.Context, c *Client, path string, each func(line []byte) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	silence := time.AfterFunc(silenceMax, func() { cancel(fmt.Errorf("no response for %v", silenceMax)) })
@@ -67,11 +78,10 @@ func Stream[T any](ctx context.Context, c *Client, path string, each func(*T) er
 		if bytes.HasPrefix(line, []byte(`{"error":{`)) && json.Unmarshal(line, &last) == nil && last.Error != nil {
 			return last.Error
 		}
-		var value T
-		if err := decode(bytes.NewReader(line), &value); err != nil {
-			return fmt.Errorf("read the response: %w", cmp.Or(lines.Err(), err))
+		if lines.Err() != nil && !json.Valid(line) {
+			break // the connection has broken within the line
 		}
-		if err := each(&value); err != nil {
+		if err := each(line); err != nil {
 			return err
 		}
 	}

@@ -15,6 +15,8 @@ const (
 	// RecordPageBytes is the size of keys, values and headers at which a page ends early. A larger
 	// record gets a page of its own.
 	RecordPageBytes = 1 << 20
+	// RecordStreamBytes is how much a stream of pages reads ahead, in all partitions together.
+	RecordStreamBytes = 6 << 20
 	// RecordScanBytes and RecordScanTime limit how much one request for a search or a series reads.
 	RecordScanBytes = 256 << 20
 	RecordScanTime  = 700 * time.Millisecond

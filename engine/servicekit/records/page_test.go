@@ -118,12 +118,18 @@ func TestPagesReturnEachMatchOnceAndInOrder(t *testing.T) {
 			q.Filter.Text = "needle"
 			want = slices.DeleteFunc(want, func(r Record) bool { return r.Value[0] != 'N' })
 			if rapid.Bool().Draw(t, "no budget") {
-				q.Budget, ordered = Budget{}, false
+				q.Budget = Budget{}
 			}
+		}
+		next := func() (Page, error) { return readerOf(log).Page(context.Background(), q) }
+		if rapid.Bool().Draw(t, "stream") {
+			q.Limit = math.MaxInt
+			m := newMerge(q, rapid.SampledFrom([]int{0, 1000, 20_000, limits.RecordStreamBytes}).Draw(t, "memory"))
+			next = func() (Page, error) { return m.page(context.Background(), readerOf(log)) }
 		}
 		var got []Record
 		for pages := 0; len(q.Ranges) > 0; pages++ {
-			page, err := readerOf(log).Page(context.Background(), q)
+			page, err := next()
 			if err != nil || len(page.Records) > q.Limit || pages > 1000 {
 				t.Fatalf("page %d has %d records: %v", pages, len(page.Records), err)
 			}
@@ -147,6 +153,86 @@ func TestPagesReturnEachMatchOnceAndInOrder(t *testing.T) {
 			t.Fatalf("got %v, want %v", positions(got), positions(want))
 		}
 	})
+}
+
+// countingLog counts the fetches from a log, and calls a function before each.
+type countingLog struct {
+	fakeLog
+	fetches int
+	onFetch func()
+}
+
+func (l *countingLog) read(partition int32, offset int64, bytesMax int32) []byte {
+	l.fetches++
+	l.onFetch()
+	return l.fakeLog.read(partition, offset, bytesMax)
+}
+
+// interleavedLog returns partitions of one batch each, whose timestamps alternate.
+func interleavedLog(partitions, count, valueBytes int) (*countingLog, []Range) {
+	log, ranges := &countingLog{fakeLog: fakeLog{}}, make([]Range, partitions)
+	for p := range partitions {
+		list := make([]Record, count)
+		for i := range list {
+			list[i] = Record{Partition: int32(p), Offset: int64(i), Timestamp: int64(i*partitions + p), Value: make([]byte, valueBytes)}
+		}
+		log.add(batch.None, list...)
+		ranges[p] = Range{int32(p), 0, int64(count)}
+	}
+	return log, ranges
+}
+
+func TestMergeBoundsItsMemoryAndItsFetches(t *testing.T) {
+	const aheadMax = 1 << 20
+	for _, c := range []struct{ partitions, count, valueBytes, fetchesMax int }{
+		{10, 2000, 100, 120},
+		{50, 2, 100_000, 200}, // most records are dropped once
+	} {
+		log, ranges := interleavedLog(c.partitions, c.count, c.valueBytes)
+		m, next := newMerge(Query{Ranges: ranges, Limit: math.MaxInt}, aheadMax), int64(0)
+		log.onFetch = func() {
+			if m.ahead > aheadMax {
+				t.Fatalf("%+v: %d bytes are read ahead", c, m.ahead)
+			}
+		}
+		for len(m.pending) > 0 {
+			page, err := m.page(t.Context(), readerOf(log))
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, r := range page.Records {
+				if r.Timestamp != next {
+					t.Fatalf("%+v: timestamp %d instead of %d", c, r.Timestamp, next)
+				}
+				next++
+			}
+		}
+		if next != int64(c.partitions*c.count) || log.fetches > c.fetchesMax {
+			t.Errorf("%+v: %d records in %d fetches", c, next, log.fetches)
+		}
+	}
+}
+
+// The newest match must come first, although its partition takes more than the budget to search.
+func TestSearchReturnsNoMatchTooEarly(t *testing.T) {
+	log := fakeLog{}
+	log.add(batch.None, Record{Partition: 0, Timestamp: 1, Value: []byte("needle")})
+	log.add(batch.None, Record{Partition: 1, Timestamp: 2, Value: []byte("needle")})
+	for i := int64(1); i <= 20; i++ {
+		log.add(batch.None, Record{Partition: 1, Offset: i, Timestamp: 2 + i, Value: make([]byte, fetchBytesMin)})
+	}
+	q := Query{Ranges: []Range{{0, 0, 1}, {1, 0, 21}}, Newest: true, Limit: 1, Filter: Filter{Text: "needle"}}
+	for range 21 {
+		page, err := readerOf(log).Page(t.Context(), q)
+		if err != nil || len(page.Records) > 0 {
+			if got := positions(page.Records); !slices.Equal(got, []string{"1-0@2"}) {
+				t.Fatalf("got %v: %v", got, err)
+			}
+			return
+		}
+		q.Ranges = page.Rest
+	}
+	t.Fatal("no page has a match")
 }
 
 func positions(records []Record) (list []string) {

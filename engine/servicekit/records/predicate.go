@@ -7,8 +7,8 @@ import (
 	"cairn/engine/base/limits"
 )
 
-// Predicate is a condition on records that another process evaluates. It starts that process, calls f,
-// and ends the process. Only a few may run on a node, so f must not wait for an HTTP client.
+// Predicate is a condition on records that may need another process. It calls f, and then ends that
+// process. Only a few may run on a node, so f must not wait for an HTTP client.
 // The warnings are nil if the records have given nothing to judge by.
 type Predicate func(ctx context.Context, f func(Test) error) (*Warnings, error)
 
@@ -96,7 +96,7 @@ func (p Predicate) Check(ctx context.Context) error {
 // Search is like Use, but the Reader's pages and series have only records for which p holds. p may
 // be nil.
 func (rs *Readers) Search(ctx context.Context, t *Topic, p Predicate, f func(*Reader) error) (*Warnings, error) {
-	// The process comes first, so that a request that waits for it does not keep others from reading.
+	// The Predicate comes first, so that a request that waits for it does not keep others from reading.
 	return p.run(ctx, func(test Test) error {
 		return rs.Use(ctx, t, func(rd *Reader) error {
 			rd.test = test
@@ -123,7 +123,9 @@ func (rd *Reader) matching(r *Range, f *Filter, visit matchVisitor, step func(*R
 	if rd.test == nil {
 		return step(r, func(rec *Record) error { return visit(rec, f.Match(rec)) })
 	}
-	ahead, q := *r, testQueue{rd: rd, visited: r, visit: visit, needs: f.Needs}
+	ahead, q := *r, &rd.queue
+	q.rd, q.visited, q.visit, q.needs = rd, r, visit, f.Needs
+	q.reset()
 	err := step(&ahead, func(rec *Record) error { return q.add(rec, f.Match(rec)) })
 	if err == nil {
 		err = q.flush()
@@ -143,7 +145,15 @@ type testQueue struct {
 	needs   func(*Record) bool // see Filter.Needs
 	queued  []queuedRecord
 	tested  []Record // the queued records that need a verdict
+	arena   []byte   // has their contents
 	bytes   int
+}
+
+func (q *testQueue) reset() {
+	if q.arena == nil || cap(q.arena) > 2*testBytesMax {
+		q.arena = []byte{}
+	}
+	q.queued, q.tested, q.arena, q.bytes = q.queued[:0], q.tested[:0], q.arena[:0], 0
 }
 
 type queuedRecord struct {
@@ -153,14 +163,18 @@ type queuedRecord struct {
 }
 
 func (q *testQueue) add(rec *Record, match bool) error {
-	next := queuedRecord{Record{Partition: rec.Partition, Offset: rec.Offset}, match, match && rec.Unreadable == "", q.rd.records, q.rd.bytes}
+	q.queued = append(q.queued, queuedRecord{match: match, tested: match && rec.Unreadable == "", records: q.rd.records, bytes: q.rd.bytes})
+	next := &q.queued[len(q.queued)-1]
 	if match {
-		next.Record = rec.clone(0)
+		next.Record = rec.cloneInto(&q.arena, 0)
+	} else {
+		next.Partition, next.Offset, next.Timestamp = rec.Partition, rec.Offset, rec.Timestamp
 	}
 	if next.tested {
 		q.tested = append(q.tested, next.Record)
 	}
-	if q.queued, q.bytes = append(q.queued, next), q.bytes+next.memory(); len(q.tested) < testRecordsMax && q.bytes < testBytesMax {
+	q.bytes += next.memory()
+	if len(q.tested) < testRecordsMax && q.bytes < testBytesMax {
 		return nil
 	}
 	return q.flush()
@@ -189,7 +203,7 @@ func (q *testQueue) flush() (err error) {
 			return err
 		}
 	}
-	q.queued, q.tested, q.bytes = q.queued[:0], q.tested[:0], 0
+	q.reset()
 	return nil
 }
 

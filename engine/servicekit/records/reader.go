@@ -30,6 +30,7 @@ type Reader struct {
 	test           Test // nil outside Readers.Search
 	failures       Failures
 	decoding       decoding
+	queue          testQueue // keeps its memory between fetches
 }
 
 // Scan calls visit for each record of a range, in order, and advances the range's start past the
@@ -147,9 +148,16 @@ func (r *Record) load(stored *batch.Record, omitted int) {
 		r.Unreadable = fmt.Sprintf("the record has %d headers, and the node loads at most %d; use `cairn consume`", stored.HeaderCount(), limits.RecordHeadersMax)
 	default:
 		r.Key, r.Value, r.Size = stored.Key, stored.Value, len(stored.Key)+len(stored.Value)
-		for _, h := range stored.Headers() {
-			r.Headers = append(r.Headers, Header(h))
-			r.Size += len(h.Key) + len(h.Value)
-		}
+		earlier := r.Headers[:cap(r.Headers)] // records mostly have the same header keys
+		stored.EachHeader(func(key, value []byte) {
+			h := Header{Value: value}
+			if i := len(r.Headers); i < len(earlier) && earlier[i].Key == string(key) {
+				h.Key = earlier[i].Key
+			} else {
+				h.Key = string(key)
+			}
+			r.Headers = append(r.Headers, h)
+			r.Size += len(key) + len(value)
+		})
 	}
 }

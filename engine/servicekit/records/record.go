@@ -2,6 +2,8 @@ package records
 
 import (
 	"bytes"
+	"cmp"
+	"math"
 	"slices"
 	"unicode/utf8"
 )
@@ -64,14 +66,29 @@ func (r *Record) LastHeader(key string) []byte {
 // clone returns a copy that shares no memory with the fetch response. If bytesMax is positive, the
 // key, the value and each header's value are truncated to that size.
 func (r *Record) clone(bytesMax int) Record {
+	limit := cmp.Or(bytesMax, math.MaxInt)
+	size := min(len(r.Key), limit) + min(len(r.Value), limit)
+	for _, h := range r.Headers {
+		size += min(len(h.Value), limit)
+	}
+	arena := make([]byte, 0, size)
+	return r.cloneInto(&arena, bytesMax)
+}
+
+// cloneInto is like clone, but appends the contents to an arena, which must not be nil.
+func (r *Record) cloneInto(arena *[]byte, bytesMax int) Record {
 	c := *r
 	cut := func(b []byte) []byte {
+		if b == nil {
+			return nil
+		}
 		if bytesMax > 0 && len(b) > bytesMax {
 			b, c.Truncated = truncate(b, bytesMax), true
 		}
-		return bytes.Clone(b)
+		*arena = append(*arena, b...)
+		return slices.Clip((*arena)[len(*arena)-len(b):])
 	}
-	c.Key, c.Value, c.Headers, c.Batch = cut(r.Key), cut(r.Value), nil, nil
+	c.Key, c.Value, c.Headers, c.Batch = cut(r.Key), cut(r.Value), slices.Grow([]Header(nil), len(r.Headers)), nil
 	if d := r.Decoded; d != nil {
 		c.Decoded = &Decoded{Key: d.Key, Value: d.Value}
 		if bytesMax == 0 {

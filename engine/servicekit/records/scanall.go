@@ -42,7 +42,7 @@ func (rs *Readers) ScanAll(ctx context.Context, s FullScan) (state ScanState, _ 
 			return state, err
 		}
 		rest = slices.DeleteFunc(rest, Range.empty)
-		state.Done, state.Warnings = 1-float64(Count(rest))/float64(max(total, 1)), state.Warnings.merged(warnings)
+		state.Done, state.Warnings = 1-float64(Count(rest))/float64(max(total, 1)), state.Warnings.Merged(warnings)
 		if len(rest) == 0 {
 			return state, nil
 		}
@@ -86,8 +86,8 @@ func (s *FullScan) turn(ctx context.Context, rd *Reader, ranges []Range, state *
 	return err
 }
 
-// merged returns the warnings about the records of two calls. Either may be nil.
-func (w *Warnings) merged(next *Warnings) *Warnings {
+// Merged returns the warnings about the records of two calls. Either may be nil.
+func (w *Warnings) Merged(next *Warnings) *Warnings {
 	switch {
 	case w == nil:
 		return next

@@ -16,7 +16,7 @@ const (
 	// tailInterval is how often an idle tail asks for the end offsets. Polling takes one request for
 	// each leader and no goroutine, where long fetches would need a goroutine and a buffer for each.
 	tailInterval = 200 * time.Millisecond
-	// tailPredicateInterval replaces it for a tail with a Predicate, which starts a process for each read.
+	// tailPredicateInterval replaces it for a tail with a Predicate, which may start a process per read.
 	tailPredicateInterval = time.Second
 	// tailRefreshInterval is how often a tail looks for new partitions.
 	tailRefreshInterval = 3 * time.Second

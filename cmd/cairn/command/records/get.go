@@ -26,8 +26,8 @@ const getTimeout = time.Minute
 func GetCommand(schemas cli.Schemas) *cobra.Command {
 	c := &cobra.Command{
 		Use: "get TOPIC KEY", Short: "Print the last record of a key, or its history",
-		Long: "Looks the key up in the index of a topic with cairn.key.index=true or cairn.append=conditional,\n" +
-			"and prints the value of its last committed record. The exit code is 1 if the key has no record,\n" +
+		Long: "Look the key up in the index of a topic with cairn.key.index=true or cairn.append=conditional,\n" +
+			"and print the value of its last committed record. The exit code is 1 if the key has no record,\n" +
 			"or if a transaction that could hide one stays open for 10 s.",
 		Args: cobra.ExactArgs(2),
 		Example: "  cairn get accounts alice\n" +

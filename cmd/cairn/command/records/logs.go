@@ -1,18 +1,17 @@
 package records
 
 import (
-	"bufio"
 	"cmp"
 	"context"
+	"encoding/json/jsontext"
+	"encoding/json/v2"
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"math"
 	"net/http"
 	"net/url"
 	"os/signal"
-	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -27,7 +26,6 @@ import (
 	"cairn/platform/plaintext"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 const (
@@ -35,15 +33,15 @@ const (
 	logLinesDefault = 100
 	// logLinesMax bounds --lines, whose entries are held in memory to reverse their order.
 	logLinesMax = 100_000
-	// logPageMax is the limit of a page that every node accepts, and bulkPageMax that of this release.
-	logPageMax, bulkPageMax = 1000, 10_000
+	// logPageMax is the limit of a page. More entries are read as a stream, of which a node has few.
+	logPageMax = 1000
 )
 
 // LogsCommand returns `cairn logs`.
 func LogsCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "logs TOPIC", Short: "Search and follow the log entries in a topic",
-		Long: "Prints the entries that the connectors syslog, journal, file and node-log have collected,\n" +
+		Long: "Print the entries that the connectors syslog, journal, file and node-log have collected,\n" +
 			"oldest first. The node filters the entries, so only matching ones cross the network.",
 		Args: cobra.ExactArgs(1),
 		Example: "  cairn logs logs\n" +
@@ -75,14 +73,14 @@ func LogsCommand() *cobra.Command {
 		if *lines < 0 || *lines > logLinesMax {
 			return cli.Usage("--lines %d, want 0 to %d; use --since for more", *lines, logLinesMax)
 		}
-		r := &logReader{command: c, path: "/topics/" + url.PathEscape(args[0]) + "/logs", errs: c.ErrOrStderr(), printer: cli.NewPrinter(c), query: url.Values{
+		r := &logReader{command: c, path: "/topics/" + url.PathEscape(args[0]) + "/logs", errs: c.ErrOrStderr(), query: url.Values{
 			"host": {strings.Join(*hosts, ",")}, "app": {strings.Join(*apps, ",")}, "severity": {*severity},
 			"search": {*grep}, "match_case": {strconv.FormatBool(*grep != strings.ToLower(*grep))},
 		}}
-		if r.records, err = newRecordPrinter(r.printer, *format, false); err != nil {
+		if r.records, err = newRecordPrinter(cli.NewPrinter(c), *format, false); err != nil {
 			return err
 		}
-		r.topic, r.printer.JSON = args[0], r.records.out.JSON
+		r.topic = args[0]
 		if err := r.parseSelection(c); err != nil {
 			return err
 		}
@@ -110,8 +108,7 @@ type logReader struct {
 	topic   string
 	path    string
 	query   url.Values
-	printer cli.Printer
-	records *recordPrinter // for a layout in --format
+	records *recordPrinter
 	errs    io.Writer
 	// defaultLines is set if no flag has limited the number of entries.
 	defaultLines bool
@@ -177,42 +174,68 @@ func (r *logReader) run(ctx context.Context, lines int, follow bool) error {
 // printStored returns the cursor of the entries that follow the printed ones.
 func (r *logReader) printStored(ctx context.Context, lines int) (tail string, _ error) {
 	var last []api.LogEntry
-	page := url.Values{"order": {"oldest"}, "limit": {strconv.Itoa(bulkPageMax)}}
-	for {
-		if lines >= 0 {
-			page.Set("order", "newest")
-			page.Set("limit", strconv.Itoa(min(max(lines-len(last), 1), logPageMax)))
-		}
-		err := getLogs(ctx, r, r.path, page, func(p *api.LogPage) error {
-			tail = cmp.Or(tail, p.Tail)
-			r.warn(p.Incomplete)
-			if page.Get("after") == "" { // later pages would repeat them
-				for _, warning := range p.Warnings {
-					cli.Note(r.command, "warning: %s", warning)
-				}
+	after, err := r.readPages(ctx, lines, func(p *api.LogPage) error {
+		r.warn(p.Incomplete)
+		if tail == "" { // later pages would repeat them
+			for _, warning := range p.Warnings {
+				cli.Note(r.command, "warning: %s", warning)
 			}
-			if page.Set("after", p.Next); lines < 0 {
-				return r.print(p.Items)
-			}
-			last = append(last, p.Items...)
-			return nil
-		})
-		if problem, ok := errors.AsType[*api.Problem](err); ok && problem.Status < http.StatusInternalServerError && page.Get("limit") == strconv.Itoa(bulkPageMax) {
-			page.Set("limit", strconv.Itoa(logPageMax)) // the node may not be upgraded yet
-			continue
-		} else if err != nil {
-			return "", err
 		}
-		if page.Get("after") == "" || lines >= 0 && len(last) >= lines {
-			break
+		tail = cmp.Or(tail, p.Tail)
+		if lines < 0 {
+			return r.print(p.Items)
 		}
+		last = append(last, p.Items...)
+		return nil
+	})
+	if err != nil {
+		return "", err
 	}
-	if r.defaultLines && r.query.Has("to_time") && page.Get("after") != "" {
+	if r.defaultLines && r.query.Has("to_time") && after != "" {
 		_, _ = fmt.Fprintf(r.errs, "cairn: printing only the last %d entries before --until; add --since or --lines for more\n", lines)
 	}
 	last = last[:min(len(last), max(lines, 0))]
 	slices.Reverse(last)
 	return tail, r.print(last)
+}
+
+// readPages reads the last entries, newest first, or all from the oldest if lines is negative. It
+// returns the cursor of the entries that it has not read.
+func (r *logReader) readPages(ctx context.Context, lines int, each func(*api.LogPage) error) (after string, _ error) {
+	order, left := "newest", lines
+	if lines < 0 {
+		order, left = "oldest", math.MaxInt
+	}
+	for streamed := left > logPageMax; ; {
+		route, limit := r.path, min(max(left, 1), logPageMax)
+		if streamed {
+			route, limit = r.path+"/pages", max(min(left, lines), 0)
+		}
+		var eachErr error
+		before := after
+		err := getLogs(ctx, r, route, url.Values{"order": {order}, "limit": {strconv.Itoa(limit)}, "after": {after}}, func(p *api.LogPage) error {
+			after = p.Next
+			if lines >= 0 {
+				left -= len(p.Items)
+			}
+			if eachErr = each(p); eachErr == nil && (after == "" || left <= 0) {
+				eachErr = errEnough
+			}
+			return eachErr
+		})
+		problem, refused := errors.AsType[*api.Problem](err)
+		switch {
+		case eachErr == errEnough:
+			return after, nil
+		case eachErr != nil, ctx.Err() != nil:
+			return "", cmp.Or(err, ctx.Err())
+		case after != before && !refused: // a node also ends a stream that waits long for a pager
+		case streamed && refused && (problem.Code == "busy" || problem.Code == "unknown_route"):
+			streamed = false // the node has no free stream, or is not upgraded yet
+		default:
+			return "", cmp.Or(err, io.ErrUnexpectedEOF)
+		}
+	}
 }
 
 // follow prints new entries. After a broken connection or a restart of the node, it resumes where it
@@ -250,7 +273,7 @@ func (r *logReader) warn(incomplete string) {
 }
 
 // getLogs sends a request with the query and further parameters, and calls each for every JSON
-// value of the response.
+// value of the response. Unlike client.Stream, it passes over each value only once.
 func getLogs[T any](ctx context.Context, r *logReader, route string, more url.Values, each func(*T) error) error {
 	query := url.Values{}
 	for _, values := range []url.Values{r.query, more} {
@@ -262,88 +285,13 @@ func getLogs[T any](ctx context.Context, r *logReader, route string, more url.Va
 	}
 	node, err := r.node.Versioned(math.MaxInt64)
 	if err == nil {
-		err = client.Stream(ctx, node, route+"?"+query.Encode(), each)
+		err = client.Lines(ctx, node, route+"?"+query.Encode(), func(line []byte) error {
+			var value T
+			if err := json.Unmarshal(line, &value, jsontext.AllowDuplicateNames(true)); err != nil {
+				return fmt.Errorf("read the response: %w", err)
+			}
+			return each(&value)
+		})
 	}
 	return r.node.WithExitCode(err)
-}
-
-func (r *logReader) print(entries []api.LogEntry) error {
-	if r.records.formatter != nil {
-		for _, e := range entries {
-			if err := r.records.print(&kgo.FetchPartition{Partition: e.Partition}, logRecord(r.topic, &e)); err != nil {
-				return err
-			}
-		}
-		return r.records.flush()
-	}
-	w, p := bufio.NewWriter(r.printer.W), r.printer
-	p.W = w
-	for _, e := range entries {
-		if !p.JSON {
-			cli.NoteZone(r.command)
-			_, _ = w.WriteString(logLine(&e, r.zone)) // Flush returns the error
-		} else if err := p.Object(logObject(&e)); err != nil {
-			return err
-		}
-	}
-	return w.Flush()
-}
-
-// logLine formats an entry for people. It is escaped for pipes too, since these usually end in a
-// terminal. Further lines of a message are indented, so that they cannot pass for entries.
-func logLine(e *api.LogEntry, zone *time.Location) string {
-	source := cmp.Or(e.App, e.Fields["unit"])
-	if file := e.Fields["file"]; source == "" && file != "" {
-		source = path.Base(file)
-	}
-	if e.PID != "" {
-		source += "[" + e.PID + "]"
-	}
-	name := func(text string) string { return plaintext.EscapeName(cmp.Or(text, "-")) }
-	return fmt.Sprintf("%s %s %s %s: %s\n", time.UnixMilli(int64(e.TimestampMs)).In(zone).Format("2006-01-02 15:04:05.000"),
-		name(e.Host), name(e.Severity), name(source), logMessage(e))
-}
-
-// logMessage returns an entry's message as logLine describes it.
-func logMessage(e *api.LogEntry) string {
-	message := strings.TrimPrefix(strings.TrimRight(strings.ReplaceAll(string(cli.BytesOf(&e.Message)), "\r\n", "\n"), "\r\n\x00"), "\ufeff")
-	if e.Unreadable != "" {
-		message = "(" + e.Unreadable + ")"
-	}
-	return strings.ReplaceAll(plaintext.EscapeText(message), "\n", "\n    ")
-}
-
-// logRecord presents an entry to the layout in --format. Its text is escaped as in logLine.
-func logRecord(topic string, e *api.LogEntry) *kgo.Record {
-	record := &kgo.Record{
-		Topic: topic, Partition: e.Partition, Offset: int64(e.Offset), Timestamp: time.UnixMilli(int64(e.TimestampMs)),
-		Key: []byte(plaintext.EscapeName(e.Host)), Value: []byte(logMessage(e)),
-	}
-	add := func(key, value string) {
-		if value != "" {
-			record.Headers = append(record.Headers, kgo.RecordHeader{Key: plaintext.EscapeName(key), Value: []byte(plaintext.EscapeName(value))})
-		}
-	}
-	add("severity", e.Severity)
-	add("app", e.App)
-	add("pid", e.PID)
-	for _, key := range slices.Sorted(maps.Keys(e.Fields)) {
-		add(key, e.Fields[key])
-	}
-	return record
-}
-
-func logObject(e *api.LogEntry) map[string]any {
-	o := map[string]any{
-		"time": time.UnixMilli(int64(e.TimestampMs)).UTC().Format("2006-01-02T15:04:05.000Z"), "partition": e.Partition, "offset": int64(e.Offset), "message": string(cli.BytesOf(&e.Message)),
-	}
-	for name, value := range map[string]string{"host": e.Host, "severity": e.Severity, "app": e.App, "pid": e.PID, "unreadable": e.Unreadable} {
-		if value != "" {
-			o[name] = value
-		}
-	}
-	if len(e.Fields) > 0 {
-		o["fields"] = e.Fields
-	}
-	return o
 }

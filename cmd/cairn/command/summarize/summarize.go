@@ -34,7 +34,7 @@ var parameters = map[string]string{
 func Command(local Local) *cobra.Command {
 	c := &cobra.Command{
 		Use: "summarize TOPIC", Aliases: []string{"summarise"}, Short: "Compute the count, minimum, maximum, mean and sum of fields, by key and time",
-		Long: "Prints the count, minimum, maximum, mean, sum, first and last value of numeric fields, with one\n" +
+		Long: "Print the count, minimum, maximum, mean, sum, first and last value of numeric fields, with one\n" +
 			"row for each interval, group and field. The node reads every committed record of the period, also\n" +
 			"those that arrived late, and decodes values that have a schema.\n\n" +
 			"Records without a number are skipped, and standard error counts them by reason. Nothing is printed\n" +

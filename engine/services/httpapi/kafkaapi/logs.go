@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -25,6 +26,8 @@ func logRoutes(t *route.Table, s *shared) {
 		"Reads the records of any topic as log entries. One request reads for less than a second. Follow the cursor to continue.")
 	read.Timeout = recordsTimeout
 	handle(t, read, s.readLogs)
+	route.HandleStream(t, newRoute("streamLogs", "GET", "/topics/{topic}/logs/pages", "Read all pages of log entries",
+		"Sends one page per line, which is much faster than requesting each page. After an interruption, resume from the last page's cursor."), s.streamLogs)
 	route.HandleStream(t, newRoute("tailLogs", "GET", "/topics/{topic}/logs/tail", "Follow new log entries", "Streams until the client disconnects."), s.tailLogs)
 }
 
@@ -54,7 +57,11 @@ func logEntriesOf(list []records.Record) []v1.LogEntry {
 				e.Fields[h.Key] = value
 			}
 		}
-		e.Message = *bytesOf(append([]byte{}, r.Value[min(max(start, 0), len(r.Value)):]...))
+		message := []byte{} // never null
+		if start = max(start, 0); start < len(r.Value) {
+			message = r.Value[start:]
+		}
+		e.Message = *bytesOf(message)
 		out[i] = e
 	}
 	return out
@@ -110,41 +117,93 @@ func (f *LogFilter) open(ctx context.Context, client *kgo.Client, toTime string,
 	return s, err
 }
 
-type readLogsInput struct {
+// LogOrder holds the parameters that a page of log entries and a stream of pages share.
+type LogOrder struct {
 	LogFilter
 	ToTime string `query:"to_time" doc:"The time before which to stop, in the same forms as from_time."`
 	Order  string `query:"order" enum:"oldest,newest" default:"newest" doc:"Which entries come first."`
-	Limit  int32  `query:"limit" default:"100" minimum:"1" maximum:"10000" doc:"The maximum number of entries. A page also ends at about 1 MiB."`
 	After  string `query:"after" doc:"The cursor of the previous page; repeat the other parameters."`
 }
 
-func (s *shared) readLogs(ctx context.Context, client *kgo.Client, in *readLogsInput) (out v1.LogPage, _ error) {
+type readLogsInput struct {
+	LogOrder
+	Limit int32 `query:"limit" default:"100" minimum:"1" maximum:"1000" doc:"The maximum number of entries. A page also ends at about 1 MiB."`
+}
+
+type streamLogsInput struct {
+	LogOrder
+	Limit int32 `query:"limit" minimum:"0" doc:"The maximum number of entries on all pages. Default: no limit."`
+}
+
+// logRead is an opened read of pages.
+type logRead struct {
+	topic     *records.Topic
+	query     records.Query
+	predicate records.Predicate
+	times     *period
+	tail      string // for the first page
+}
+
+func (s *shared) openLogRead(ctx context.Context, client *kgo.Client, in *LogOrder, limit int) (*logRead, error) {
 	search, err := in.open(ctx, client, in.ToTime, s.clock.Now().Wall)
 	if err != nil {
-		return out, err
+		return nil, err
 	}
-	q := records.Query{Newest: in.Order == "newest", Limit: int(in.Limit), Filter: search.filter, BytesMax: int(in.Truncate), Budget: records.DefaultBudget}
-	var times *period
-	if q.Ranges, times, err = pageRanges(ctx, search.topic, search.selection, (*period)(q.Filter.Period), in.After, false); err != nil {
-		return out, recordsProblem(err)
+	r := &logRead{topic: search.topic}
+	q := records.Query{Newest: in.Order == "newest", Limit: limit, BytesMax: int(in.Truncate), Budget: records.DefaultBudget}
+	if q.Ranges, r.times, err = pageRanges(ctx, r.topic, search.selection, (*period)(search.filter.Period), in.After, false); err != nil {
+		return nil, recordsProblem(err)
 	}
 	if in.After == "" {
-		out.Tail = search.topic.Cursor(endsOf(q.Ranges))
+		r.tail = r.topic.Cursor(endsOf(q.Ranges))
 	}
-	times = cmp.Or(times, (*period)(q.Filter.Period))
-	q.Filter = times.narrow(q.Filter)
-	predicate, err := s.predicate(ctx, &RecordFilter{TopicPath: in.TopicPath, JQ: in.JQ})
-	if err != nil {
-		return out, err
+	r.times = cmp.Or(r.times, (*period)(search.filter.Period))
+	q.Filter = r.times.narrow(search.filter)
+	r.query = q
+	r.predicate, err = s.predicate(ctx, &RecordFilter{TopicPath: in.TopicPath, JQ: in.JQ})
+	return r, err
+}
+
+// response converts the next page.
+func (r *logRead) response(page records.Page, warnings *records.Warnings) v1.LogPage {
+	out := v1.LogPage{
+		Items: logEntriesOf(page.Records), Tail: r.tail, Remaining: route.Int64(records.Count(page.Rest)), ScannedRecords: route.Int64(page.ScannedRecords),
+		Incomplete: cmp.Or(r.topic.Incomplete(), failureNote(page.Failures)), Warnings: filterNotes(warnings),
 	}
-	page, warnings, err := s.page(ctx, search.topic, predicate, q)
-	out.Warnings = filterNotes(warnings)
-	out.Items, out.Remaining, out.ScannedRecords = logEntriesOf(page.Records), route.Int64(records.Count(page.Rest)), route.Int64(page.ScannedRecords)
-	out.Incomplete = cmp.Or(search.topic.Incomplete(), failureNote(page.Failures))
+	r.tail = ""
 	if len(page.Rest) > 0 {
-		out.Next = times.cursor(search.topic, page.Rest)
+		out.Next = r.times.cursor(r.topic, page.Rest)
 	}
-	return out, err
+	return out
+}
+
+func (s *shared) readLogs(ctx context.Context, client *kgo.Client, in *readLogsInput) (v1.LogPage, error) {
+	r, err := s.openLogRead(ctx, client, &in.LogOrder, int(in.Limit))
+	if err != nil {
+		return v1.LogPage{}, err
+	}
+	page, warnings, err := s.page(ctx, r.topic, r.predicate, r.query)
+	return r.response(page, warnings), err
+}
+
+func (s *shared) streamLogs(ctx context.Context, in *streamLogsInput, out *route.Stream[v1.LogPage]) error {
+	client, err := route.KafkaClient(ctx)
+	if err != nil {
+		return err
+	}
+	r, err := s.openLogRead(ctx, client, &in.LogOrder, cmp.Or(int(in.Limit), math.MaxInt))
+	if err != nil {
+		return err
+	}
+	if r.query.Ranges, _, err = r.topic.NarrowQuickly(ctx, r.query.Ranges, r.query.Filter.Period); err != nil {
+		return recordsProblem(err)
+	}
+	return recordsProblem(s.readers.Stream(ctx, r.topic, r.predicate, r.query, func(page records.Page, warnings *records.Warnings) error {
+		if err := out.Send(r.response(page, warnings)); err != nil {
+			return err
+		}
+		return out.Flush()
+	}))
 }
 
 func failureNote(f records.Failures) string {
