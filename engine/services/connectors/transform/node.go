@@ -82,7 +82,11 @@ func (n *Node) withHelper(ctx context.Context, c *Caller, f func(*child.Process)
 		return err
 	}
 	defer release()
-	err = n.deps.Children.Serve(ctx, f)
+	return busyIfShort(n.deps.Children.Serve(ctx, f))
+}
+
+// busyIfShort makes a shortage of memory match host.ErrBusy.
+func busyIfShort(err error) error {
 	if child.IsShortage(err) {
 		return marked{err, host.ErrBusy}
 	}

@@ -22,54 +22,114 @@ type FilterError string
 func (e FilterError) Error() string { return string(e) }
 
 // Predicate returns the condition that a jq expression gives a result other than false and null. Each
-// use runs it in a child, which is admitted like that of a preview. A fault of the expression is a
-// FilterError.
+// use is admitted like a preview. It starts a child for the first record that a steps.Shortcut cannot
+// decide. A fault of the expression is a FilterError.
 func (n *Node) Predicate(c *Caller, topic, expr string) records.Predicate {
-	return func(ctx context.Context, f func(records.Test) error) (warnings *records.Warnings, err error) {
-		err = n.withHelper(ctx, c, func(p *child.Process) error {
-			for _, text := range []string{expr, selection.Condition(expr)} {
-				if err := p.Define(steps.JQ(text), topic); err != nil {
-					return filterError(err)
-				}
-			}
-			if err := p.ResumeSurvey([]byte(steps.SearchSurvey)); err != nil {
-				return filterError(err)
-			}
-			s := search{process: p}
-			err := f(s.test)
-			if err == nil {
-				warnings, err = s.warnings()
-			}
-			return err
-		})
-		return warnings, err
+	return func(ctx context.Context, f func(records.Test) error) (*records.Warnings, error) {
+		release, err := n.helpers.acquire(ctx, c)
+		if err != nil {
+			return nil, err
+		}
+		defer release()
+		s := search{topic: topic, expr: expr, shortcut: steps.NewShortcut(expr), child: n.deps.Children.Lazy(ctx)}
+		defer s.child.Close(nil) //nolint:errcheck // for a panic; it has been closed otherwise
+		warnings, err := s.run(f)
+		return warnings, busyIfShort(s.child.Close(err))
 	}
 }
 
 // search is one use of a Predicate.
 type search struct {
-	process    *child.Process
-	evaluated  bool // the expression has run to its end on a value
-	conversion string
+	topic, expr string
+	shortcut    *steps.Shortcut // may be nil
+	child       *child.Lazy
+	process     *child.Process // nil until the child is needed
+	results     []records.Verdict
+	// decided and evaluated say whether the shortcut and the child have had a result for a value.
+	decided, evaluated bool
+	conversion         string
+}
+
+func (s *search) run(f func(records.Test) error) (*records.Warnings, error) {
+	if s.shortcut == nil { // the expression may be invalid
+		if err := s.start(); err != nil {
+			return nil, err
+		}
+	}
+	if err := f(s.test); err != nil {
+		return nil, err
+	}
+	warnings, err := s.childWarnings()
+	if s.decided {
+		warnings = warnings.Merged(&records.Warnings{MissingFields: fieldsOf(s.shortcut.Missing())})
+	}
+	return warnings, err
+}
+
+// start starts the child, unless it runs.
+func (s *search) start() (err error) {
+	if s.process != nil {
+		return nil
+	}
+	if s.process, err = s.child.Start(); err != nil {
+		return err
+	}
+	for _, text := range []string{s.expr, selection.Condition(s.expr)} {
+		if err := s.process.Define(steps.JQ(text), s.topic); err != nil {
+			return filterError(err)
+		}
+	}
+	return filterError(s.process.ResumeSurvey([]byte(steps.SearchSurvey)))
 }
 
 func (s *search) test(list []records.Record) ([]records.Verdict, error) {
-	results, err := s.testRecords(list)
-	for i, v := range results {
-		s.evaluated = s.evaluated || v.Failure == "" && list[i].Value != nil
+	s.results = slices.Grow(s.results[:0], len(list))[:len(list)]
+	var sent []int
+	for i := range list {
+		r := &list[i]
+		match, sure := s.shortcut.Decide(r.Key, r.Value)
+		s.results[i] = records.Verdict{Match: match}
+		if size := max(r.Size, len(r.Key)+len(r.Value)); size > limits.RecordBytesMax {
+			s.results[i] = records.Verdict{Failure: fmt.Sprintf("the record has %d bytes, and a filter takes at most %d", size, limits.RecordBytesMax)}
+		} else if sure {
+			s.decided = s.decided || r.Value != nil
+		} else {
+			sent = append(sent, i)
+		}
 	}
-	return results, err
+	if len(sent) == 0 {
+		return s.results, nil
+	}
+	return s.results, s.testInChild(list, sent)
 }
 
-func (s *search) warnings() (w *records.Warnings, _ error) {
+// testInChild sets the results of the records with the given indexes.
+func (s *search) testInChild(list []records.Record, indexes []int) error {
+	if err := s.start(); err != nil {
+		return err
+	}
+	for _, i := range indexes {
+		s.process.Add(new(recordOf(&list[i], nil)))
+	}
+	_, err := s.process.Process(list[0].Partition, verdicts{s, list, s.results})
+	if crash, ok := errors.AsType[*child.Crash](err); ok && crash.Located {
+		err = fmt.Errorf("%w on offset %d of partition %d", err, crash.Offset, list[0].Partition)
+	}
+	for _, i := range indexes {
+		s.evaluated = s.evaluated || (s.results[i].Failure == "" && list[i].Value != nil)
+	}
+	return filterError(err)
+}
+
+func (s *search) childWarnings() (*records.Warnings, error) {
+	if s.process == nil {
+		return nil, nil
+	}
 	summary, err := s.process.Summarize(1)
-	if err != nil || !s.evaluated && len(summary.Missing) == 0 {
+	if err != nil || (!s.evaluated && len(summary.Missing) == 0) {
 		return nil, filterError(err)
 	}
-	w = &records.Warnings{Conversion: s.conversion}
-	for _, m := range summary.Missing {
-		w.MissingFields = append(w.MissingFields, m.Field)
-	}
+	w := &records.Warnings{Conversion: s.conversion, MissingFields: fieldsOf(summary.Missing)}
 	for _, m := range steps.Mismatches(summary.Survey) {
 		m.Step = "the filter"
 		w.Comparisons = append(w.Comparisons, m.String())
@@ -77,20 +137,11 @@ func (s *search) warnings() (w *records.Warnings, _ error) {
 	return w, nil
 }
 
-func (s *search) testRecords(list []records.Record) ([]records.Verdict, error) {
-	p, v := s.process, verdicts{s, list, make([]records.Verdict, len(list))}
-	for i := range list {
-		if r := &list[i]; max(r.Size, len(r.Key)+len(r.Value)) > limits.RecordBytesMax {
-			v.results[i].Failure = fmt.Sprintf("the record has %d bytes, and a filter takes at most %d", max(r.Size, len(r.Key)+len(r.Value)), limits.RecordBytesMax)
-		} else {
-			p.Add(new(recordOf(r, nil)))
-		}
+func fieldsOf(missing []steps.Missing) (fields []string) {
+	for _, m := range missing {
+		fields = append(fields, m.Field)
 	}
-	_, err := p.Process(list[0].Partition, v)
-	if crash, ok := errors.AsType[*child.Crash](err); ok && crash.Located {
-		err = fmt.Errorf("%w on offset %d of partition %d", err, crash.Offset, list[0].Partition)
-	}
-	return v.results, filterError(err)
+	return fields
 }
 
 func filterError(err error) error {

@@ -49,6 +49,24 @@ func start(t *testing.T, text string) *Process {
 	return p
 }
 
+func TestLazyChildRunsOnlyFromStartToClose(t *testing.T) {
+	launcher, failure := Launcher{Bytes: testMemory}, errors.New("the request has failed")
+	if err := launcher.Lazy(t.Context()).Close(failure); err != failure {
+		t.Errorf("without a child: %v", err)
+	}
+	lazy := launcher.Lazy(t.Context())
+	p, err := lazy.Start()
+	if err == nil {
+		err = p.Define(steps.JQ("."), "in")
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := lazy.Close(failure); err != failure || p.cmd.ProcessState == nil {
+		t.Errorf("error %v, state %v", err, p.cmd.ProcessState)
+	}
+}
+
 func TestRecordsCrossUnchanged(t *testing.T) {
 	p, got := start(t, steps.JQ(".")), &collector{}
 	want := []steps.Record{

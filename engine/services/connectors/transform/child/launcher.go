@@ -3,6 +3,7 @@ package child
 import (
 	"context"
 	"errors"
+	"iter"
 
 	"cairn/engine/services/connect/governor"
 )
@@ -35,6 +36,39 @@ func (l Launcher) Serve(ctx context.Context, f func(*Process) error) error {
 	lease := l.Memory.Join(governor.Task{Kind: governor.Request, ChildBytes: StartBytes})
 	defer lease.Close()
 	return lease.Run(ctx, func(ctx context.Context) error { return l.Run(ctx, lease, nil, f) })
+}
+
+// Lazy is Serve for a request that may not need its child. It is used by one goroutine.
+type Lazy struct {
+	next func() (*Process, bool)
+	stop func()
+	// err is the request's error until Serve has returned, and then that of Serve.
+	err error
+}
+
+// Lazy returns a child that has not started yet. The caller must close it.
+func (l Launcher) Lazy(ctx context.Context) *Lazy {
+	z := &Lazy{}
+	z.next, z.stop = iter.Pull(func(yield func(*Process) bool) {
+		z.err = l.Serve(ctx, func(p *Process) error {
+			yield(p)
+			return z.err
+		})
+	})
+	return z
+}
+
+// Start starts the child. Call it at most once.
+func (z *Lazy) Start() (*Process, error) {
+	p, _ := z.next()
+	return p, z.err
+}
+
+// Close ends the child, if it has started. It takes the error of the request, and returns that of Serve.
+func (z *Lazy) Close(err error) error {
+	z.err = err
+	z.stop()
+	return z.err
 }
 
 // IsShortage reports whether a child was refused, stopped or killed because the node lacks memory.

@@ -2,15 +2,13 @@ package steps
 
 import (
 	"cmp"
-	"math"
-	"strconv"
 	"strings"
 
 	"github.com/itchyny/gojq"
 	"github.com/tidwall/gjson"
 )
 
-// This file evaluates the most common expression, select with comparisons of fields and literals, on a
+// This file evaluates the most common expression, select with tests of fields and literals, on a
 // value's text. That is several times faster than decoding the value and running gojq. Whatever it
 // is unsure of, including every error, it leaves to gojq. FuzzFilter checks that the two agree.
 
@@ -22,18 +20,15 @@ const (
 	no
 )
 
-// condition decides whether a plain document passes. Functions that return one return nil for syntax
-// that this file does not know.
-type condition func(text string) verdict
+// condition decides whether a record passes. Functions that return one return nil for syntax that
+// this file does not know.
+type condition func(in subject) verdict
 
-// operand returns a value of a plain document, or false if it is unsure.
-type operand func(text string) (gjson.Result, bool)
-
-func (c condition) decide(d document) verdict {
-	if c == nil || !d.plain {
+func (c condition) decide(d document, key []byte) verdict {
+	if c == nil || d.original != nil {
 		return unsure
 	}
-	return c(d.text)
+	return c(subject{d.text, d.plain, key})
 }
 
 func verdictOf(b bool) verdict {
@@ -58,36 +53,52 @@ func filterOf(q *gojq.Query) condition {
 // pass such a start to gojq.
 func shortcutOf(q *gojq.Query) condition {
 	if whole := filterOf(q); whole != nil || q.Op != gojq.OpPipe || len(q.FuncDefs)+len(q.Patterns) > 0 {
-		return whole
+		return onObjects(whole)
 	}
 	return rejecting(shortcutOf(q.Left))
 }
 
+// onObjects is unsure where a filter passes another value than an object. A step encodes such a value
+// anew, and a search takes null and false for no match.
+func onObjects(filter condition) condition {
+	return either(filter, yes, func(in subject) verdict {
+		if in.text[0] == '{' {
+			return yes
+		}
+		return unsure
+	})
+}
+
 // rejecting is unsure where c says yes.
 func rejecting(c condition) condition {
-	return either(c, yes, func(string) verdict { return unsure })
+	return either(c, yes, func(subject) verdict { return unsure })
 }
 
 // whereOf compiles the expression inside a selection.Condition. It says yes only if the result is true
-// or the value itself, because any other result needs a note.
-func whereOf(expr string) condition {
+// or the value itself, because any other result needs a note. If whole is set, this file knows all of
+// the expression's syntax, which is therefore valid.
+func whereOf(expr string) (c condition, whole bool) {
 	q, err := gojq.Parse(expr)
 	switch {
-	case err != nil || (q.Term == nil && q.Left == nil) || len(q.Imports) > 0:
-		return nil
+	case err != nil || (q.Term == nil && q.Left == nil) || len(q.Imports) > 0 || q.Meta != nil:
+		return nil, false
 	case filterOf(q) != nil:
-		return either(filterOf(q), yes, func(text string) verdict {
-			if text[0] == '{' {
+		return onObjects(filterOf(q)), true
+	case conditionOf(q) == nil:
+		return shortcutOf(q), false
+	}
+	for q.Term != nil && q.Term.Type == gojq.TermTypeQuery {
+		q = q.Term.Query
+	}
+	if value := operandOf(q); value != nil {
+		return either(conditionOf(q), yes, func(in subject) verdict {
+			if r, _ := value(in); r.Type == gjson.True {
 				return yes
 			}
-			return unsure // it may be null or false
-		})
-	case q.Op == gojq.OpPipe:
-		return shortcutOf(q)
-	case q.Term != nil:
-		return rejecting(conditionOf(q))
+			return unsure
+		}), true
 	}
-	return conditionOf(q)
+	return conditionOf(q), true
 }
 
 // selected returns the argument of a query that is select(…), or nil.
@@ -104,11 +115,11 @@ func either(left condition, proceed verdict, right condition) condition {
 	if left == nil || right == nil {
 		return nil
 	}
-	return func(text string) verdict {
-		if v := left(text); v != proceed {
+	return func(in subject) verdict {
+		if v := left(in); v != proceed {
 			return v
 		}
-		return right(text)
+		return right(in)
 	}
 }
 
@@ -120,6 +131,8 @@ func conditionOf(q *gojq.Query) condition {
 		return either(conditionOf(q.Left), yes, conditionOf(q.Right))
 	case q.Op == gojq.OpOr:
 		return either(conditionOf(q.Left), no, conditionOf(q.Right))
+	case q.Op == gojq.OpPipe:
+		return pipedOf(q.Left, q.Right)
 	case q.Term == nil:
 		return comparisonOf(q)
 	case q.Term.Type == gojq.TermTypeQuery && len(q.Term.SuffixList) == 0:
@@ -129,9 +142,35 @@ func conditionOf(q *gojq.Query) condition {
 	if value == nil {
 		return nil
 	}
-	return func(text string) verdict {
-		if r, ok := value(text); ok {
+	return func(in subject) verdict {
+		if r, ok := value(in); ok {
 			return verdictOf(r.Type != gjson.Null && r.Type != gjson.False)
+		}
+		return unsure
+	}
+}
+
+// pipedOf compiles the functions not, startswith, endswith and contains, with their input.
+func pipedOf(input, function *gojq.Query) condition {
+	t := function.Term
+	if t == nil || t.Type != gojq.TermTypeFunc || len(t.SuffixList)+len(function.FuncDefs) > 0 {
+		return nil
+	}
+	if inner := conditionOf(input); inner != nil && t.Func.Name == "not" && len(t.Func.Args) == 0 {
+		return func(in subject) verdict { return [...]verdict{unsure: unsure, yes: no, no: yes}[inner(in)] }
+	}
+	test := map[string]func(s, part string) bool{"startswith": strings.HasPrefix, "endswith": strings.HasSuffix, "contains": strings.Contains}[t.Func.Name]
+	value := operandOf(input)
+	if test == nil || value == nil || len(t.Func.Args) != 1 || t.Func.Args[0].Term == nil || len(t.Func.Args[0].FuncDefs) > 0 {
+		return nil
+	}
+	part, ok := literalOf(t.Func.Args[0].Term)
+	if !ok || part.Type != gjson.String {
+		return nil
+	}
+	return func(in subject) verdict {
+		if r, ok := value(in); ok && r.Type == gjson.String {
+			return verdictOf(test(r.Str, part.Str))
 		}
 		return unsure
 	}
@@ -150,9 +189,9 @@ func comparisonOf(q *gojq.Query) condition {
 	if left == nil || right == nil {
 		return nil
 	}
-	return func(text string) verdict {
-		a, okA := left(text)
-		b, okB := right(text)
+	return func(in subject) verdict {
+		a, okA := left(in)
+		b, okB := right(in)
 		if !okA || !okB || !scalar(a) || !scalar(b) {
 			return unsure
 		}
@@ -172,61 +211,3 @@ func comparisonOf(q *gojq.Query) condition {
 
 // scalar reports whether a value is neither a container nor a number that gojq compares more exactly.
 func scalar(r gjson.Result) bool { return r.Type != gjson.JSON && r.Num < 1<<53 && r.Num > -1<<53 }
-
-func operandOf(q *gojq.Query) operand {
-	t := q.Term
-	if t == nil || len(q.FuncDefs) > 0 {
-		return nil
-	}
-	if t.Type == gojq.TermTypeIndex {
-		return pathOf(t)
-	}
-	if r, ok := literalOf(t); ok {
-		return func(string) (gjson.Result, bool) { return r, true }
-	}
-	return nil
-}
-
-func literalOf(t *gojq.Term) (r gjson.Result, ok bool) {
-	switch t.Type {
-	case gojq.TermTypeNull:
-		ok = true
-	case gojq.TermTypeTrue:
-		r.Type, ok = gjson.True, true
-	case gojq.TermTypeFalse:
-		r.Type, ok = gjson.False, true
-	case gojq.TermTypeString:
-		r.Type, r.Str, ok = gjson.String, t.Str.Str, t.Str.Queries == nil
-	case gojq.TermTypeNumber:
-		n, err := strconv.ParseFloat(t.Number, 64)
-		r.Type, r.Num, ok = gjson.Number, n, err == nil || math.IsInf(n, 0)
-	case gojq.TermTypeUnary:
-		r, ok = literalOf(t.Unary.Term)
-		r.Num, ok = -r.Num, ok && r.Type == gjson.Number && t.Unary.Op == gojq.OpSub
-	}
-	return r, ok && len(t.SuffixList) == 0
-}
-
-// pathOf compiles .a.b.c, whose names are identifiers and so mean nothing else to gjson.
-func pathOf(t *gojq.Term) operand {
-	var names, quoted []string
-	for _, suffix := range append([]*gojq.Suffix{{Index: t.Index}}, t.SuffixList...) {
-		if suffix.Index == nil || suffix.Index.Name == "" {
-			return nil
-		}
-		names, quoted = append(names, suffix.Index.Name), append(quoted, `"`+suffix.Index.Name+`"`)
-	}
-	return func(text string) (r gjson.Result, ok bool) {
-		for i, name := range names {
-			// Of duplicate keys, gjson takes the first and jq the last.
-			if text[0] != '{' || strings.Count(text, quoted[i]) > 1 {
-				return r, false
-			}
-			if r = gjson.Get(text, name); r.Type == gjson.Null {
-				break
-			}
-			text = r.Raw
-		}
-		return r, true
-	}
-}

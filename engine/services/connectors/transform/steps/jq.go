@@ -29,6 +29,7 @@ var matched = slices.Clip([]byte(selection.Matched))
 type jqConfig struct {
 	expr, key, topic, time, headers *gojq.Code // all but expr may be nil
 	filter                          condition  // a faster equivalent of expr, or nil
+	builder                         builder    // likewise, for the records that filter leaves open
 	isCondition                     bool       // expr is a selection.Condition
 	keys                            selection.Key
 	onlyKeys                        bool // the step does not read the values
@@ -73,9 +74,10 @@ func parseJQ(s *settings, outline bool) *jqConfig {
 	}
 	var query *gojq.Query
 	if c.expr, query = compile(s, "expr", cmp.Or(expr, ".")); query != nil && onlyExpr {
-		c.filter = shortcutOf(query)
+		c.filter, c.builder = shortcutOf(query), builderOf(query)
 		if inner, ok := selection.ExpressionOf(expr); ok {
-			c.filter, c.isCondition = whereOf(inner), true
+			c.filter, _ = whereOf(inner)
+			c.isCondition = true
 		}
 	}
 	if query == nil || c.textIn || c.textOut || !keepsValue(query) {
@@ -207,7 +209,7 @@ func (c *jqConfig) apply(r *run, it *item, out []item) ([]item, error) {
 		if err != nil {
 			return out, err
 		}
-		switch c.filter.decide(d) {
+		switch c.filter.decide(d, it.Key) {
 		case yes:
 			out = append(out, *it)
 			if c.isCondition {
@@ -215,6 +217,11 @@ func (c *jqConfig) apply(r *run, it *item, out []item) ([]item, error) {
 			}
 			return out, nil
 		case no:
+			return out, nil
+		}
+		if value := c.builder.build(d, it.Key); value != nil {
+			out = append(out, *it)
+			out[len(out)-1].setValue(value)
 			return out, nil
 		}
 		if input = d.decode(); d.original != nil {

@@ -65,15 +65,25 @@ func TestContextEndsALoop(t *testing.T) {
 // checkFilter compares the fast filter with gojq, to which the parentheses force the expression.
 func checkFilter(t fataler, expr, value string) {
 	fast, slow := start(t, JQ(expr), Env{}), start(t, JQ("("+expr+")"), Env{})
-	if fast.stages[0].(*jqConfig).filter == nil || slow.stages[0].(*jqConfig).filter != nil {
+	hasShortcut := func(p *Pipeline) bool {
+		c := p.stages[0].(*jqConfig)
+		return c.filter != nil || c.builder != nil
+	}
+	if !hasShortcut(fast) || hasShortcut(slow) {
 		t.Fatalf("%s does not take both paths", expr)
 	}
-	in := []Record{record("", 0, value)}
+	in := []Record{record("a", 0, value)}
 	a, _ := fast.Process(context.Background(), in)
 	b, _ := slow.Process(context.Background(), in)
 	sameValues := slices.EqualFunc(a.Records, b.Records, func(x, y Record) bool { return string(x.Value) == string(y.Value) })
 	if !sameValues || len(a.DeadLetters) != len(b.DeadLetters) {
 		t.Fatalf("%s on %s gives %q, and gojq %q", expr, value, show(a, nil), show(b, nil))
+	}
+	if inner, ok := selection.ExpressionOf(expr); ok {
+		match, sure := NewShortcut(inner).Decide(in[0].Key, in[0].Value)
+		if sure && (match != (len(b.Records) > 0) || len(b.DeadLetters) > 0) {
+			t.Fatalf("the shortcut of %s on %s gives %v, and gojq %q", inner, value, match, show(b, nil))
+		}
 	}
 }
 
@@ -82,23 +92,28 @@ func TestFilterAgreesWithGojq(t *testing.T) {
 	var value func(t *rapid.T, depth int) string
 	value = func(t *rapid.T, depth int) string {
 		if depth == 0 || rapid.IntRange(0, depth+1).Draw(t, "kind") == 0 {
-			return rapid.SampledFrom(append([]string{`[]`, `[{"a":1}]`, `"\u0061"`, `"{a}"`}, scalars...)).Draw(t, "value")
+			return rapid.SampledFrom(append([]string{`[]`, `[{"a":1}]`, `"\u0061"`, `"{a}"`, `"\ud800\u0061"`, "\"\xffa\"", "\"a\x7f<\"", `"\"a\":\/"`, "NaN"}, scalars...)).Draw(t, "value")
 		}
 		var members []string
-		for _, name := range rapid.SliceOfN(rapid.SampledFrom([]string{"a", "b", "c", "ab"}), 0, 3).Draw(t, "names") {
+		for _, name := range rapid.SliceOfN(rapid.SampledFrom([]string{"a", "b", "c", "ab", `\u0061`}), 0, 3).Draw(t, "names") {
 			members = append(members, `"`+name+`" : `+value(t, depth-1))
 		}
 		return "{" + strings.Join(members, ",") + "}"
 	}
-	operand := rapid.OneOf(rapid.SampledFrom([]string{".a", ".b", ".a.b", ".b.a.c"}), rapid.SampledFrom(scalars))
-	comparison := rapid.OneOf(operand, rapid.Custom(func(t *rapid.T) string {
+	operand := rapid.OneOf(rapid.SampledFrom([]string{".a", ".b", ".a.b", ".b.a.c", "$key"}), rapid.SampledFrom(scalars))
+	function := rapid.Custom(func(t *rapid.T) string {
+		name := rapid.SampledFrom([]string{"not", `startswith("a")`, `endswith("a")`, `contains("a")`, `contains("")`, `contains("\ufffd")`}).Draw(t, "function")
+		return "(" + operand.Draw(t, "input") + " | " + name + ")"
+	})
+	comparison := rapid.OneOf(operand, function, rapid.Custom(func(t *rapid.T) string {
 		return operand.Draw(t, "left") + rapid.SampledFrom([]string{" < ", " <= ", " == ", " != ", " >= ", " > "}).Draw(t, "op") + operand.Draw(t, "right")
 	}))
 	rapid.Check(t, func(t *rapid.T) {
 		expr := rapid.SampledFrom([]string{
 			"select(X)", "select(X and X or X)", "select(X and (X or X))", "select(X) | select(X)",
 			"select(X) | {a}", "select(X) | select(X) | .b", selection.Condition("X"), selection.Condition("X and X or X"), selection.Condition("(X)"),
-			selection.Condition("select(X)"), selection.Condition("select(X) | .a"),
+			selection.Condition("select(X)"), selection.Condition("select(X) | .a"), selection.Condition("X | not"),
+			"{b, a}", "{x: .a.b, k: $key, ab, s: \"\\u007f\", n: null, t: true}", "select(X) | {c, n: 1.0}",
 		}).Draw(t, "form")
 		for strings.Contains(expr, "X") {
 			expr = strings.Replace(expr, "X", comparison.Draw(t, "comparison"), 1)
@@ -109,6 +124,24 @@ func TestFilterAgreesWithGojq(t *testing.T) {
 	})
 }
 
+func TestShortcutTakesOnlyWhatItKnowsWholly(t *testing.T) {
+	for expr, want := range map[string]bool{
+		`.a > 1`: true, `select(.a) | select(.b)`: true, `.a | startswith("x") | not`: false, `(.a | contains("x")) and $key == "k"`: true,
+		`select(.a) | repeat(1)`: false, `select(.a) | undefined`: false, `.a >`: false, `def not: 1; .a | not`: false, `.a as $key | $key`: false,
+	} {
+		if got := NewShortcut(expr) != nil; got != want {
+			t.Errorf("%s has a shortcut: %v", expr, got)
+		}
+	}
+	s := NewShortcut(`.a > 1 or .typo`)
+	if match, sure := s.Decide(nil, []byte(`{"m":"a \"quote\"","a":2}`)); !match || !sure || len(s.Missing()) != 1 || s.Missing()[0].Field != ".typo" {
+		t.Errorf("match=%v, sure=%v, missing %v", match, sure, s.Missing())
+	}
+	if _, sure := s.Decide(nil, []byte(`{"a":2}`+strings.Repeat(" ", shortcutBytesMax))); sure {
+		t.Error("a large value was read")
+	}
+}
+
 // FuzzFilter checks both shortcuts through gjson: the filter against gojq, and the decoder against
 // encoding/json.
 func FuzzFilter(f *testing.F) {
@@ -117,6 +150,7 @@ func FuzzFilter(f *testing.F) {
 	f.Add(`{"a":{"b":-nan},"b":"\"inf","c":[Infinity, NaN]}`)
 	f.Fuzz(func(t *testing.T, value string) {
 		checkFilter(t, `select(.a.b > 1 or .b == "x" and .c)`, value)
+		checkFilter(t, `{a, b, c: .a.b}`, value)
 		it := item{Record: record("", 0, value)}
 		d, err := it.json()
 		if valid := json.Valid([]byte(strings.TrimPrefix(value, "\ufeff"))); valid != (err == nil && d.original == nil) {

@@ -14,7 +14,10 @@ const programTitle = "step 1 (jq): "
 
 // program runs one jq step for the command line, where the user's own limits apply and an interrupt
 // ends a runaway expression.
-type program struct{ pipeline *Pipeline }
+type program struct {
+	pipeline *Pipeline
+	shortcut *Shortcut
+}
 
 // CompileProgram compiles a jq expression that runs in the calling process.
 func CompileProgram(expr string) (recordfmt.Program, error) {
@@ -27,10 +30,15 @@ func CompileProgram(expr string) (recordfmt.Program, error) {
 		return nil, err
 	}
 	p.env.Group.Survey.Restore([]byte(SearchSurvey))
-	return program{p}, nil
+	return program{p, shortcutFor(p.env.Group.Survey)}, nil
 }
 
 func (p program) Run(ctx context.Context, r recordfmt.Record) (results [][]byte, _ error) {
+	if match, sure := p.shortcut.Decide(r.Key, r.Value); match {
+		return [][]byte{matched}, ctx.Err()
+	} else if sure {
+		return nil, ctx.Err()
+	}
 	in := Record{Key: r.Key, Value: r.Value, Time: *r.Timestamp, Offset: *r.Offset}
 	for _, h := range r.Headers {
 		in.Headers = append(in.Headers, Header(h))
