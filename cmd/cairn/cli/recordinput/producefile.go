@@ -36,6 +36,7 @@ type InputFile struct {
 	// recordBytes and largestBatch are the total size of the records, and that of the largest alone in a
 	// batch. Check sets them.
 	recordBytes, largestBatch int64
+	checked                   *spool // nil before Check
 }
 
 // OpenInput opens --file, and detects its format.
@@ -66,7 +67,12 @@ func OpenInput(c *cobra.Command, flags *RecordFlags) (_ *InputFile, err error) {
 }
 
 // Close closes the file.
-func (in *InputFile) Close() { _ = in.handle.Close() } // read-only or temporary
+func (in *InputFile) Close() {
+	_ = in.handle.Close() // read-only or temporary
+	if in.checked != nil && in.checked.file != nil {
+		_ = in.checked.file.Close() // temporary
+	}
+}
 
 // Rejected describes an error that was found before any record was produced.
 func (in *InputFile) Rejected(err error) error {
@@ -96,13 +102,24 @@ func openSeekable(name string) (*os.File, int64, error) {
 	return cli.Spool(f)
 }
 
-// EachWithProgress is like File.Each, and shows the progress of a large file.
-func (in *InputFile) EachWithProgress(c *cobra.Command, activity string, yield func(recordfile.Record) error) error {
+// EachEncoded calls yield for every record as flags.Encoded returns it, and stops at the first error.
+// It shows the progress of a large file.
+func (in *InputFile) EachEncoded(c *cobra.Command, activity string, flags *RecordFlags, yield func(*kgo.Record) error) error {
+	return in.withProgress(c, activity, func(progress func(int64)) error {
+		if in.checked != nil && !in.checked.dropped {
+			return in.checked.each(func(fraction float64) { progress(int64(fraction * float64(in.size))) }, yield)
+		}
+		return in.Each(progress, flags.Encoding(yield))
+	})
+}
+
+// withProgress calls read with a function that takes the number of the file's bytes read so far.
+func (in *InputFile) withProgress(c *cobra.Command, activity string, read func(progress func(int64)) error) error {
 	if in.size < progressFromBytes {
-		return in.Each(nil, yield)
+		return read(func(int64) {})
 	}
 	meter := cli.NewProgressMeter(c, activity)
-	err := in.Each(func(bytes int64) { meter.Update(bytes, float64(bytes)/float64(in.size)) }, yield)
+	err := read(func(bytes int64) { meter.Update(bytes, float64(bytes)/float64(in.size)) })
 	meter.Finish(err)
 	return err
 }
@@ -112,7 +129,8 @@ func (in *InputFile) EachWithProgress(c *cobra.Command, activity string, yield f
 func (in *InputFile) Check(c *cobra.Command, flags *RecordFlags, topic topicLimits, times *TimeCheck) error {
 	var records int
 	var highest int32 // partition
-	err := in.EachWithProgress(c, "Checking", func(r recordfile.Record) error {
+	in.checked = new(spool)
+	check := func(r recordfile.Record) error {
 		records++
 		record, err := flags.Encoded(r)
 		if err != nil {
@@ -124,8 +142,10 @@ func (in *InputFile) Check(c *cobra.Command, flags *RecordFlags, topic topicLimi
 		if cause := topic.objection(record); cause != "" {
 			return &recordfile.Error{Line: r.Line, Cause: cause}
 		}
+		in.checked.add(record)
 		return times.Observe(r)
-	})
+	}
+	err := in.withProgress(c, "Checking", func(progress func(int64)) error { return in.Each(progress, check) })
 	switch fix := "or use --repartition"; {
 	case err != nil:
 	case records == 0:

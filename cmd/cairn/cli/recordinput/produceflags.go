@@ -251,6 +251,17 @@ func (r *RecordFlags) Encoded(in recordfile.Record) (*kgo.Record, error) {
 	return out, err
 }
 
+// Encoding returns a function that passes the result of Encoded to yield.
+func (r *RecordFlags) Encoding(yield func(*kgo.Record) error) func(recordfile.Record) error {
+	return func(in recordfile.Record) error {
+		record, err := r.Encoded(in)
+		if err != nil {
+			return err
+		}
+		return yield(record)
+	}
+}
+
 // LayoutFlags returns the names of the flags that describe a file's layout. A command that reads
 // files needs all of them, because a refusal may advise any.
 func LayoutFlags() []string {

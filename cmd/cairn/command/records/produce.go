@@ -95,16 +95,10 @@ type input struct {
 
 // each calls yield for every record, and stops at the first error.
 func (in *input) each(activity string, yield func(*kgo.Record) error) error {
-	convert := func(r recordfile.Record) error {
-		record, err := in.flags.Encoded(r)
-		if err != nil {
-			return err
-		}
-		return yield(record)
-	}
+	convert := in.flags.Encoding(yield)
 	switch {
 	case in.file != nil:
-		return in.file.EachWithProgress(in.c, activity, convert)
+		return in.file.EachEncoded(in.c, activity, in.flags, yield)
 	case in.flags.Tombstone && in.flags.HasKey:
 		return convert(recordfile.Record{})
 	case in.flags.StreamsJSON():
