@@ -119,6 +119,8 @@ func testFiles(t *testing.T, s *testNode) {
 	bad := writeFile(t, dir, "bad.jsonl", strings.Repeat("{}\n", 5000)+"{\n")
 	// With 70 bytes of overhead, a value of 930 bytes exactly fills a batch.
 	fits, large := writeFile(t, dir, "fits.txt", strings.Repeat(strings.Repeat("x", 930)+"\n", 3)), writeFile(t, dir, "large.txt", "a\n"+strings.Repeat("x", 931))
+	// More records than the client buffers, so that it fills batches when it knows the broker's version.
+	many := writeFile(t, dir, "many.txt", strings.Repeat("a\nbb\ncccc\n", 20_000))
 	s.report([]step{
 		{line: "topic create files --config max.message.bytes=1KB"},
 		{line: "topic create keyed --config cleanup.policy=compact"},
@@ -135,6 +137,7 @@ func testFiles(t *testing.T, s *testNode) {
 	s.exactly(t, "consume files --to-end --keys", "a\t{\"id\":\"a\",\"t\":21.5}\nb\t{\"id\":\"b\",\"t\":3}\n\t{\"a\":1}\n\t2\n")
 	s.report([]step{
 		{line: "produce files --file " + fits, errs: "3 records acknowledged"},
+		{line: "produce files --file " + many, errs: "60000 records acknowledged"},
 		{line: "produce files " + good, errs: "use --file"},
 	})
 }

@@ -33,9 +33,9 @@ type InputFile struct {
 	Name   string // for messages
 	handle *os.File
 	size   int64
-	// recordBytes and largestBatch are the total size of the records, and that of the largest alone in a
+	// recordBytes and LargestBatch are the total size of the records, and that of the largest alone in a
 	// batch. Check sets them.
-	recordBytes, largestBatch int64
+	recordBytes, LargestBatch int64
 	checked                   *spool // nil before Check
 }
 
@@ -138,7 +138,7 @@ func (in *InputFile) Check(c *cobra.Command, flags *RecordFlags, topic topicLimi
 		}
 		highest = max(highest, record.Partition)
 		in.recordBytes += int64(len(record.Key) + len(record.Value))
-		in.largestBatch = max(in.largestBatch, int64(batchSize(record)))
+		in.LargestBatch = max(in.LargestBatch, int64(batchSize(record)))
 		if cause := topic.objection(record); cause != "" {
 			return &recordfile.Error{Line: r.Line, Cause: cause}
 		}
@@ -176,7 +176,7 @@ func (in *InputFile) TimedBatchBytes(topic topicLimits) int32 {
 		return topic.BatchBytes
 	}
 	share := in.recordBytes / batchesPerPartition / int64(max(topic.partitions, 1))
-	return int32(min(max(share, batchBytesMin, in.largestBatch), int64(topic.BatchBytes)))
+	return int32(min(max(share, batchBytesMin, in.LargestBatch), int64(topic.BatchBytes)))
 }
 
 // topicLimits are the properties of a topic that can make it reject a record.

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -90,7 +91,7 @@ func (p *producer) run(in *input, opts ...kgo.Opt) (err error) {
 		if timed && in.file != nil {
 			limits.BatchBytes = in.file.TimedBatchBytes(limits)
 		}
-		batchBytes.Store(limits.BatchBytes + batchLengthBytes)
+		batchBytes.Store(clientBatchBytes(limits.BatchBytes, in.file))
 	}
 	n, err := p.all(c.Context(), in)
 	err = explainRefusal(c.Context(), p.client, p.refusal(), err)
@@ -102,9 +103,16 @@ func (p *producer) run(in *input, opts ...kgo.Opt) (err error) {
 	return err
 }
 
-// batchLengthBytes is the size of the length field before a batch in a Produce request. The client
-// counts this field toward its limit on a batch, and the broker does not.
-const batchLengthBytes = 4
+// clientBatchBytes converts the broker's limit on a batch to the client's, which also counts the
+// length field before the batch. The field is a varint. Until the client knows the broker's version,
+// it assumes four bytes, with which the largest record of the file must fit too. file may be nil.
+func clientBatchBytes(limit int32, file *recordinput.InputFile) int32 {
+	limit += int32(kbin.UvarintLen(uint32(limit) + 1))
+	if file == nil {
+		return limit
+	}
+	return max(limit, int32(file.LargestBatch)+4)
+}
 
 // givenPartitions returns a partitioner that keeps a record's partition, unless it is negative.
 func givenPartitions() kgo.Partitioner {
