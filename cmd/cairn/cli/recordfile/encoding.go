@@ -56,13 +56,40 @@ func (t *text) setEncoding(name string) (err error) {
 
 // checkDecoded finds the signs that a file is not in UTF-8, or not in the named code page.
 func checkDecoded(decoded io.Reader, c charset.Charset) error {
-	r := bufio.NewReaderSize(decoded, 64<<10)
-	for line := 1; ; {
-		switch char, size, err := r.ReadRune(); {
-		case err == io.EOF:
-			return nil
-		case err != nil:
+	chunks := bufio.NewScanner(decoded)
+	chunks.Buffer(make([]byte, 64<<10), 64<<10)
+	chunks.Split(scanWholeRunes)
+	for line := 1; chunks.Scan(); line += bytes.Count(chunks.Bytes(), []byte("\n")) {
+		chunk := chunks.Bytes()
+		if utf8.Valid(chunk) && bytes.IndexByte(chunk, 0) < 0 && !bytes.Contains(chunk, []byte("\ufffd")) {
+			continue
+		}
+		if err := checkRunes(chunk, line, c); err != nil {
 			return err
+		}
+	}
+	return chunks.Err()
+}
+
+// scanWholeRunes is a bufio.SplitFunc that returns all text but an incomplete character at its end.
+func scanWholeRunes(text []byte, atEOF bool) (int, []byte, error) {
+	end := len(text)
+	for i := max(end-utf8.UTFMax+1, 0); i < end && !atEOF; i++ {
+		if !utf8.FullRune(text[i:]) {
+			end = i
+		}
+	}
+	if end == 0 {
+		return 0, nil, nil
+	}
+	return end, text[:end], nil
+}
+
+// checkRunes is checkDecoded for a part of the text, which begins on the given line.
+func checkRunes(text []byte, line int, c charset.Charset) error {
+	for len(text) > 0 {
+		char, size := utf8.DecodeRune(text)
+		switch {
 		case char == '\n':
 			line++
 		case char == 0 && c.Name != charset.UTF8:
@@ -72,7 +99,9 @@ func checkDecoded(decoded io.Reader, c charset.Charset) error {
 		case char == utf8.RuneError && c.IsCodePage():
 			return errorAt(line, "the text is not valid %s; name the file's encoding with --encoding", c.Name)
 		}
+		text = text[size:]
 	}
+	return nil
 }
 
 // checkUTF16 finds the faults that the decoder would silently replace with U+FFFD. It reads the raw

@@ -64,11 +64,27 @@ func eachJSONValue(r io.Reader, yield func(Record) error) error {
 		}
 		line := w.lineAt(w.skip(jsonSpace + ","))
 		w.consume(j.decoder.InputOffset())
-		if err := yieldCompact(Record{Line: line, Value: value}, yield); err != nil {
+		var err error
+		if record := (Record{Line: line, Value: value}); hasSpace(value) || !utf8.Valid(value) {
+			err = yieldCompact(record, yield)
+		} else {
+			err = yield(record) // the decoder has validated it
+		}
+		if err != nil {
 			return err
 		}
 	}
 	return j.endArray()
+}
+
+// hasSpace is like bytes.ContainsAny with jsonSpace, which does not use vector instructions.
+func hasSpace(text []byte) bool {
+	for i := range len(jsonSpace) {
+		if bytes.IndexByte(text, jsonSpace[i]) >= 0 {
+			return true
+		}
+	}
+	return false
 }
 
 func (j jsonReader) endArray() error {

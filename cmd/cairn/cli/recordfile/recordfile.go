@@ -228,7 +228,10 @@ func Stream(r io.Reader, o Options, yield func(Record) error) error {
 func each(r io.Reader, f Format, yield func(Record) error) error {
 	switch f {
 	case Lines:
-		return eachLine(r, yield)
+		return eachLine(r, func(line Record) error {
+			line.Value = bytes.Clone(line.Value)
+			return yield(line)
+		})
 	case JSONLines:
 		return eachJSONLine(r, yield)
 	case JSON:
@@ -239,6 +242,7 @@ func each(r io.Reader, f Format, yield func(Record) error) error {
 	return fmt.Errorf("cannot read the format %q from a stream", f)
 }
 
+// eachLine yields the lines that are not blank. A record's value is valid only until yield returns.
 func eachLine(r io.Reader, yield func(Record) error) error {
 	lines := bufio.NewScanner(r)
 	lines.Buffer(make([]byte, 64<<10), TextBytesMax)
@@ -247,7 +251,7 @@ func eachLine(r io.Reader, yield func(Record) error) error {
 		if len(bytes.TrimSpace(lines.Bytes())) == 0 {
 			continue
 		}
-		if err := yield(Record{Line: n, Value: bytes.Clone(lines.Bytes())}); err != nil {
+		if err := yield(Record{Line: n, Value: lines.Bytes()}); err != nil {
 			return err
 		}
 	}

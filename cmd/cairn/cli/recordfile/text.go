@@ -1,6 +1,7 @@
 package recordfile
 
 import (
+	"bufio"
 	"bytes"
 	"errors"
 	"io"
@@ -55,7 +56,8 @@ func (t *text) reader(progress func(int64)) io.Reader {
 
 // decoded returns a reader of the text with its original line ends.
 func (t *text) decoded(progress func(int64)) io.Reader {
-	r := &meter{r: t.raw(), size: t.size, report: progress}
+	// A transform.Reader reads only 4 KiB at a time.
+	r := &meter{r: bufio.NewReaderSize(t.raw(), 64<<10), size: t.size, report: progress}
 	if t.isBinary() {
 		return r
 	}
@@ -89,6 +91,13 @@ type lineEnds struct {
 
 func (l lineEnds) Transform(dst, src []byte, atEOF bool) (written, read int, _ error) {
 	for ; read < len(src); read++ {
+		plain, _, _ := bytes.Cut(src[read:], []byte("\r"))
+		n := copy(dst[written:], plain)
+		written += n
+		read += n
+		if read == len(src) {
+			break
+		}
 		c := src[read]
 		switch last := read == len(src)-1; {
 		case c != '\r':
