@@ -16,6 +16,21 @@ import (
 // exponentMax keeps exact arithmetic cheap. It covers every float64.
 const exponentMax = 400
 
+// parseInput parses a record. The document must hold all of the text, unless the caller keeps that.
+func parseInput(text string, keepsText bool) (any, error) {
+	if document, ok := parseStrict(text); ok {
+		return document, nil
+	}
+	if !utf8.ValidString(text) {
+		return nil, errors.New("invalid JSON: the text is not UTF-8")
+	}
+	document, err := parseDocument(text)
+	if err == nil && !keepsText {
+		err = checkLossless(text, document)
+	}
+	return document, err
+}
+
 // parseDocument parses one JSON value, and keeps its numbers as json.Number.
 func parseDocument(text string) (any, error) {
 	decoder := json.NewDecoder(strings.NewReader(strings.TrimPrefix(text, "\uFEFF")))

@@ -5,10 +5,8 @@ import (
 	"cmp"
 	"encoding/binary"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"maps"
-	"unicode/utf8"
 
 	"github.com/santhosh-tekuri/jsonschema/v6"
 	"google.golang.org/protobuf/reflect/protoreflect"
@@ -80,11 +78,8 @@ func (e *Encoder) EncodeInput(text []byte, in Input) (_ []byte, err error) {
 	if len(text) > JSONBytesMax {
 		return nil, errLarge
 	}
-	if !utf8.Valid(text) {
-		return nil, errors.New("invalid JSON: the text is not UTF-8")
-	}
-	source := string(text)
-	document, err := parseDocument(source)
+	keepsText := e.schema.format == JSON && !in.Cells && in.Times == nil
+	document, err := parseInput(string(text), keepsText)
 	if err != nil {
 		return nil, err
 	}
@@ -93,11 +88,6 @@ func (e *Encoder) EncodeInput(text []byte, in Input) (_ []byte, err error) {
 		cells: in.Cells && document != nil, noEmptyCells: in.NoEmptyCells, defaults: in.Defaults, rounded: in.Rounded, times: in.Times,
 	}
 	out := append(make([]byte, 0, len(e.prefix)+len(text)), e.prefix...)
-	if keepsText := e.schema.format == JSON && !in.Cells && in.Times == nil; !keepsText {
-		if err := checkLossless(source, document); err != nil {
-			return nil, err
-		}
-	}
 	switch e.schema.format {
 	case JSON:
 		return e.encodeJSON(out, text, document, convert)
