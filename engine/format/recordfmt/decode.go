@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"encoding/base64"
 	"encoding/json"
+	"encoding/json/jsontext"
+	jsonv2 "encoding/json/v2"
 	"errors"
 	"math"
 	"strings"
@@ -41,18 +43,11 @@ func Detect(text []byte) bool {
 // Unmarshal decodes one record in order to produce it, and so ignores its topic and offset. Only
 // the value is required. An unknown field is an error.
 func Unmarshal(text []byte) (r Record, err error) {
-	var e exported
-	decoder := json.NewDecoder(bytes.NewReader(text))
-	decoder.DisallowUnknownFields()
-	if err := decoder.Decode(&e); err != nil {
-		mismatch, ok := errors.AsType[*json.UnmarshalTypeError](err)
-		switch {
-		case !ok:
-			return r, errors.New(strings.TrimPrefix(err.Error(), "json: "))
-		case mismatch.Field == "":
-			return r, errors.New("it is not a JSON object")
+	e, ok := decodeStrictly(text)
+	if !ok {
+		if e, err = decodeLeniently(text); err != nil {
+			return r, err
 		}
-		return r, errors.New(strings.ReplaceAll(mismatch.Field, "pair.", "") + " cannot be this JSON " + mismatch.Value)
 	}
 	switch {
 	case e.Value == nil && e.ValueBase64 == nil:
@@ -68,6 +63,29 @@ func Unmarshal(text []byte) (r Record, err error) {
 	}
 	r.Headers, err = decodeHeaders(e.Headers)
 	return r, err
+}
+
+// decodeStrictly decodes an export as cairn writes it, in a single pass.
+func decodeStrictly(text []byte) (e exported, ok bool) {
+	err := jsonv2.Unmarshal(text, &e, jsonv2.RejectUnknownMembers(true))
+	return e, err == nil
+}
+
+// decodeLeniently also accepts names in another case, repeated names and unpaired surrogates.
+func decodeLeniently(text []byte) (e exported, _ error) {
+	decoder := json.NewDecoder(bytes.NewReader(text))
+	decoder.DisallowUnknownFields()
+	err := decoder.Decode(&e)
+	mismatch, ok := errors.AsType[*json.UnmarshalTypeError](err)
+	switch {
+	case err == nil:
+		return e, nil
+	case !ok:
+		return e, errors.New(strings.TrimPrefix(err.Error(), "json: "))
+	case mismatch.Field == "":
+		return e, errors.New("it is not a JSON object")
+	}
+	return e, errors.New(strings.ReplaceAll(mismatch.Field, "pair.", "") + " cannot be this JSON " + mismatch.Value)
 }
 
 func decodeHeaders(pairs []pair) (headers []Header, _ error) {
@@ -102,7 +120,10 @@ func decodeBytes(name string, plain json.RawMessage, encoded *string) ([]byte, e
 	if plain == nil || string(plain) == "null" {
 		return nil, nil
 	}
-	var text string
+	if content, err := jsontext.AppendUnquote(make([]byte, 0, len(plain)), plain); err == nil {
+		return content, nil
+	}
+	var text string // an unpaired surrogate becomes U+FFFD
 	if json.Unmarshal(plain, &text) != nil {
 		return nil, errors.New(name + " must be a string or null")
 	}
