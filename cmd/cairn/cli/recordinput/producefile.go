@@ -23,6 +23,8 @@ import (
 const (
 	// progressFromBytes is the size from which a file is large enough to show progress.
 	progressFromBytes = 4 << 20
+	// ballastBytes is the size of InputFile.ballast.
+	ballastBytes = 8 << 20
 	// BatchBytesDefault is the size limit of a batch if the topic's own limit is unknown.
 	BatchBytesDefault = 1 << 20
 )
@@ -36,12 +38,15 @@ type InputFile struct {
 	// recordBytes and LargestBatch are the total size of the records, and that of the largest alone in a
 	// batch. Check sets them.
 	recordBytes, LargestBatch int64
-	checked                   *spool // nil before Check
+	// ballast is never used. Parsing makes much garbage beside a tiny live heap, which would be
+	// collected every few megabytes. Check frees the ballast before the producer fills its buffers.
+	ballast []byte
+	checked *spool // nil before Check
 }
 
 // OpenInput opens --file, and detects its format.
 func OpenInput(c *cobra.Command, flags *RecordFlags) (_ *InputFile, err error) {
-	in := &InputFile{Name: flags.File}
+	in := &InputFile{Name: flags.File, ballast: make([]byte, ballastBytes)}
 	if flags.File == "-" {
 		in.Name = "standard input"
 		in.handle, in.size, err = cli.Spool(c.InOrStdin())
@@ -146,6 +151,7 @@ func (in *InputFile) Check(c *cobra.Command, flags *RecordFlags, topic topicLimi
 		return times.Observe(r)
 	}
 	err := in.withProgress(c, "Checking", func(progress func(int64)) error { return in.Each(progress, check) })
+	in.ballast = nil
 	switch fix := "or use --repartition"; {
 	case err != nil:
 	case records == 0:
