@@ -19,8 +19,8 @@ type row struct {
 	// cardSize marks a row that waits for flushes. It is the size with which the row runs on SD cards.
 	cardSize int
 
-	// toml is the nodes' cairn.toml. In it, $HOME stands for the scripts' directory, and $RECIPIENT for
-	// the public key of the file backup.key there.
+	// toml is the nodes' cairn.toml. In it, $HOME stands for the scripts' directory, and
+	// $RECIPIENT for the public key of the file backup.key there.
 	toml     string
 	registry bool // starts the schema registry
 	mqtt     bool // starts the MQTT server, at the URL $MQTT
