@@ -26,7 +26,7 @@ const bufferedBytesMax = recordfile.TextBytesMax + 4<<20
 // ProduceCommand returns `cairn produce`.
 func ProduceCommand(schemas cli.Schemas) *cobra.Command {
 	c := &cobra.Command{
-		Use: "produce TOPIC [VALUE…]", Short: "Produce the given values, the records of a file, or each line of standard input",
+		Use: "produce TOPIC [VALUE…]", Short: "Produce records from the arguments, a file, or standard input",
 		Args: cobra.MinimumNArgs(1),
 		Example: "  cairn produce sensors 'temperature 21' --key hall-2 --header unit=celsius\n" +
 			"  journalctl -f | cairn produce logs --key-separator ' '\n" +
@@ -41,9 +41,9 @@ func ProduceCommand(schemas cli.Schemas) *cobra.Command {
 	flags := recordinput.AddRecordFlags(c)
 	encoder := addSchemaFlags(c, schemas)
 	codec := c.Flags().String("compress", "none", "compression codec: none, gzip, snappy, lz4 or zstd")
-	timeout := c.Flags().Duration("timeout", kafkaops.GiveUpAfter, "fail if no record is acknowledged for this long (0 waits forever); for standard input, the default timeout applies only after all input has been read, but an explicit timeout applies from the start")
-	dryRun := c.Flags().Bool("dry-run", false, "print the records instead of producing them, without connecting to a cluster")
-	c.Flags().Bool("quiet", false, "print no progress, and no notes on how the file is read")
+	timeout := c.Flags().Duration("timeout", kafkaops.GiveUpAfter, "fail if no record is acknowledged for this long; 0 waits forever. When reading standard input without this flag, the command retries without a time limit until the input ends")
+	dryRun := c.Flags().Bool("dry-run", false, "print the records instead of producing them; a cluster is contacted only to get schemas")
+	c.Flags().Bool("quiet", false, "do not print progress, or notes about the detected file format")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		compression, err := compressionOf(*codec)
 		if err != nil {
