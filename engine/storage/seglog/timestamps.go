@@ -153,8 +153,9 @@ func (v View) continueSearch(s *segment, search *timeSearch) error {
 		if previous < 0 {
 			previous = r.h.BaseOffset
 		}
-		if timed := s.files.timed.endOf(r.h.BaseOffset); r.h.MaxTimestamp < search.ts && timed >= r.h.NextOffset() {
-			if next := min(timed, search.floor); next > r.h.NextOffset() {
+		timed, ok := s.files.timed.containing(r.h.BaseOffset)
+		if ok && r.h.MaxTimestamp < search.ts && timed.to >= r.h.NextOffset() {
+			if next := min(timed.to, search.floor); next > r.h.NextOffset() {
 				search.next, search.ended = next, false
 				return nil
 			}
@@ -181,7 +182,7 @@ func (v View) searchBatch(s *segment, r *batchReader, search *timeSearch, from i
 		}
 	}
 	if !understated {
-		s.files.timed.add(from, r.h.NextOffset())
+		s.files.timed.add(interval{from: from, to: r.h.NextOffset()})
 	}
 	return nil
 }

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -138,10 +137,16 @@ func (v View) verifyRead(reader Reader, offset int64, span *Span) (*segment, err
 		}
 		s = span.segment
 	}
-	if reader == Consumer && s.files.verified.covers(span.Position, end) {
-		return s, nil
+	var verified int64
+	var err error
+	// A consumer continues an earlier verification, if that included the batch before the span.
+	switch known, ok := s.files.verified.containing(max(span.Position-1, 0)); {
+	case !ok || reader != Consumer:
+		verified, err = v.verifyRange(s, offset, end)
+	case known.to < end:
+		verified, err = v.verifyFrom(s, span.File, known.to, known.next, offset, end)
+		verified = max(verified, known.to)
 	}
-	verified, err := v.verifyRange(s, offset, end)
 	if errors.Is(err, ErrCorrupt) && verified > span.Position {
 		span.Length, err = int(min(verified, end)-span.Position), nil
 	}
@@ -158,14 +163,23 @@ func (v View) verifyRange(s *segment, offset, end int64) (verified int64, err er
 	}
 	defer h.Release()
 	buf := scanBuffers.Get().(*[]byte)
-	defer scanBuffers.Put(buf)
 	from, err := v.checkedFloor(s, h.Mapped(), offset, *buf)
+	scanBuffers.Put(buf)
 	if err != nil {
 		return 0, v.readError(s, 0, err)
 	}
+	return v.verifyFrom(s, h.Mapped(), from, s.base, offset, end)
+}
+
+// verifyFrom is verifyRange from the batch at a position of the segment's file. That batch must not
+// begin below the offset next.
+func (v View) verifyFrom(s *segment, f vfs.File, from, next, offset, end int64) (verified int64, err error) {
+	buf := scanBuffers.Get().(*[]byte)
+	defer scanBuffers.Put(buf)
 	size, _ := v.extent(s)
 	readAhead := min(max(end-from+batch.HeaderSize, chunkSize), scanSize)
-	r, q := newBatchReader(h.Mapped(), from, size, (*buf)[:readAhead]), v.sequence(s)
+	r, q := newBatchReader(f, from, size, (*buf)[:readAhead]), v.sequence(s)
+	q.next = next
 	for ok := true; ok && err == nil && (r.pos+r.size < end || q.next <= offset); {
 		if ok, err = q.nextVerified(&r); err == nil {
 			verified = r.pos + r.size
@@ -177,7 +191,7 @@ func (v View) verifyRange(s *segment, offset, end int64) (verified int64, err er
 	if err != nil {
 		return verified, v.readError(s, r.pos, err)
 	}
-	s.files.verified.add(from, verified)
+	s.files.verified.add(interval{from, verified, q.next})
 	return verified, nil
 }
 
@@ -227,7 +241,8 @@ func (r *Recent) Age(end int64) {
 // Verified reports whether a read has already verified a file position in the segment that holds
 // offset. Consumer reads skip verification there.
 func (v View) Verified(offset, position int64) bool {
-	return v.segs[max(segmentFor(v.segs, offset), 0)].latest().files.verified.covers(position, position+1)
+	_, ok := v.segs[max(segmentFor(v.segs, offset), 0)].latest().files.verified.containing(position)
+	return ok
 }
 
 // BaseOffsetsVerified reports whether a read has already compared the base offsets of the segment
@@ -243,57 +258,6 @@ func (v View) forgetVerified() {
 		s.files.verified.clear()
 		s.files.summed.Store(false)
 	}
-}
-
-// rangesMax is how many separate verified ranges a segment remembers. Each consumer at a different
-// position needs one.
-const rangesMax = 8
-
-// ranges is a set of ranges of positions or offsets. Its methods may be called from any goroutine.
-type ranges struct {
-	mu   sync.Mutex // protects list; nothing is called while it is held
-	list [][2]int64 // disjoint, the most recently extended last
-}
-
-func (r *ranges) covers(from, to int64) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return slices.ContainsFunc(r.list, func(x [2]int64) bool { return x[0] <= from && to <= x[1] })
-}
-
-// endOf returns the end of the range that has a value, or else that value.
-func (r *ranges) endOf(at int64) int64 {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for _, x := range r.list {
-		if x[0] <= at && at < x[1] {
-			return x[1]
-		}
-	}
-	return at
-}
-
-func (r *ranges) add(from, to int64) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	merged := [2]int64{from, to}
-	r.list = slices.DeleteFunc(r.list, func(x [2]int64) bool {
-		touches := x[0] <= to && from <= x[1]
-		if touches {
-			merged = [2]int64{min(merged[0], x[0]), max(merged[1], x[1])}
-		}
-		return touches
-	})
-	if len(r.list) == rangesMax {
-		r.list = slices.Delete(r.list, 0, 1)
-	}
-	r.list = append(r.list, merged)
-}
-
-func (r *ranges) clear() {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.list = nil
 }
 
 // corrupt reports corruption in one of the log's files to DirConfig.OnCorrupt, and returns the
