@@ -135,13 +135,14 @@ func (v View) continueSearch(s *segment, search *timeSearch) error {
 		return v.readError(s, 0, err)
 	}
 	defer h.Release()
-	buf := make([]byte, scanSize)
-	position, first, err := v.locate(s, h.Mapped(), search.next, buf)
+	buf := scanBuffers.Get().(*[]byte)
+	defer scanBuffers.Put(buf)
+	position, first, err := v.locate(s, h.Mapped(), search.next, (*buf)[:chunkSize])
 	if err != nil || first == nil {
 		return err
 	}
 	size, _ := v.extent(s)
-	r, q := newBatchReader(h.Mapped(), position, size, buf), v.sequence(s)
+	r, q := newBatchReader(h.Mapped(), position, size, *buf), v.sequence(s)
 	for previous := int64(-1); ; previous = r.h.NextOffset() {
 		ok, err := q.nextVerified(&r)
 		if err != nil {
@@ -222,8 +223,8 @@ func (v View) timeFloor(s *segment, ts int64) (int64, error) {
 	return e.offset, err
 }
 
-// recordAt finds the first record in the reader's current batch for which match is true. A batch
-// that cannot be decompressed matches as a whole.
+// recordAt finds the first record in the reader's current batch for which match is true. It
+// decompresses the batch only up to that record. If that fails, the batch matches as a whole.
 func (v View) recordAt(s *segment, r *batchReader, match func(timestamp, offset int64) bool) (TimestampOffset, bool, error) {
 	h := &r.h
 	whole := TimestampOffset{h.MaxTimestamp, h.BaseOffset, h.LeaderEpoch}
@@ -234,18 +235,16 @@ func (v View) recordAt(s *segment, r *batchReader, match func(timestamp, offset 
 	if h.Attributes.LogAppendTime() && h.BaseOffset >= v.start || r.size > int64(bytesMax) {
 		return whole, true, nil
 	}
-	b, err := r.whole(nil)
+	d := recordDecoders.Get().(*recordDecoder)
+	defer recordDecoders.Put(d)
+	b, err := r.whole(d.batch)
 	if err != nil {
 		return whole, false, v.readError(s, r.pos, err)
 	}
-	var opener batch.Opener
-	records, err := opener.Records(h, b, bytesMax)
-	if err != nil {
-		return whole, true, nil //nolint:nilerr // fall back to the batch header if decompression fails
-	}
+	d.batch = b
 	var out TimestampOffset
 	found := false
-	err = batch.Walk(h, records, func(rec *batch.Record) error {
+	err = d.walk(h, b, bytesMax, func(rec *batch.Record) error {
 		if at, offset := rec.Timestamp(h), h.BaseOffset+int64(rec.OffsetDelta); match(at, offset) {
 			out, found = TimestampOffset{at, offset, h.LeaderEpoch}, true
 			return errFound
@@ -253,12 +252,12 @@ func (v View) recordAt(s *segment, r *batchReader, match func(timestamp, offset 
 		return nil
 	})
 	if err != nil && err != errFound {
-		return whole, true, nil //nolint:nilerr // the same for records that do not parse
+		return whole, true, nil //nolint:nilerr // fall back to the batch header if the records cannot be decoded
 	}
 	return out, found, nil
 }
 
-// errFound stops batch.Walk once the wanted record is found.
+// errFound stops the walk over a batch once the wanted record is found.
 var errFound = errors.New("found")
 
 // MaxTimestamp finds the first record below limit with the greatest timestamp (KIP-734).
