@@ -220,7 +220,9 @@ func describe(s results.Sample) string {
 	add(s.RestartFlushes > 0, "%.0f flushes for the restart, ", s.RestartFlushes)
 	add(s.JIT > 0, "JIT %.0f ms/s, ", s.JIT)
 	add(true, "CPU %.1f ms/s, %.0f MB", s.CPU, s.Memory)
+	add(s.CPUPerRecord > 0, ", %.3f µs per record", s.CPUPerRecord)
 	add(s.Acknowledged > 0, ", read %d of %d", s.ReadBack, s.Acknowledged)
+	add(s.ConsumeCPU > 0, " at %.3f µs", s.ConsumeCPU)
 	return b.String()
 }
 

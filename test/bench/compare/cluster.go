@@ -50,7 +50,7 @@ type cluster struct {
 	cards   []*card.Card // each node's card; empty on the fast disk
 	servers []server
 	client  client
-	warmFor string // the row whose queueLoad has last warmed up the servers
+	warmFor string // the row whose own load has last warmed up the servers
 }
 
 // start creates the data directories and starts the servers. Call stop also after an error.

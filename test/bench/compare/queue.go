@@ -21,11 +21,7 @@ type queueLoad struct {
 	plain                 bool // an ordinary consumer, instead of a share consumer that accepts each record
 }
 
-// queueWarmUp is the longest warm-up of a JVM with the load of one row.
-const queueWarmUp = 40 * time.Second
-
-// queueTrial measures a row's queueLoad. The cluster's own warm-up does not run the code of share
-// groups, so a JVM's first trials in a row do not count while its JIT compiler is busy.
+// queueTrial measures a row's queueLoad.
 func (b *bench) queueTrial(ctx context.Context, c *cluster, topic string, r row) (sample results.Sample, err error) {
 	k := c.client.(*kafkaClient)
 	leaders, err := k.leaders(ctx, topic)
@@ -46,13 +42,9 @@ func (b *bench) queueTrial(ctx context.Context, c *cluster, topic string, r row)
 	if r.queue.records, err = k.stored(ctx, topic); err != nil {
 		return sample, err
 	}
-	for begin := time.Now(); ; {
-		sample, err = c.workOff(ctx, topic, b.name("workers"), r.queue, len(batch))
-		if err != nil || c.warmFor == r.id || sample.JIT < jitQuiet || time.Since(begin) > b.scale(queueWarmUp) {
-			c.warmFor = r.id
-			return sample, err
-		}
-	}
+	return b.whenWarm(c, r, func() (results.Sample, error) {
+		return c.workOff(ctx, topic, b.name("workers"), r.queue, len(batch))
+	})
 }
 
 // workOff consumes the backlog. It measures from the first poll, when the consumer has joined, to the

@@ -107,6 +107,7 @@ type row struct {
 	powerCut    bool              // the power fails under load before the records are read back; for one cairn node
 	raw         rawLoad           // for the client rawFrames
 	queue       queueLoad         // measures a consumer instead of a producer
+	lookup      lookupLoad        // measures lookups by time instead of a producer
 }
 
 // wearDuration is the length of a trial that measures wear: Linux's default writeback interval.
@@ -114,7 +115,7 @@ const wearDuration = 30 * time.Second
 
 // allRows returns the rows in the order in which they run.
 func allRows() []row {
-	return slices.Concat(cardRows(), fastRows(), memoryRows(), scaleRows(), queueRows(), releaseRows(), zooKeeperRows(), wearRows())
+	return slices.Concat(cardRows(), fastRows(), memoryRows(), scaleRows(), queueRows(), lookupRows(), releaseRows(), zooKeeperRows(), wearRows())
 }
 
 var brokers = []system{cairn, kafkaFlush, natsSync, kafkaDefault, natsDefault}
@@ -209,6 +210,13 @@ func queueRows() []row {
 		queue("share-batches", "Share consumer, 500 records at a time", kafkaDefault, 3, queueLoad{records: 1_000_000, fetchRecords: 500}),
 		queue("plain-consumer", "Plain consumer, 500 records at a time", latest, 40, queueLoad{records: 1_000_000, fetchRecords: 500, plain: true}),
 	}
+}
+
+// lookupRows share the clusters of queueRows.
+func lookupRows() []row {
+	return []row{{id: "time-lookup", table: "lookups", title: "200,000 records of 8 seconds, zstd batches of 1 MB",
+		scenario: scenario{"queues", false, 1}, systems: []system{cairn, kafkaDefault}, rounds: 10, client: franzGo,
+		partitions: 1, recordBytes: 120, lookup: lookupLoad{records: 200_000, recordsPerMillisecond: 25, lookups: 300}}}
 }
 
 // releaseRows have many short rounds, because their limits are as small as the machine's noise.

@@ -46,11 +46,7 @@ func (b *bench) trial(ctx context.Context, c *cluster, sys system, r row) (sampl
 	if err := c.client.createTopic(ctx, topic, r.partitions, sys.topic); err != nil {
 		return sample, false, fmt.Errorf("create a topic of %d partitions: %w", r.partitions, err)
 	}
-	if r.client == rawFrames || r.queue.records > 0 {
-		measure := b.rawTrial
-		if r.queue.records > 0 {
-			measure = b.queueTrial
-		}
+	if measure := b.specialTrial(r); measure != nil {
 		if sample, err = measure(ctx, c, topic, r); err != nil {
 			return sample, false, err
 		}
@@ -76,6 +72,19 @@ func (b *bench) trial(ctx context.Context, c *cluster, sys system, r row) (sampl
 		return sample, false, fmt.Errorf("%d of %d acknowledged records were not read back", lost, sample.Acknowledged)
 	}
 	return sample, sustained, c.deleteTopic(ctx, topic)
+}
+
+// specialTrial returns the function that measures a row, or nil if its load is a stream of records.
+func (b *bench) specialTrial(r row) func(context.Context, *cluster, string, row) (results.Sample, error) {
+	switch {
+	case r.client == rawFrames:
+		return b.rawTrial
+	case r.queue.records > 0:
+		return b.queueTrial
+	case r.lookup.records > 0:
+		return b.lookupTrial
+	}
+	return nil
 }
 
 // produce measures the row's load. When it returns, all records have been acknowledged.
@@ -306,6 +315,21 @@ func (b *bench) warmUp(ctx context.Context, c *cluster) error {
 		if sample.JIT < jitQuiet || time.Since(begin) > limit {
 			progress("  warmed up %s for %.0f s; its JIT compiler now uses %.0f ms/s", c.program.need, time.Since(begin).Seconds(), sample.JIT)
 			return nil
+		}
+	}
+}
+
+// rowWarmUp is the longest warm-up of a JVM with the load of one row.
+const rowWarmUp = 40 * time.Second
+
+// whenWarm returns a result of measure. The cluster's own warm-up runs neither share groups nor
+// lookups, so a JVM's first results in a row do not count while its JIT compiler is busy.
+func (b *bench) whenWarm(c *cluster, r row, measure func() (results.Sample, error)) (results.Sample, error) {
+	for begin := time.Now(); ; {
+		sample, err := measure()
+		if err != nil || c.warmFor == r.id || sample.JIT < jitQuiet || time.Since(begin) > b.scale(rowWarmUp) {
+			c.warmFor = r.id
+			return sample, err
 		}
 	}
 }

@@ -32,6 +32,8 @@ func (f *File) Goals() []Check {
 			"bulk-64-own", KafkaDefault, 1, rate, 0.65, true),
 		absolute("Device flushes of a restart after a kill, 10,000 partitions", one("restart"), restartFlushes, 500),
 		idle,
+		f.pair("First bulk read, 64 partitions: CPU time ÷ Kafka", "bulk-64", KafkaDefault, 1, consumeCPU, 1.2, false),
+		f.pair("A repeated lookup by time in a compressed log: CPU time ÷ Kafka", "time-lookup", KafkaDefault, 1, cpuPerRecord, 1, false),
 	}
 }
 

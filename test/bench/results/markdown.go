@@ -49,6 +49,8 @@ var tables = []struct {
 	{"bulk", "Bulk throughput on the fast disk", []column{producedBytes, p99Column, cpuColumn, consumedBytes,
 		medianColumn("CPU to consume, µs per record", consumeCPU), memoryColumn}},
 	{"queues", "Working off a backlog of 100-byte records on the fast disk", []column{rateColumn, cpuColumn, memoryColumn}},
+	{"lookups", "Repeated lookups by time on the fast disk", []column{
+		medianColumn("Lookups/s", rate), medianColumn("CPU, µs per lookup", cpuPerRecord), memoryColumn}},
 	{"memory", "Smallest cgroup in which p99 at most doubles", []column{
 		{"MiB", func(_ *Row, c *Cell) string { return strconv.Itoa(c.CgroupMiB) }},
 		{"p99, ms", func(_ *Row, c *Cell) string { return number(c.Samples[len(c.Samples)-1].P99) }},
