@@ -16,8 +16,7 @@ import (
 const sendfileMax = 4 << 20
 
 // rawSender makes system calls on the connection's descriptor. To avoid allocating on each send, it
-// creates its two poller callbacks (writevStep and sendfileStep) once and passes their arguments in
-// fields.
+// creates its callbacks (the steps) once and passes their arguments in fields.
 type rawSender struct {
 	w *Writer // the Writer that contains this rawSender
 	// conn is nil if the connection is not plain TCP. The rawSender then only counts bytes and
@@ -28,7 +27,11 @@ type rawSender struct {
 	// deadlineSet means that a write deadline is set and must be cleared at the end of the Send.
 	deadlineSet bool
 
+	// corked means that TCP_CORK is set, and must be cleared at the end of the Send.
+	corked bool
+
 	writevStep, sendfileStep func(fd uintptr) bool
+	corkStep                 func(fd uintptr)
 
 	// Arguments and results of the current step.
 	progress bool // bytes were written since the deadline was set
@@ -43,6 +46,24 @@ type rawSender struct {
 func (r *rawSender) init(conn syscall.RawConn) {
 	r.conn = conn
 	r.writevStep, r.sendfileStep = r.stepWritev, r.stepSendfile
+	r.corkStep = r.stepCork
+}
+
+// cork sets or clears TCP_CORK. While it is set, the kernel sends only full packets, or a partial
+// one after 200 ms. Errors are ignored, because they leave at most that delay.
+func (r *rawSender) cork(on bool) {
+	if r.corked != on {
+		r.corked = on
+		_ = r.conn.Control(r.corkStep)
+	}
+}
+
+func (r *rawSender) stepCork(fd uintptr) {
+	value := 0
+	if r.corked {
+		value = 1
+	}
+	_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_CORK, value)
 }
 
 // writev sends all slices that are queued in the gather.

@@ -45,6 +45,7 @@ type rawSender struct {
 }
 
 func (*rawSender) init(syscall.RawConn)                          {}
+func (*rawSender) cork(bool)                                     {}
 func (*rawSender) writev(*gather) error                          { return errors.ErrUnsupported }
 func (*rawSender) sendfile(*Part, vfs.Descriptor) (int64, error) { return 0, errors.ErrUnsupported }
 

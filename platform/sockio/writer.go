@@ -156,6 +156,7 @@ func (w *Writer) Send(parts []Part) (sent int64, err error) {
 	if err == nil {
 		err = w.flush()
 	}
+	w.raw.cork(false)
 	w.out.free()
 	w.out, w.staged = nil, stagedSums{}
 	if clearErr := w.raw.clearDeadline(); err == nil {
@@ -261,7 +262,11 @@ func (w *Writer) space(want int) ([]byte, error) {
 
 // sendfile writes the queued data and then sends a file range. If the file system does not support
 // sendfile, the range is copied.
+//
+// Each system call would end a packet, and wake the peer for a part of the response. So the socket
+// is corked until the end of the Send. MSG_MORE would not join the bytes after the range.
 func (w *Writer) sendfile(p *Part, d vfs.Descriptor) error {
+	w.raw.cork(true)
 	if err := w.flush(); err != nil {
 		return err
 	}
