@@ -10,8 +10,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cairn/engine/kafka/batch"
+	"cairn/engine/kafka/kafkaread"
 )
 
 // AnyPartition lets Produce choose a record's partition.
@@ -32,6 +34,27 @@ type Outcome struct {
 	Err error
 	// Uncertain is set if the record may be stored although Err is not nil.
 	Uncertain bool
+}
+
+// Brokers sends requests to any broker, or to a certain one.
+type Brokers interface {
+	kmsg.Requestor
+	Broker(id int32) kmsg.Requestor
+}
+
+// OpenToProduce is like Open, for a topic that cannot be read.
+func OpenToProduce(ctx context.Context, brokers Brokers, name string) (*Topic, error) {
+	t := &Topic{Name: name}
+	t.log = kafkaread.Reader{Topic: name, Metadata: brokers, Broker: func(id int32) kmsg.Requestor {
+		return kafkaread.RequestFunc(func(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+			resp, err := brokers.Broker(id).Request(ctx, req)
+			return resp, noResponse(id, err)
+		})
+	}}
+	if err := t.log.Refresh(ctx); err != nil {
+		return t, fmt.Errorf("topic %s: %w", name, err)
+	}
+	return t, nil
 }
 
 // Produce appends records with acks=all, and returns an Outcome for each. It uses their Partition,

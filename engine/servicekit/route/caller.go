@@ -74,6 +74,14 @@ func KafkaClient(ctx context.Context, options ...kgo.Opt) (*kgo.Client, error) {
 	return nil, errNoLease
 }
 
+// Brokers is a cheaper alternative to KafkaClient for a handler that only produces.
+func Brokers(ctx context.Context) (*host.Brokers, error) {
+	if l := callOf(ctx).lease; l != nil {
+		return l.Brokers(), nil
+	}
+	return nil, errNoLease
+}
+
 // OwnerKafkaClient is KafkaClient with full access. It is only for safety checks that need what the
 // caller's ACLs hide. A handler must not change anything with it, or return what it has read.
 func OwnerKafkaClient(ctx context.Context) (*kgo.Client, error) {

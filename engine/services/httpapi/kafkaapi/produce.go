@@ -13,7 +13,6 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	v1 "cairn/engine/api"
 	"cairn/engine/servicekit/records"
@@ -52,7 +51,7 @@ type produceInput struct {
 	Body RecordBatch
 }
 
-func (s *shared) produceRecords(ctx context.Context, client *kgo.Client, in *produceInput) (Produced, error) {
+func (s *shared) produceRecords(ctx context.Context, in *produceInput) (Produced, error) {
 	list, now := make([]records.Record, len(in.Body.Records)), s.clock.Now().UnixMilli()
 	for i := range in.Body.Records {
 		var err error
@@ -60,7 +59,7 @@ func (s *shared) produceRecords(ctx context.Context, client *kgo.Client, in *pro
 			return Produced{}, route.Invalid("records[%d]: %v; nothing was produced", i, err)
 		}
 	}
-	return s.produce(ctx, client, in.Topic, list)
+	return s.produce(ctx, in.Topic, list)
 }
 
 func (n *NewRecord) decode(now int64) (r records.Record, err error) {
@@ -98,7 +97,7 @@ type produceValueInput struct {
 	RawBody     []byte
 }
 
-func (s *shared) produceValue(ctx context.Context, client *kgo.Client, in *produceValueInput) (ProducedRecord, error) {
+func (s *shared) produceValue(ctx context.Context, in *produceValueInput) (ProducedRecord, error) {
 	now := s.clock.Now().Wall
 	r := records.Record{Partition: records.AnyPartition, Timestamp: now.UnixMilli(), Value: in.RawBody}
 	if in.Partition != nil {
@@ -120,7 +119,7 @@ func (s *shared) produceValue(ctx context.Context, client *kgo.Client, in *produ
 	if err != nil {
 		return ProducedRecord{}, err
 	}
-	produced, err := s.produce(ctx, client, in.Topic, []records.Record{r})
+	produced, err := s.produce(ctx, in.Topic, []records.Record{r})
 	if err != nil {
 		return ProducedRecord{}, err
 	}
@@ -145,10 +144,14 @@ func checkJSON(body []byte) ([]byte, error) {
 	return nil, route.Invalid("the body is not one JSON document: line %d: %v; %s", line, err, advice)
 }
 
-func (s *shared) produce(ctx context.Context, client *kgo.Client, name string, list []records.Record) (Produced, error) {
-	topic, err := openTopic(ctx, client, name)
+func (s *shared) produce(ctx context.Context, name string, list []records.Record) (Produced, error) {
+	brokers, err := route.Brokers(ctx)
 	if err != nil {
 		return Produced{}, err
+	}
+	topic, err := records.OpenToProduce(ctx, brokers, name)
+	if err != nil {
+		return Produced{}, explainMissing(err, name)
 	}
 	outcomes, err := topic.Produce(ctx, list, s.requestBytesMax)
 	if err != nil {

@@ -37,8 +37,7 @@ func handle[In, Out any](t *route.Table, r route.Route, handler func(context.Con
 		r.BodyBytesMax = adminBodyBytesMax
 	}
 	route.Handle(t, r, func(ctx context.Context, in *In) (out Out, err error) {
-		// The client overrides the acks of a Produce request with its own.
-		client, err := route.KafkaClient(ctx, kgo.RequiredAcks(kgo.AllISRAcks()))
+		client, err := route.KafkaClient(ctx)
 		if err != nil {
 			return out, err
 		}

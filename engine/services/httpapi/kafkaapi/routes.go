@@ -98,8 +98,9 @@ func recordRoutes(t *route.Table, s *shared) {
 	batch := newRoute("produceRecords", "POST", "/records", "Produce records",
 		"Responds once every in-sync replica has the records. If only some are stored, the error has the code partially_produced, and its details list the others.")
 	value.Produces, batch.Produces = true, true
-	handle(t, value, s.produceValue)
-	handle(t, batch, s.produceRecords)
+	value.Access, batch.Access = route.Kafka, route.Kafka
+	route.Handle(t, value, s.produceValue)
+	route.Handle(t, batch, s.produceRecords)
 	handle(t, newRoute("readRecords", "GET", "/records", "Read or search records",
 		"One request of a search reads for less than a second. Follow the cursor to continue, and stop following it to cancel."), s.readRecords)
 	series := newRoute("readSeries", "GET", "/series", "Read a numeric JSON field over time",

@@ -214,10 +214,15 @@ func parseTime(name, text string, now time.Time) (*int64, error) {
 
 func openTopic(ctx context.Context, client *kgo.Client, name string) (*records.Topic, error) {
 	topic, err := records.Open(ctx, client, name)
+	return topic, explainMissing(err, name)
+}
+
+// explainMissing rewords the error from opening a topic that does not exist.
+func explainMissing(err error, name string) error {
 	if errors.Is(err, kerr.UnknownTopicOrPartition) {
-		return nil, kafkaadmin.Errorf(err, "topic %s does not exist", name)
+		return kafkaadmin.Errorf(err, "topic %s does not exist", name)
 	}
-	return topic, err
+	return err
 }
 
 // recordsProblem gives the errors of package records their status codes.
