@@ -44,6 +44,8 @@ func shapeOf(cell string, decimal rune) shape {
 		}
 	}
 	switch {
+	case others == 0 && points == 1 && decimal != '.' && len(digits)-strings.IndexByte(digits, '.') != len(".000"):
+		return notANumber // the point can only separate thousands
 	case others > 0, digits == "", points > 1, points == 1 && decimal != '.':
 	case digits[0] == '.', digits[len(digits)-1] == '.':
 	case digits[0] != '0', len(digits) == 1, digits[1] == '.':
