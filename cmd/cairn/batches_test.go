@@ -234,3 +234,20 @@ func TestRestoreSharesFlushes(t *testing.T) {
 		t.Errorf("restored %d groups, want 200", len(groups))
 	}
 }
+
+// The commands ask about 100 topics at a time, and each result must still reach its own topic.
+func TestTopicCommandsKeepManyTopicsApart(t *testing.T) {
+	s, names := serveNode(t), numbered(120, " t#")
+	if r := s.do("", "topic create"+names).succeeds(t, ""); strings.Count(r.out, "Retention: 7 days.") != 120 {
+		t.Errorf("not every topic has its retention:\n%.1000s", r.out)
+	}
+	s.do("", "topic alter t99 --config retention.ms=30d").succeeds(t, "")
+	s.do("", "produce t99 a b").succeeds(t, "")
+	s.do("", "produce t110 a b c").succeeds(t, "")
+	all := s.do("", "topic describe"+names).succeeds(t, "")
+	for _, name := range []string{"t0", "t99", "t110"} {
+		all.succeeds(t, s.do("", "topic describe "+name).succeeds(t, "").out)
+	}
+	deleted := s.do("", "topic delete"+names)
+	deleted.succeeds(t, "t99: deletes all records: up to 2 records").succeeds(t, "t110: deletes all records: up to 3 records")
+}

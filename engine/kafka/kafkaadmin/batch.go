@@ -16,6 +16,8 @@ const (
 	requestBytesMax = 128 << 10
 	// TopicsPerRequest is low, because the response to a creation has every setting of each topic.
 	TopicsPerRequest = 250
+	// TopicsPerQuery limits a request for the settings or offsets of topics.
+	TopicsPerQuery = 100
 	// entriesPerRequest is a node's limit on ACL filters and quota entities.
 	entriesPerRequest = 1000
 	// partitionsPerRequest is a quarter of Kafka's limit, so that a slow controller meets the timeout.

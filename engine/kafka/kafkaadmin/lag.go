@@ -195,6 +195,17 @@ func (o Offsets) Of(p TopicPartition) int64 {
 	return Unknown
 }
 
+// Within returns the results for some partitions of a topic.
+func (o Offsets) Within(topic string, partitions []int32) Offsets {
+	some := make(Offsets, len(partitions))
+	for _, p := range partitions {
+		if found, ok := o[TopicPartition{topic, p}]; ok {
+			some[TopicPartition{topic, p}] = found
+		}
+	}
+	return some
+}
+
 // Err returns the error of the first partition that has one, in the order of topic and partition
 // number, or nil. A successful request can contain such errors.
 func (o Offsets) Err() error {

@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// The functions of this file send one request about one thing, and do not retry it.
+// The functions of this file send one request, and do not retry it.
 
 // DescribeTopic returns a topic's metadata, which is nil without a response, and its error. With
 // create, the broker may create a missing topic.
@@ -47,10 +47,31 @@ type Setting = kmsg.DescribeConfigsResponseResourceConfig
 // DescribeSettings returns the named settings of a resource, or else all, sorted by name. With
 // detailed, they have their synonyms and their documentation.
 func DescribeSettings(ctx context.Context, client kmsg.Requestor, kind kmsg.ConfigResourceType, name string, detailed bool, names ...string) ([]Setting, error) {
+	described, err := describeResources(ctx, client, kind, []string{name}, detailed, names)
+	return settingsOf(Only(described, err))
+}
+
+// DescribeTopicSettings sends one request for several topics. The function that it returns is
+// DescribeSettings for one of them.
+func DescribeTopicSettings(ctx context.Context, client kmsg.Requestor, topics []string) func(topic string) ([]Setting, error) {
+	described, err := describeResources(ctx, client, kmsg.ConfigResourceTypeTopic, topics, false, nil)
+	byTopic := map[string][]kmsg.DescribeConfigsResponseResource{}
+	for _, r := range described {
+		byTopic[r.ResourceName] = append(byTopic[r.ResourceName], r)
+	}
+	return func(topic string) ([]Setting, error) { return settingsOf(Only(byTopic[topic], err)) }
+}
+
+func describeResources(ctx context.Context, client kmsg.Requestor, kind kmsg.ConfigResourceType, resources []string, detailed bool, names []string) ([]kmsg.DescribeConfigsResponseResource, error) {
 	req := &kmsg.DescribeConfigsRequest{IncludeSynonyms: detailed, IncludeDocumentation: detailed}
-	req.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kind, ResourceName: name, ConfigNames: names}}
+	for _, name := range resources {
+		req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kind, ResourceName: name, ConfigNames: names})
+	}
 	resp, err := req.RequestWith(ctx, client)
-	r, err := Only(valueOf(resp).Resources, err)
+	return valueOf(resp).Resources, err
+}
+
+func settingsOf(r kmsg.DescribeConfigsResponseResource, err error) ([]Setting, error) {
 	slices.SortFunc(r.Configs, func(a, b Setting) int { return cmp.Compare(a.Name, b.Name) })
 	return r.Configs, cmp.Or(err, ResponseError(r.ErrorCode, r.ErrorMessage))
 }

@@ -29,8 +29,36 @@ type topicLog struct {
 }
 
 func readLog(ctx context.Context, client kmsg.Requestor, topic string, only ...int32) topicLog {
-	t, err := kafkaadmin.DescribeTopic(ctx, client, topic, false)
-	if err != nil {
+	return readLogs(ctx, client, []string{topic}, only...)[0]
+}
+
+// readLogs returns the log of each topic, with the given partitions or else all.
+func readLogs(ctx context.Context, client kmsg.Requestor, topics []string, only ...int32) []topicLog {
+	logs, wanted := make([]topicLog, len(topics)), map[string][]int32{}
+	described, err := kafkaadmin.DescribeTopics(ctx, client, topics)
+	for i, topic := range topics {
+		if t, found := described[topic]; err == nil && found {
+			logs[i] = newTopicLog(topic, t, only)
+		} else {
+			logs[i].unknown = true
+		}
+		if !logs[i].unknown {
+			wanted[topic] = logs[i].partitions
+		}
+	}
+	starts, ends, _ := kafkaadmin.Bounds(ctx, client, wanted) // each partition has its own error
+	for i := range logs {
+		if log := &logs[i]; !log.unknown {
+			log.starts, log.ends = starts.Within(log.topic, log.partitions), ends.Within(log.topic, log.partitions)
+			log.unknown = log.starts.Err() != nil || log.ends.Err() != nil
+		}
+	}
+	return logs
+}
+
+// newTopicLog returns a log without its offsets.
+func newTopicLog(topic string, t kmsg.MetadataResponseTopic, only []int32) topicLog {
+	if err := kerr.ErrorForCode(t.ErrorCode); err != nil {
 		return topicLog{unknown: !errors.Is(err, kerr.UnknownTopicOrPartition) && !errors.Is(err, kerr.InvalidTopicException)}
 	}
 	log := topicLog{topic: topic}
@@ -38,10 +66,6 @@ func readLog(ctx context.Context, client kmsg.Requestor, topic string, only ...i
 		if len(only) == 0 || slices.Contains(only, p.Partition) {
 			log.partitions, log.unknown = append(log.partitions, p.Partition), log.unknown || p.Leader < 0
 		}
-	}
-	if !log.unknown {
-		log.starts, log.ends, err = kafkaadmin.Bounds(ctx, client, map[string][]int32{topic: log.partitions})
-		log.unknown = err != nil || log.starts.Err() != nil || log.ends.Err() != nil
 	}
 	return log
 }
@@ -66,10 +90,12 @@ func (l *Loss) cut(log topicLog, before func(p kafkaadmin.TopicPartition, start,
 func OfDeletion(ctx context.Context, client kmsg.Requestor, topics ...string) (all []Loss) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	for _, topic := range topics {
-		l := Loss{Kind: "topic", Name: topic, Reasons: []string{"deletes all records"}, deletesTopic: true}
-		l.cut(readLog(ctx, client, topic), func(_ kafkaadmin.TopicPartition, _, end int64) int64 { return end })
-		all = append(all, l)
+	for some := range slices.Chunk(topics, kafkaadmin.TopicsPerQuery) {
+		for i, log := range readLogs(ctx, client, some) {
+			l := Loss{Kind: "topic", Name: some[i], Reasons: []string{"deletes all records"}, deletesTopic: true}
+			l.cut(log, func(_ kafkaadmin.TopicPartition, _, end int64) int64 { return end })
+			all = append(all, l)
+		}
 	}
 	return all
 }

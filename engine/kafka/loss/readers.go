@@ -130,18 +130,25 @@ const Abandons = "abandons the records that it has not processed"
 func AddConnectors(ctx context.Context, client kmsg.Requestor, all []Loss) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
+	var affected []*Loss
+	var topics []string
 	for i := range all {
-		l := &all[i]
-		if !l.Loses() && !l.deletesTopic {
-			continue
+		if l := &all[i]; l.Loses() || l.deletesTopic {
+			affected, topics = append(affected, l), append(topics, l.Name)
 		}
-		holds, transforms, err := readUsers(ctx, client, l.Name)
-		if err != nil && l.Records > 0 { // otherwise the change itself reports the cause
+	}
+	found, failure := readUsers(ctx, client, topics)
+	for _, l := range affected {
+		u, ok := found[l.Name]
+		if !ok {
+			u.err = failure
+		}
+		if u.err != nil && l.Records > 0 { // otherwise the change itself reports the cause
 			l.Unnamed, l.Reasons = true, append(l.Reasons, "the positions of connectors cannot be read")
 		}
-		l.addHolds(holds)
+		l.addHolds(u.holds)
 		if l.deletesTopic {
-			l.addTransforms(transforms, holds)
+			l.addTransforms(u.transforms, u.holds)
 		}
 	}
 }
@@ -178,28 +185,60 @@ func (l *Loss) addTransforms(transforms wire.Transforms, holds wire.Holds) {
 	}
 }
 
-// readUsers needs only the right to describe the topic. A server other than cairn has neither result.
-func readUsers(ctx context.Context, client kmsg.Requestor, topic string) (holds wire.Holds, transforms wire.Transforms, _ error) {
+// users are the connectors and transforms of a topic.
+type users struct {
+	holds      wire.Holds
+	transforms wire.Transforms
+	err        error
+}
+
+// readUsers needs only the right to describe the topics. A server other than cairn has no users.
+// With an error, it returns the topics that it has read so far.
+func readUsers(ctx context.Context, client kmsg.Requestor, topics []string) (map[string]users, error) {
+	if len(topics) == 0 {
+		return nil, nil
+	}
 	versions, err := kmsg.NewPtrApiVersionsRequest().RequestWith(ctx, client)
 	if err != nil {
-		return nil, transforms, err
+		return nil, err
 	}
-	req := kmsg.DescribeTopicPartitionsRequest{Topics: []kmsg.DescribeTopicPartitionsRequestTopic{{Topic: topic}}, ResponsePartitionLimit: 1}
-	if !slices.ContainsFunc(versions.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == req.Key() }) {
-		return nil, transforms, nil
+	if !slices.ContainsFunc(versions.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == kmsg.DescribeTopicPartitions.Int16() }) {
+		return nil, nil
 	}
-	req.UnknownTags.Set(wire.HoldsTag, nil)
-	resp, err := req.RequestWith(ctx, client)
-	if err != nil || len(resp.Topics) == 0 {
-		return nil, transforms, err
+	found := map[string]users{}
+	for len(topics) > 0 {
+		req := kmsg.NewPtrDescribeTopicPartitionsRequest()
+		for _, topic := range topics[:min(len(topics), kafkaadmin.TopicsPerQuery)] {
+			req.Topics = append(req.Topics, kmsg.DescribeTopicPartitionsRequestTopic{Topic: topic})
+		}
+		req.UnknownTags.Set(wire.HoldsTag, nil)
+		resp, err := req.RequestWith(ctx, client)
+		if err != nil {
+			return found, err
+		}
+		for _, t := range resp.Topics {
+			if t.Topic != nil {
+				found[*t.Topic] = usersOf(t.UnknownTags)
+			}
+		}
+		// A response ends at a limit on partitions, so it can omit topics.
+		rest := slices.DeleteFunc(slices.Clone(topics), func(topic string) bool { _, ok := found[topic]; return ok })
+		if len(rest) == len(topics) {
+			return found, errors.New("the response has none of the topics")
+		}
+		topics = rest
 	}
-	resp.Topics[0].UnknownTags.Each(func(tag uint32, value []byte) {
+	return found, nil
+}
+
+func usersOf(tags kmsg.Tags) (u users) {
+	tags.Each(func(tag uint32, value []byte) {
 		switch tag {
 		case wire.HoldsTag:
-			err = errors.Join(err, json.Unmarshal(value, &holds))
+			u.err = errors.Join(u.err, json.Unmarshal(value, &u.holds))
 		case wire.TransformsTag:
-			err = errors.Join(err, json.Unmarshal(value, &transforms))
+			u.err = errors.Join(u.err, json.Unmarshal(value, &u.transforms))
 		}
 	})
-	return holds, transforms, err
+	return u
 }

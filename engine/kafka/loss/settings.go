@@ -65,7 +65,7 @@ func RetentionOf(ctx context.Context, client kmsg.Requestor, topics ...string) m
 // describe yields the named settings of each topic, or all, or nil if they cannot be read.
 func describe(ctx context.Context, client kmsg.Requestor, topics []string, names ...string) iter.Seq2[string, layers] {
 	return func(yield func(string, layers) bool) {
-		for chunk := range slices.Chunk(topics, 100) {
+		for chunk := range slices.Chunk(topics, kafkaadmin.TopicsPerQuery) {
 			req, found := kmsg.DescribeConfigsRequest{IncludeSynonyms: true}, map[string]layers{}
 			for _, topic := range chunk {
 				req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic, ConfigNames: names})

@@ -2,6 +2,8 @@ package kafkaops
 
 import (
 	"context"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -89,10 +91,17 @@ func ConfirmSettings(c *cobra.Command, client *kgo.Client, kind kmsg.ConfigResou
 }
 
 // RetentionOf returns a topic's retention in words, or "" if the user may not read it.
-func RetentionOf(ctx context.Context, client *kgo.Client, topic string) (words string) {
+func RetentionOf(ctx context.Context, client *kgo.Client, topic string) string {
+	return RetentionsOf(ctx, client, topic)[topic]
+}
+
+// RetentionsOf is RetentionOf for several topics.
+func RetentionsOf(ctx context.Context, client *kgo.Client, topics ...string) map[string]string {
+	words := map[string]string{}
 	// A broker may not know a new topic yet.
-	for attempt := 0; words == "" && attempt < 3 && backoff.Sleep(ctx, time.Duration(attempt)*50*time.Millisecond); attempt++ {
-		words = loss.RetentionOf(ctx, client, topic)[topic]
+	for attempt := 0; len(topics) > 0 && attempt < 3 && backoff.Sleep(ctx, time.Duration(attempt)*50*time.Millisecond); attempt++ {
+		maps.Copy(words, loss.RetentionOf(ctx, client, topics...))
+		topics = slices.DeleteFunc(slices.Clone(topics), func(topic string) bool { return words[topic] != "" })
 	}
 	return words
 }

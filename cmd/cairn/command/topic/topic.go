@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 
 	"cairn/cmd/cairn/cli"
 	"cairn/cmd/cairn/cli/kafkaops"
@@ -58,7 +59,13 @@ func topicCreate() *cobra.Command {
 		if err != nil {
 			return fmt.Errorf("create topics: %w", err)
 		}
-		out := cli.NewPrinter(c)
+		var succeeded []string
+		for _, t := range created {
+			if t.Err == nil {
+				succeeded = append(succeeded, t.Topic)
+			}
+		}
+		out, retentions := cli.NewPrinter(c), retentionsToPrint(c, client, succeeded)
 		var failed []error
 		for _, t := range created {
 			if *ifNotExists && errors.Is(t.Err, kerr.TopicAlreadyExists) {
@@ -70,7 +77,9 @@ func topicCreate() *cobra.Command {
 				continue
 			}
 			out.Line(fmt.Sprintf("Created topic %s with %s and replication factor %d.", t.Topic, cli.Count(t.Partitions, "partition"), t.ReplicationFactor))
-			printRetention(c, client, t.Topic)
+			if words := retentions[t.Topic]; words != "" {
+				out.Line("Retention: " + words + ".")
+			}
 			if out.JSON {
 				_ = out.Object(map[string]any{"topic": t.Topic, "id": topicID(t.ID), "partitions": t.Partitions, "replicas": t.ReplicationFactor, "created": true})
 			}
@@ -80,15 +89,14 @@ func topicCreate() *cobra.Command {
 	return c
 }
 
-func printRetention(c *cobra.Command, client *kgo.Client, topic string) {
-	if out := cli.NewPrinter(c); !out.JSON {
-		if words := kafkaops.RetentionOf(c.Context(), client, topic); words != "" {
-			out.Line("Retention: " + words + ".")
-		}
+// retentionsToPrint returns the retention of each topic in words, or nil if the output is JSON.
+func retentionsToPrint(c *cobra.Command, client *kgo.Client, topics []string) map[string]string {
+	if cli.NewPrinter(c).JSON {
+		return nil
 	}
+	return kafkaops.RetentionsOf(c.Context(), client, topics...)
 }
 
-// topicID formats a topic id as Kafka's tools do.
 func topicID(id kadm.TopicID) string { return base64.RawURLEncoding.EncodeToString(id[:]) }
 
 func topicList() *cobra.Command {
@@ -133,28 +141,61 @@ func topicDescribe() *cobra.Command {
 		if len(failed) > 0 {
 			return errors.Join(failed...)
 		}
-		for _, t := range topics.Sorted() {
-			failed = append(failed, describeTopic(c, client, t, *all))
+		for some := range slices.Chunk(topics.Sorted(), kafkaadmin.TopicsPerQuery) {
+			failed = append(failed, describeTopics(c, client, some, *all))
 		}
 		return errors.Join(failed...)
 	})
 	return c
 }
 
-func describeTopic(c *cobra.Command, client *kgo.Client, t kadm.TopicDetail, all bool) error {
-	list, err := kafkaops.DescribeSettings(c.Context(), client, kmsg.ConfigResourceTypeTopic, t.Topic)
+// topicFacts is what the brokers have said about several topics.
+type topicFacts struct {
+	settings     func(topic string) ([]kafkaadmin.Setting, error)
+	retentions   map[string]string
+	starts, ends kafkaadmin.Offsets
+	offsetsErr   error
+}
+
+// describeTopics prints topics, with one request of each kind for all of them.
+func describeTopics(c *cobra.Command, client *kgo.Client, topics []kadm.TopicDetail, all bool) error {
+	var names []string
+	for _, t := range topics {
+		names = append(names, t.Topic)
+	}
+	facts := topicFacts{settings: kafkaadmin.DescribeTopicSettings(c.Context(), client, names)}
+	var readable []string
+	partitions := map[string][]int32{}
+	for _, t := range topics {
+		if _, err := facts.settings(t.Topic); err == nil {
+			readable = append(readable, t.Topic)
+			partitions[t.Topic] = t.Partitions.Numbers()
+		}
+	}
+	facts.starts, facts.ends, facts.offsetsErr = kafkaadmin.Bounds(c.Context(), client, partitions)
+	facts.retentions = retentionsToPrint(c, client, readable)
+	var failed []error
+	for _, t := range topics {
+		failed = append(failed, facts.print(c, t, all))
+	}
+	return errors.Join(failed...)
+}
+
+func (f topicFacts) print(c *cobra.Command, t kadm.TopicDetail, all bool) error {
+	list, err := f.settings(t.Topic)
 	if err != nil {
-		return fmt.Errorf("describe the settings of topic %s: %w", t.Topic, err)
+		return fmt.Errorf("describe the settings of topic %s: %w", t.Topic, kafkaops.Named(err))
 	}
 	out := cli.NewPrinter(c).About("topic", t.Topic)
-	starts, ends, unknown := kafkaadmin.Bounds(c.Context(), client, map[string][]int32{t.Topic: t.Partitions.Numbers()})
+	starts, ends := f.starts.Within(t.Topic, t.Partitions.Numbers()), f.ends.Within(t.Topic, t.Partitions.Numbers())
 	// The table is still printed, because it shows which partitions are offline.
-	if unknown = cmp.Or(unknown, starts.Err(), ends.Err()); unknown != nil {
-		unknown = fmt.Errorf("read the offsets of topic %s that are shown as -1: %w", t.Topic, unknown)
+	unknown := cmp.Or(starts.Err(), ends.Err())
+	if unknown != nil {
+		unknown = fmt.Errorf("read the offsets of topic %s that are shown as -1: %w", t.Topic, cmp.Or(f.offsetsErr, unknown))
 	}
 	heading := fmt.Sprintf("Topic %s, id %s", t.Topic, topicID(t.ID))
 	if !out.JSON {
-		heading += " (retention: " + cmp.Or(kafkaops.RetentionOf(c.Context(), client, t.Topic), "unknown") + ")"
+		heading += " (retention: " + cmp.Or(f.retentions[t.Topic], "unknown") + ")"
 	}
 	out.Line(heading)
 	var rows [][]any

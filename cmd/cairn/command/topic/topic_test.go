@@ -48,7 +48,7 @@ func TestDescribeFailsForAPartitionsError(t *testing.T) {
 	c.SetContext(t.Context())
 	c.SetOut(&out)
 	c.SetErr(&errs)
-	err = describeTopic(c, client, kadm.TopicDetail{Topic: "t", Partitions: kadm.PartitionDetails{0: {}}}, false)
+	err = describeTopics(c, client, []kadm.TopicDetail{{Topic: "t", Partitions: kadm.PartitionDetails{0: {}}}}, false)
 	const want = "read the offsets of topic t that are shown as -1: partition t-0: UNKNOWN_SERVER_ERROR"
 	if err == nil || !strings.Contains(out.String(), "-1") || !strings.Contains(err.Error(), want) {
 		t.Errorf("got the error %v and the output:\n%s%s", err, &out, &errs)
