@@ -148,14 +148,15 @@ func (m *merge) read(ctx context.Context, rd *Reader, budget share) (int, error)
 // runFor returns an empty run with the limits of a source's next read. Each read fetches and
 // decompresses whole batches, so a source that is in demand gets all the memory that is free.
 func (m *merge) runFor(s *source) run {
+	const growth = 16 // of the number of records, from one read to the next
 	records, bytes := m.recordsLeft, m.aheadMax/2/len(m.pending)
 	if s.batch == 0 && len(m.pending) > 1 {
-		records, bytes = records/len(m.pending)+1, bytes/2
+		records, bytes = records/(len(m.pending)+1)*2+1, bytes/2
 	} else {
 		bytes = max(bytes, m.aheadMax/2-m.ahead)
 	}
-	if s.batch > 0 && s.batch < records/4 {
-		records = 4 * s.batch
+	if s.batch > 0 && s.batch < records/growth {
+		records = growth * s.batch
 	}
 	return run{recordsMax: min(records, m.recordsLeft), bytesMax: max(min(bytes, m.bytesLeft), 1), reached: m.rankOf(s.rank)}
 }

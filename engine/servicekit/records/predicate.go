@@ -124,11 +124,11 @@ func (rd *Reader) matching(r *Range, f *Filter, visit matchVisitor, step func(*R
 		return step(r, func(rec *Record) error { return visit(rec, f.Match(rec)) })
 	}
 	ahead, q := *r, &rd.queue
-	q.rd, q.visited, q.visit, q.needs = rd, r, visit, f.Needs
+	q.visited, q.visit, q.needs = r, visit, f.Needs
 	q.reset()
-	err := step(&ahead, func(rec *Record) error { return q.add(rec, f.Match(rec)) })
+	err := step(&ahead, func(rec *Record) error { return q.add(rd, rec, f.Match(rec)) })
 	if err == nil {
-		err = q.flush()
+		err = q.flush(rd)
 	}
 	if err == nil {
 		r.Start = ahead.Start
@@ -139,7 +139,6 @@ func (rd *Reader) matching(r *Range, f *Filter, visit matchVisitor, step func(*R
 // testQueue holds the records that were read ahead for one call of a Test. When it visits a record,
 // it sets the range and the Reader's counters back to that record, so a visitor can stop anywhere.
 type testQueue struct {
-	rd      *Reader
 	visited *Range
 	visit   matchVisitor
 	needs   func(*Record) bool // see Filter.Needs
@@ -162,8 +161,8 @@ type queuedRecord struct {
 	records, bytes int64 // the Reader's counters after this record
 }
 
-func (q *testQueue) add(rec *Record, match bool) error {
-	q.queued = append(q.queued, queuedRecord{match: match, tested: match && rec.Unreadable == "", records: q.rd.records, bytes: q.rd.bytes})
+func (q *testQueue) add(rd *Reader, rec *Record, match bool) error {
+	q.queued = append(q.queued, queuedRecord{match: match, tested: match && rec.Unreadable == "", records: rd.records, bytes: rd.bytes})
 	next := &q.queued[len(q.queued)-1]
 	if match {
 		next.Record = rec.cloneInto(&q.arena, 0)
@@ -177,13 +176,13 @@ func (q *testQueue) add(rec *Record, match bool) error {
 	if len(q.tested) < testRecordsMax && q.bytes < testBytesMax {
 		return nil
 	}
-	return q.flush()
+	return q.flush(rd)
 }
 
-func (q *testQueue) flush() (err error) {
+func (q *testQueue) flush(rd *Reader) (err error) {
 	var verdicts []Verdict
 	if len(q.tested) > 0 {
-		if verdicts, err = q.rd.test(q.tested); err != nil {
+		if verdicts, err = rd.test(q.tested); err != nil {
 			return err
 		}
 	}
@@ -195,10 +194,10 @@ func (q *testQueue) flush() (err error) {
 				return &UndecidedError{next.Partition, next.Offset, failure}
 			}
 			next.match = verdicts[0].Match
-			q.rd.failures.add(&next.Record, failure)
+			rd.failures.add(&next.Record, failure)
 			verdicts = verdicts[1:]
 		}
-		q.visited.Start, q.rd.records, q.rd.bytes = next.Offset+1, next.records, next.bytes
+		q.visited.Start, rd.records, rd.bytes = next.Offset+1, next.records, next.bytes
 		if err := q.visit(&next.Record, next.match); err != nil {
 			return err
 		}
