@@ -176,11 +176,9 @@ func (in *InputFile) Check(c *cobra.Command, flags *RecordFlags, topic topicLimi
 
 // TimedBatchBytes returns the size of the batches for a checked file whose records have their own
 // times. A reader of a period fetches whole batches, so each should hold a small part of the file's time.
+// Each batch also waits for a flush, and a smaller one than batchBytesMin would save a reader little.
 func (in *InputFile) TimedBatchBytes(topic topicLimits) int32 {
-	const smallFileBytes, batchBytesMin, batchesPerPartition = 4 << 20, 16 << 10, 512
-	if in.recordBytes <= smallFileBytes {
-		return topic.BatchBytes
-	}
+	const batchBytesMin, batchesPerPartition = 128 << 10, 512
 	share := in.recordBytes / batchesPerPartition / int64(max(topic.partitions, 1))
 	return int32(min(max(share, batchBytesMin, in.LargestBatch), int64(topic.BatchBytes)))
 }
