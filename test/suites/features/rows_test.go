@@ -52,7 +52,7 @@ var readRows = []row{
 	},
 	{name: "series", size: 200_000, setup: stored, feature: `curl -fsS "$API/topics/sensors/series?field=temp"`, peer: readAll},
 	{name: "logs", size: 200_000, setup: wideLog, feature: `cairn logs sensors --since start`, peer: readAll},
-	{name: "pages", size: 20_000, setup: wideLog, feature: `pages "$API/topics/sensors/records?limit=1000&order=newest"`, peer: readAll + ` -J`},
+	{name: "pages", size: 50_000, setup: wideLog, feature: `pages "$API/topics/sensors/records?limit=1000&order=newest"`, peer: readAll + ` -J`},
 	{name: "pages-search", size: 200_000, setup: wideLog, feature: `pages "$API/topics/sensors/records?search=overheat"`, peer: readAll},
 	{name: "key-history", size: 200_000, setup: jsonLines + "cairn topic create sensors --partitions 1 --config cairn.key.index=true\n" + fill, feature: `cairn get sensors press-7 --history`, peer: readAll},
 	{
