@@ -240,28 +240,17 @@ func testEndsWithoutRecords(t *testing.T, s *testNode) {
 
 func testTrimRequests(t *testing.T, s *testNode) {
 	s.report([]step{{line: "topic create trimmed"}, {line: "produce trimmed a b c"}})
-	keyboard, terminal := openTerminal(t)
-	trim := func(typed string, flags ...string) (int, string) {
-		var out strings.Builder
-		keyboard.WriteString(typed)
-		return run(append([]string{"topic", "trim", "trimmed", "-b", s.at["kafka"].String()}, flags...), terminal, &out, &out), out.String()
-	}
-	if code, out := trim("\n"); code != cli.ExitFailed || !strings.Contains(out, "up to 3 records\nDelete all records of this partition?") {
-		t.Errorf("declined: exit %d, %s", code, out)
-	}
-	if code, out := trim("", "--before", "1"); code != cli.ExitOK || !strings.HasSuffix(out, ": 1 record\ntrimmed-0 now starts at offset 1.\n") {
-		t.Errorf("with --before: exit %d, %s", code, out)
-	}
+	s.report([]step{
+		{line: "topic trim trimmed", code: cli.ExitFailed, errs: "up to 3 records\ncairn: nothing was changed: a script needs --yes"},
+		{line: "topic trim trimmed --before 1", out: []string{"trimmed-0 now starts at offset 1."}, errs: ": 1 record\n"},
+	})
 	s.exactly(t, "consume trimmed -e", "b\nc\n")
-	if code, out := trim("y\n"); code != cli.ExitOK || !strings.Contains(out, "starts at offset 3") {
-		t.Errorf("confirmed: exit %d, %s", code, out)
-	}
-	s.report([]step{{line: "produce trimmed d"}, {line: "topic trim trimmed", out: []string{"starts at offset 4"}}}) // a script is not asked
+	s.report([]step{{line: "topic trim trimmed --yes", out: []string{"starts at offset 3"}}})
 
 	s.report([]step{{line: "produce trimmed e"}})
 	var out strings.Builder
 	warnings := onWrite(sync.OnceFunc(func() { s.report([]step{{line: "produce trimmed late"}}) }))
-	if code := run([]string{"topic", "trim", "trimmed", "--before", "-1", "-b", s.at["kafka"].String()}, terminal, &out, warnings); code != cli.ExitOK {
+	if code := run([]string{"topic", "trim", "trimmed", "--before", "-1", "-b", s.at["kafka"].String()}, strings.NewReader(""), &out, warnings); code != cli.ExitOK {
 		t.Errorf("with a record after the warning: exit %d, %s", code, &out)
 	}
 	s.exactly(t, "consume trimmed -e", "late\n")

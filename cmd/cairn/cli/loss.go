@@ -20,7 +20,7 @@ const lossesShown = 20
 // ErrDeclined means that the user has answered a question with no.
 var ErrDeclined = errors.New("nothing was changed")
 
-var errNeedsYes = errors.New("nothing was changed: a script needs --yes to lose a connector's backlog, or to shorten the retention of existing records")
+var errNeedsYes = errors.New("nothing was changed: a script needs --yes to accept this loss")
 
 // AddYes adds the flag for ConfirmLoss.
 func AddYes(c *cobra.Command) *cobra.Command {

@@ -9,7 +9,6 @@ import (
 	"cairn/cmd/cairn/cli/kafkaops"
 	"cairn/engine/kafka/loss"
 	"cairn/engine/kafka/retry"
-	"cairn/platform/terminal"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -61,17 +60,15 @@ func topicTrim() *cobra.Command {
 	}
 	partition := c.Flags().Int32("partition", 0, "partition whose records to delete")
 	before := c.Flags().Int64("before", -1, "delete the records before this offset; -1 deletes all records up to the high watermark")
-	yes := c.Flags().Bool("yes", false, "do not ask for confirmation; required in a script if the records include a connector's backlog")
+	c.Flags().Bool("yes", false, "do not ask for confirmation; required in a script without --before, or if the records include a connector's backlog")
 	c.RunE = kafkaops.Run(func(c *cobra.Command, client *kgo.Client, args []string) error {
 		lost, counted := loss.OfTrim(c.Context(), client, kafkaops.TopicPartition{Topic: args[0], Partition: *partition}, *before)
-		prompts := !c.Flags().Changed("before") && !*yes && terminal.Is(c.InOrStdin())
-		switch lost = withReaders(c, client, lost)[0]; {
-		case lost.NeedsConsent():
-			if err := cli.ConfirmLoss(c, lost); err != nil {
-				return err
-			}
-		case cli.WarnOfLoss(c, lost) && prompts && !cli.Confirm(c, "Delete all records of this partition?"):
-			return errors.New("no records were deleted; use --before to delete only the older records")
+		lost = withReaders(c, client, lost)[0]
+		lost.Unnamed = lost.Unnamed || !c.Flags().Changed("before")
+		if !lost.NeedsConsent() {
+			cli.WarnOfLoss(c, lost)
+		} else if err := cli.ConfirmLoss(c, lost); err != nil {
+			return err
 		}
 		var err error
 		var offsets kadm.Offsets
