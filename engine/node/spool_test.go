@@ -184,7 +184,7 @@ func TestRestoreRefusals(t *testing.T) {
 	under := &slowBody{begun: make(chan struct{}), end: make(chan struct{})}
 	over := make(chan error, 1)
 	go func() {
-		_, err := n.spool.Restore(under)
+		_, err := n.spool.Restore(under, false)
 		over <- err
 	}()
 	<-under.begun

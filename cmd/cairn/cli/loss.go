@@ -54,14 +54,23 @@ func WarnOfLoss(c *cobra.Command, all ...loss.Loss) bool {
 // ConfirmLoss is WarnOfLoss, and then asks a person who has typed the command. A script fails without
 // --yes if a loss needs consent. ConfirmLoss asks only once, even if the command is Repeatable.
 func ConfirmLoss(c *cobra.Command, all ...loss.Loss) error {
-	if yes, _ := c.Flags().GetBool("yes"); !WarnOfLoss(c, all...) || yes {
+	if !WarnOfLoss(c, all...) {
 		return nil
 	}
-	switch interactive := IsInteractive(c); {
-	case !interactive && slices.ContainsFunc(all, loss.Loss.NeedsConsent):
-		return errNeedsYes
-	case !interactive:
+	if !IsInteractive(c) && !slices.ContainsFunc(all, loss.Loss.NeedsConsent) {
 		return nil
+	}
+	return RequireConsent(c)
+}
+
+// RequireConsent follows the warning of a loss that the command does not name. Without --yes, it asks
+// a person, and fails in a script.
+func RequireConsent(c *cobra.Command) error {
+	if yes, _ := c.Flags().GetBool("yes"); yes {
+		return nil
+	}
+	if !IsInteractive(c) {
+		return errNeedsYes
 	}
 	if !Confirm(c, fmt.Sprintf("Continue %s?", plaintext.EscapeName(targetOf(c.Context()).String()))) {
 		return ErrDeclined

@@ -39,7 +39,13 @@ func (r *restore) check(ctx context.Context, body io.Reader) (err error) {
 	if err != nil {
 		return err
 	}
-	return r.checkZnodes(room, metadataBytes)
+	if err := r.checkZnodes(room, metadataBytes); err != nil {
+		return err
+	}
+	if r.imports != nil || r.replaceZnodes { // an import has checkImportedTree
+		return nil
+	}
+	return r.znodes.Loss.Err()
 }
 
 func (s *Service) openArchive(file io.Reader) (*archive.Reader, error) {

@@ -20,7 +20,9 @@ type restoreOptions struct {
 	sizes archive.Sizes
 	// keepExpired turns off retention by time in the restored topics.
 	keepExpired bool
-	imports     *ImportOptions // nil unless the backup comes from Kafka
+	// replaceZnodes allows the loss of the clients' znodes that are not as in the backup.
+	replaceZnodes bool
+	imports       *ImportOptions // nil unless the backup comes from Kafka
 }
 
 // restore is a restore in progress.

@@ -125,13 +125,14 @@ func (s *Service) Write(ctx context.Context, w io.Writer, encryption envelope.En
 }
 
 // Restore restores a full backup, and returns notes for the admin. See Write for the client, and
-// restoreOptions for keepExpired.
-func (s *Service) Restore(ctx context.Context, file io.Reader, sizes archive.Sizes, keepExpired bool, remote string) ([]string, error) {
+// restoreOptions for keepExpired and replaceZnodes. Without the latter, the error may wrap
+// spool.ErrLosesZnodes.
+func (s *Service) Restore(ctx context.Context, file io.Reader, sizes archive.Sizes, keepExpired, replaceZnodes bool, remote string) ([]string, error) {
 	if err := s.begin(restoreProperty); err != nil {
 		return nil, err
 	}
 	defer s.end()
-	notes, err := s.restore(ctx, bufio.NewReaderSize(file, 64<<10), restoreOptions{sizes: sizes, keepExpired: keepExpired})
+	notes, err := s.restore(ctx, bufio.NewReaderSize(file, 64<<10), restoreOptions{sizes: sizes, keepExpired: keepExpired, replaceZnodes: replaceZnodes})
 	if err != nil {
 		return nil, s.failed("restore", err)
 	}

@@ -190,10 +190,13 @@ func (s *Spool) convert(from *spooled, name string, write func(io.Writer, *znode
 }
 
 // Restore implements zkadmin.Dumper.
-func (s *Spool) Restore(body io.Reader) (zkadmin.Restored, error) {
+func (s *Spool) Restore(body io.Reader, lossless bool) (zkadmin.Restored, error) {
 	u, err := s.Receive(body, s.cfg.TreeBytesMax)
 	if err != nil {
 		return zkadmin.Restored{}, err
+	}
+	if err := u.Loss.Err(); err != nil && lossless {
+		return zkadmin.Restored{}, refusal(errors.Join(err, u.Close()))
 	}
 	done, err := u.restore()
 	if err = errors.Join(err, u.Close()); err != nil {
@@ -228,6 +231,7 @@ var refusals = []struct {
 	{dump.ErrUnknown, http.StatusBadRequest},
 	{ensemble.ErrNoBackup, http.StatusBadRequest},
 	{ensemble.ErrOvertaken, http.StatusConflict},
+	{ErrLosesZnodes, http.StatusPreconditionFailed},
 	{ensemble.ErrFull, http.StatusTooManyRequests},
 	{ensemble.ErrNoQuorum, http.StatusServiceUnavailable},
 	{ensemble.ErrNotLeader, http.StatusServiceUnavailable},

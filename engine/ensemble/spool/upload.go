@@ -6,8 +6,10 @@ import (
 	"io"
 	"net/http"
 
+	"cairn/engine/ensemble"
 	"cairn/engine/ensemble/dump"
 	"cairn/engine/ensemble/zkserver/zkadmin"
+	"cairn/engine/ensemble/znode"
 	"cairn/platform/vfs"
 )
 
@@ -15,6 +17,8 @@ import (
 type Upload struct {
 	// Bytes is the memory that its znodes take in a tree.
 	Bytes int64
+	// Loss is what the restore would have cost when the backup arrived.
+	Loss Loss
 
 	spool  *Spool
 	file   *spooled
@@ -69,6 +73,9 @@ func (u *Upload) receive(body io.Reader, bytesMax int64) error {
 	}
 	b, report, err := dump.Read(r, bytesMax)
 	if err != nil {
+		return err
+	}
+	if err := u.spool.cfg.Ensemble().View(func(t *znode.Tree, _ *ensemble.Watches) { u.Loss = lossOf(t, b) }); err != nil {
 		return err
 	}
 	converted, err := u.spool.create("restore.backup")

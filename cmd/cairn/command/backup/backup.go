@@ -123,6 +123,8 @@ func refused(status int, reason string) error {
 	switch status {
 	case http.StatusUnauthorized, http.StatusForbidden:
 		return fmt.Errorf("%s: all permissions on the root znode are required; authenticate with --auth user:password", reason)
+	case http.StatusPreconditionFailed:
+		return &cli.StatusError{Status: status, Code: codeZnodesDiffer, Message: reason}
 	case http.StatusOK: // the node is not serving
 		return &cli.ExitError{Code: cli.ExitUnready, Err: errors.New(reason)}
 	}

@@ -7,7 +7,11 @@ import (
 	"io"
 	"log/slog"
 	"net/http"
+	"net/url"
 	"path/filepath"
+	"strconv"
+	"strings"
+	"sync"
 
 	"github.com/spf13/cobra"
 
@@ -20,6 +24,9 @@ import (
 	"cairn/engine/ensemble/znode"
 	"cairn/platform/vfs"
 )
+
+// codeZnodesDiffer is the code with which a node refuses a restore that would lose znodes.
+const codeZnodesDiffer = "znodes_differ"
 
 // RestoreCommand returns `cairn restore`.
 func RestoreCommand() *cobra.Command {
@@ -50,6 +57,7 @@ func RestoreCommand() *cobra.Command {
 			"Without --data, the znodes are sent to a running node, and all ZooKeeper client sessions expire.\n" +
 			"If the backup contains Kafka ACLs, they replace the cluster's ACLs. Its quotas and users are\n" +
 			"restored too; users that are not in the backup are kept. The rest of /cairn is unchanged.\n\n" +
+			"A restore that would delete or overwrite znodes asks first, and needs --yes in a script.\n\n" +
 			"With --data, the znodes are written to a stopped node that has no znodes yet. ACLs, quotas and\n" +
 			"users are not restored in this mode.",
 		Example: "  cairn restore /backup/site.cairn --identity backup.key\n" +
@@ -152,11 +160,15 @@ func (r *restorer) read(bytesMax int64) (b *znode.Backup, err error) {
 		b, r.report, err = dump.FromZooKeeper(vfs.OS(), dir, logs, bytesMax)
 		return b, err
 	}
-	f, in, err := r.open()
+	f, keys, err := r.open()
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
+	in, err := f.Content(keys, func(int64, float64) {})
+	if err != nil {
+		return nil, err
+	}
 	b, r.report, err = dump.Read(in, bytesMax)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", r.file, err)
@@ -173,22 +185,16 @@ func absolute(dir, logs string) (string, string, error) {
 	return dir, logs, err
 }
 
-// open returns the decrypted content of the file, which the caller must close.
-func (r *restorer) open() (*backupfile.Input, io.Reader, error) {
-	f, err := backupfile.Open(r.path)
-	if err != nil {
-		return nil, nil, err
+// open returns the file, which the caller must close, and the keys that decrypt it.
+func (r *restorer) open() (f *backupfile.Input, keys backupfile.Keys, err error) {
+	if f, err = backupfile.Open(r.path); err != nil {
+		return nil, keys, err
 	}
-	var content io.Reader
-	keys, err := keysOf(r.c, r.file, f.Kind)
-	if err == nil {
-		content, err = f.Content(keys, func(int64, float64) {})
-	}
-	if err != nil {
+	if keys, err = keysOf(r.c, r.file, f.Kind); err != nil {
 		f.Close()
-		return nil, nil, err
+		return nil, keys, err
 	}
-	return f, content, nil
+	return f, keys, nil
 }
 
 // offline restores into the data directory of a stopped node.
@@ -223,12 +229,18 @@ func (r *restorer) offline() error {
 
 // sendFile uploads the file unchanged to a running node, which validates it.
 func (r *restorer) sendFile() error {
-	f, in, err := r.open()
+	f, keys, err := r.open()
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	return r.send(in)
+	return confirmingZnodeLoss(r.c, func(replace bool) error {
+		in, err := f.Content(keys, func(int64, float64) {})
+		if err != nil {
+			return err
+		}
+		return r.send(in, replace)
+	})
 }
 
 // sendTree converts a ZooKeeper data directory to a backup and uploads it.
@@ -238,18 +250,35 @@ func (r *restorer) sendTree() error {
 		return err
 	}
 	read := r.report
-	out, in := io.Pipe()
-	// This goroutine exits when the HTTP request closes the other end of the pipe.
-	go func() { in.CloseWithError(dump.Write(in, b)) }()
-	err = r.send(out)
-	_ = out.Close() // discard whatever was not sent
+	err = confirmingZnodeLoss(r.c, func(replace bool) error {
+		out, in := io.Pipe()
+		var writer sync.WaitGroup
+		writer.Go(func() { in.CloseWithError(dump.Write(in, b)) })
+		defer writer.Wait()
+		defer out.Close() //nolint:errcheck // discards whatever was not sent
+		return r.send(out, replace)
+	})
 	read.Nodes = r.report.Nodes
 	r.report = read
 	return err
 }
 
-func (r *restorer) send(body io.Reader) error {
-	resp, err := commandRequest(r.c, http.MethodPost, "restore", nil, body)
+// confirmingZnodeLoss runs a restore that the node refuses if it would lose znodes. With the user's
+// consent, it then repeats the restore, and lets it replace those znodes.
+func confirmingZnodeLoss(c *cobra.Command, restore func(replace bool) error) error {
+	err := restore(false)
+	if !cli.HasCode(err, codeZnodesDiffer) {
+		return err
+	}
+	cli.Note(c, "warning: %s", strings.TrimSuffix(err.Error(), "; nothing was changed"))
+	if err := cli.RequireConsent(c); err != nil {
+		return err
+	}
+	return restore(true)
+}
+
+func (r *restorer) send(body io.Reader, replace bool) error {
+	resp, err := commandRequest(r.c, http.MethodPost, "restore", url.Values{"lossless": {strconv.FormatBool(!replace)}}, body)
 	if err != nil {
 		return err
 	}

@@ -39,6 +39,7 @@ func addFullRestoreFlags(c *cobra.Command) {
 		"with --from-kafka: import only the topics that match these patterns, such as 'orders,sensors.*'")
 	f.String("as", "", "with --topic: the name of the new topic (default: the original name)")
 	f.Bool("cancel", false, "instead of restoring, delete the topics of an unfinished full restore and serve Kafka clients again")
+	f.Bool("yes", false, "do not ask for confirmation; required in a script if the restore deletes or overwrites znodes")
 	f.Bool("quiet", false, "do not show progress")
 }
 
@@ -149,12 +150,16 @@ func verifyAndRestore(c *cobra.Command, to *cli.HTTPClient, name string, fields 
 	if to == nil {
 		return printSummary(c, name+" is intact", summary, fields)
 	}
-	meter = cli.NewProgressMeter(c, "Restoring")
-	err = read(meter.Update, func(r io.Reader) (err error) {
-		summary.Notes, err = uploadBackup(c, to, r, summary, measured.Sizes(topic))
+	err = confirmingZnodeLoss(c, func(replace bool) error {
+		meter := cli.NewProgressMeter(c, "Restoring")
+		err := read(meter.Update, func(r io.Reader) (err error) {
+			summary.Notes, err = uploadBackup(c, to, r, summary, measured.Sizes(topic), replace)
+			return err
+		})
+		meter.Finish(err)
 		return err
 	})
-	if meter.Finish(err); err != nil {
+	if err != nil {
 		return err
 	}
 	if topic != "" {
@@ -171,10 +176,13 @@ func topicOf(c *cobra.Command) (topic, as string) {
 }
 
 // uploadBackup sends a decrypted backup to a node, and returns the node's notes about the restore.
-func uploadBackup(c *cobra.Command, at *cli.HTTPClient, content io.Reader, s broker.BackupSummary, sizes *archive.Sizes) ([]string, error) {
+func uploadBackup(c *cobra.Command, at *cli.HTTPClient, content io.Reader, s broker.BackupSummary, sizes *archive.Sizes, replaceZnodes bool) ([]string, error) {
 	keepExpired, _ := c.Flags().GetBool("keep-expired")
 	query := url.Values{
 		"bytes": {strconv.FormatInt(sizes.Bytes, 10)}, "batch_bytes_max": {strconv.FormatInt(sizes.BatchBytesMax, 10)}, "keep_expired": {strconv.FormatBool(keepExpired)},
+	}
+	if replaceZnodes {
+		query.Set("replace_znodes", "true")
 	}
 	route := "/restore?"
 	var notes []string

@@ -15,8 +15,9 @@ type Dumper interface {
 	// Snapshot exports the current tree in the given format. The caller must close the result.
 	Snapshot(ctx context.Context, format string) (*Snapshot, error)
 	// Restore replaces the tree with the content of r, which may be in any format that Snapshot
-	// writes. A failed restore changes nothing.
-	Restore(r io.Reader) (Restored, error)
+	// writes. A failed restore changes nothing. With lossless, it fails with the status 412 if it
+	// would delete a client's znode, or overwrite its data.
+	Restore(r io.Reader, lossless bool) (Restored, error)
 }
 
 // The formats that Dumper.Snapshot supports.
@@ -150,9 +151,9 @@ func (a *Admin) snapshot(w http.ResponseWriter, r *http.Request) {
 	_, _ = io.Copy(w, s) // the client detects a short body by Content-Length
 }
 
-// restore restores the tree from the request body.
+// restore restores the tree from the request body. ?lossless=true is cairn's addition.
 func (a *Admin) restore(w http.ResponseWriter, r *http.Request) {
-	done, err := a.cfg.Dumper.Restore(r.Body)
+	done, err := a.cfg.Dumper.Restore(r.Body, r.URL.Query().Get("lossless") == "true")
 	if err != nil {
 		a.writeDumpError(w, "restore", err)
 		return

@@ -36,7 +36,7 @@ func (c *carried) Close() error {
 	return nil
 }
 
-func (c *carried) Restore(r io.Reader) (Restored, error) {
+func (c *carried) Restore(r io.Reader, _ bool) (Restored, error) {
 	if c.err != nil {
 		return Restored{}, c.err
 	}

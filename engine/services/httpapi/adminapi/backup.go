@@ -15,6 +15,7 @@ import (
 	v1 "cairn/engine/api"
 	"cairn/engine/auth"
 	"cairn/engine/control/doctor"
+	"cairn/engine/ensemble/spool"
 	"cairn/engine/servicekit/route"
 	"cairn/engine/servicekit/settings"
 	"cairn/engine/storage/backup/archive"
@@ -115,7 +116,8 @@ func (in *Measurements) sizes(batchBytesMax int64) (archive.Sizes, error) {
 }
 
 type restoreInput struct {
-	KeepExpired bool `query:"keep_expired" doc:"Set retention.ms=-1 on the topics, so that the records never expire."`
+	KeepExpired   bool `query:"keep_expired" doc:"Set retention.ms=-1 on the topics, so that the records never expire."`
+	ReplaceZnodes bool `query:"replace_znodes" doc:"Delete or overwrite the znodes that are not as in the backup, instead of failing with znodes_differ."`
 	Measurements
 	BatchBytesMax int64 `query:"batch_bytes_max" minimum:"0" doc:"The size of the largest batch, for the same purpose."`
 	RawBody       io.Reader
@@ -131,7 +133,10 @@ func (n routes) restore(ctx context.Context, in *restoreInput) (out v1.RestoreRe
 	if err != nil {
 		return out, err
 	}
-	out.Notes, err = n.Backups.Restore(ctx, in.RawBody, sizes, in.KeepExpired, remote)
+	out.Notes, err = n.Backups.Restore(ctx, in.RawBody, sizes, in.KeepExpired, in.ReplaceZnodes, remote)
+	if errors.Is(err, spool.ErrLosesZnodes) {
+		return out, route.Errorf(http.StatusConflict, "znodes_differ", "%v", err)
+	}
 	return out, problemOf(err)
 }
 

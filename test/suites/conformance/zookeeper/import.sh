@@ -109,7 +109,7 @@ imported_fuzzy() {
 
 imported_online() { # VERSION
 	box "$work/online-$1" && "$cairn" zk --servers "$zookeeper" create /gone &&
-		"$cairn" restore --from-zookeeper "$work/zk-$1/data" --http "$http" && same "$work/zk-$1/tree" "$zookeeper" &&
+		"$cairn" restore --yes --from-zookeeper "$work/zk-$1/data" --http "$http" && same "$work/zk-$1/tree" "$zookeeper" &&
 		"$cairn" backup --znodes --to "$work/backup-$1" --http "$http" &&
 		"$cairn" backup --to-zookeeper "$work/export-$1/data" --http "$http" && stopped
 }
@@ -183,7 +183,7 @@ restored_under_load() {
 	load=$!
 	started+=("$load")
 	sleep 1 # the load is under way
-	"$cairn" restore "$work/filled.cairn" --http "${member_http[${followers[0]}]}" >"$work/restored" 2>&1 &
+	"$cairn" restore --yes "$work/filled.cairn" --http "${member_http[${followers[0]}]}" >"$work/restored" 2>&1 &
 	restoring=$!
 	started+=("$restoring")
 	until_true 20 staging "${followers[0]}" || { echo "nothing was staged"; cat "$work/restored"; return 1; }

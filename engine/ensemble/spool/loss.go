@@ -1,0 +1,54 @@
+package spool
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"strings"
+
+	"cairn/engine/base/plural"
+	"cairn/engine/ensemble/jute"
+	"cairn/engine/ensemble/znode"
+)
+
+// ErrLosesZnodes means that a restore was refused, because the tree has data that the backup lacks.
+var ErrLosesZnodes = errors.New("the cluster has znodes that are not as in the backup")
+
+// Loss counts the clients' znodes that a restore destroys. Ephemeral znodes do not count, because
+// they end with their sessions anyway.
+type Loss struct {
+	// Deleted znodes are not in the backup, and Overwritten ones have other data there.
+	Deleted, Overwritten int
+}
+
+// Err describes the loss and wraps ErrLosesZnodes, or is nil if nothing is lost.
+func (l Loss) Err() error {
+	if l == (Loss{}) {
+		return nil
+	}
+	return fmt.Errorf("%w: the restore deletes %s, and overwrites the data of %d", ErrLosesZnodes, plural.Count(l.Deleted, "znode"), l.Overwritten)
+}
+
+func lossOf(t *znode.Tree, b *znode.Backup) (l Loss) {
+	t.Walk("/", func(path string, _ []byte, stat jute.Stat) bool {
+		if isClientData(path, stat) {
+			l.Deleted++
+		}
+		return true
+	})
+	b.Walk(func(saved znode.Node) bool {
+		if data, stat, exists := t.Peek(saved.Path); exists && isClientData(saved.Path, stat) {
+			l.Deleted--
+			if len(data) > 0 && !bytes.Equal(data, saved.Data) {
+				l.Overwritten++
+			}
+		}
+		return true
+	})
+	return l
+}
+
+func isClientData(path string, stat jute.Stat) bool {
+	top, _, _ := strings.Cut(path[1:], "/")
+	return stat.EphemeralOwner == 0 && top != "zookeeper" && top != znode.PathCairn[1:]
+}
