@@ -139,7 +139,7 @@ func backupZnodes(c *cobra.Command, to string, users bool) (err error) {
 	}
 	var encryption envelope.Encryption
 	if users || cli.FirstSet(c, encryptionFlags...) != "" {
-		if encryption, err = encryptionOf(c, "a backup with users"); err != nil {
+		if encryption, _, err = encryptionOf(c, "a backup with users"); err != nil {
 			return err
 		}
 	}

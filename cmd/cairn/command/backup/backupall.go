@@ -55,32 +55,35 @@ func backupKeygenCommand() *cobra.Command {
 	}
 }
 
-// encryptionOf returns the encryption that the flags select. Without a flag it prompts for a
-// passphrase. The last argument names the backup in an error.
-func encryptionOf(c *cobra.Command, what string) (e envelope.Encryption, err error) {
-	keys, _ := c.Flags().GetStringArray("recipient")
+// encryptionOf returns the encryption that the flags select, and its passphrase as keys. Without a
+// flag it prompts for a passphrase. The last argument names the backup in an error.
+func encryptionOf(c *cobra.Command, what string) (e envelope.Encryption, keys backupfile.Keys, err error) {
+	recipients, _ := c.Flags().GetStringArray("recipient")
 	files, _ := c.Flags().GetStringArray("recipients-file")
 	plain, _ := c.Flags().GetBool("no-encryption")
-	hasKeys, hasPassphrase := len(keys)+len(files) > 0, c.Flags().Changed("passphrase-file")
+	hasKeys, hasPassphrase := len(recipients)+len(files) > 0, c.Flags().Changed("passphrase-file")
 	switch {
 	case plain && (hasKeys || hasPassphrase) || hasKeys && hasPassphrase:
-		return e, cli.Usage("choose only one of a passphrase (--passphrase-file), public keys (--recipient, --recipients-file) and --no-encryption")
+		return e, keys, cli.Usage("choose only one of a passphrase (--passphrase-file), public keys (--recipient, --recipients-file) and --no-encryption")
 	case plain:
-		return e, nil
+		return e, keys, nil
 	case hasKeys:
-		e, err = backupfile.WithRecipients(keys, files)
+		e, err = backupfile.WithRecipients(recipients, files)
 	case !hasPassphrase && !terminal.Is(c.InOrStdin()):
-		return e, cli.Usage("%s is encrypted, but there is no terminal to prompt for a passphrase: use --passphrase-file, --recipient or --no-encryption", what)
+		return e, keys, cli.Usage("%s is encrypted, but there is no terminal to prompt for a passphrase: use --passphrase-file, --recipient or --no-encryption", what)
 	default:
 		var passphrase string
 		if passphrase, err = passphraseOf(c, "Passphrase for the backup: ", "Repeat the passphrase: "); err == nil {
 			e, err = envelope.WithPassphrase(passphrase)
 		}
+		if err == nil {
+			err = keys.AddPassphrase(passphrase)
+		}
 	}
 	if err != nil {
-		return e, &cli.ExitError{Code: cli.ExitUsage, Err: err}
+		return e, keys, &cli.ExitError{Code: cli.ExitUsage, Err: err}
 	}
-	return e, nil
+	return e, keys, nil
 }
 
 // passphraseOf reads the passphrase from --passphrase-file, or else from the terminal. All prompts must
@@ -152,7 +155,7 @@ func backupAll(c *cobra.Command, to string) error {
 	if err := checkTarget(to, backupfile.Full); err != nil {
 		return err
 	}
-	encryption, err := encryptionOf(c, "a full backup (one without --znodes)")
+	encryption, keys, err := encryptionOf(c, "a full backup (one without --znodes)")
 	if err != nil {
 		return err
 	}
@@ -169,7 +172,7 @@ func backupAll(c *cobra.Command, to string) error {
 	}
 	ctx, stop := signal.NotifyContext(c.Context(), os.Interrupt, syscall.SIGTERM) // to delete the temporary file
 	defer stop()
-	file, err := backupfile.Create(to)
+	file, err := backupfile.Create(to, keys)
 	if err != nil {
 		return err
 	}

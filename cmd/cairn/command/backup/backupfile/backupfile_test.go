@@ -13,6 +13,8 @@ import (
 	"testing"
 	"unicode/utf16"
 
+	"filippo.io/age"
+
 	"cairn/engine/broker"
 	"cairn/engine/ensemble/znode"
 	"cairn/engine/storage/backup/envelope"
@@ -42,7 +44,7 @@ func stream() []byte {
 }
 
 func save(name string, content []byte, e envelope.Encryption) error {
-	out, err := Create(name)
+	out, err := Create(name, Keys{})
 	if err != nil {
 		return err
 	}
@@ -166,9 +168,9 @@ func TestIncompleteBackupKeepsTheOldFile(t *testing.T) {
 	if err := save("backup", whole[:len(whole)-1], envelope.Encryption{}); !errors.Is(err, broker.ErrDamagedBackup) {
 		t.Errorf("saving a truncated backup: %v", err)
 	}
-	first, err := Create("backup")
+	first, err := Create("backup", Keys{})
 	must(t, err)
-	second, err := Create("backup")
+	second, err := Create("backup", Keys{})
 	must(t, err)
 	if _, _, err := first.Save(bytes.NewReader(whole), envelope.Encryption{}, noProgress); err == nil {
 		t.Error("a backup renamed the temporary file of another one")
@@ -204,6 +206,45 @@ func TestBackupReplacesOnlyItsOwnKind(t *testing.T) {
 			}
 		}
 		must(t, errors.Join(CheckReplaceable("empty", next), CheckReplaceable("missing", next)))
+	}
+}
+
+func TestBackupReplacesNoOtherAgeFile(t *testing.T) {
+	t.Chdir(t.TempDir())
+	identity, err := age.GenerateX25519Identity()
+	must(t, err)
+	public, err := WithRecipients([]string{identity.Recipient().String()}, nil)
+	must(t, err)
+	passphrase, err := envelope.WithPassphrase("a long passphrase")
+	must(t, err)
+	otherPassphrase, err := envelope.WithPassphrase("another passphrase")
+	must(t, err)
+	var keys Keys
+	must(t, keys.AddPassphrase("a long passphrase"))
+	notes := []byte(strings.Repeat("notes\n", 20))
+	for name, c := range map[string]struct {
+		encryption envelope.Encryption
+		content    []byte
+		replaced   bool
+	}{
+		"backup for a key":        {public, stream(), true},
+		"backup with passphrase":  {passphrase, stream(), true},
+		"notes for the same key":  {envelope.Encryption{Recipients: []age.Recipient{identity.Recipient()}}, notes, false},
+		"notes with passphrase":   {passphrase, notes, false},
+		"with another passphrase": {otherPassphrase, notes, false},
+	} {
+		var file bytes.Buffer
+		w, err := c.encryption.Writer(&file)
+		must(t, err)
+		_, err = w.Write(c.content)
+		must(t, errors.Join(err, w.Close(), os.WriteFile(name, file.Bytes(), 0o600)))
+		out, err := Create(name, keys)
+		if err == nil {
+			out.Discard()
+		}
+		if (err == nil) != c.replaced {
+			t.Errorf("%s: %v", name, err)
+		}
 	}
 }
 

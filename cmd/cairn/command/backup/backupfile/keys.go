@@ -48,6 +48,9 @@ func WithRecipients(keys, files []string) (envelope.Encryption, error) {
 			return e, err
 		}
 	}
+	if e.Encrypts() {
+		e.Recipients[0] = marked{e.Recipients[0]}
+	}
 	return e, nil
 }
 

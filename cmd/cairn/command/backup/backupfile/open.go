@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
 
 	"cairn/engine/broker"
@@ -67,30 +66,6 @@ func Open(name string) (*Input, error) {
 		in.Scope = Foreign
 	}
 	return in, nil
-}
-
-// CheckReplaceable fails unless a backup may take a file's name: the file is missing, is empty, or
-// is a backup with the same scope.
-func CheckReplaceable(name string, scope Scope) error {
-	switch info, err := os.Stat(name); {
-	case errors.Is(err, fs.ErrNotExist):
-		return nil
-	case err != nil:
-		return err
-	case !info.Mode().IsRegular():
-		return fmt.Errorf("%s is a directory, a pipe or a device: give the name of a file, or - for standard output", name)
-	case info.Size() == 0:
-		return nil
-	}
-	old, err := Open(name)
-	if err != nil {
-		return fmt.Errorf("check what the backup would replace: %w", err)
-	}
-	defer old.Close()
-	if old.Scope != scope {
-		return fmt.Errorf("%s is %s, so %s does not replace it: choose another name, or delete the file", name, old.Scope, scope)
-	}
-	return nil
 }
 
 // Close closes the file.

@@ -24,12 +24,13 @@ type Output struct {
 }
 
 // Create creates the temporary file for a full backup, readable only by its owner. The caller must
-// call Discard, also after a successful Save.
-func Create(name string) (*Output, error) {
+// call Discard, also after a successful Save. The keys have the new backup's passphrase, if it has one:
+// an existing file with a passphrase is replaced only if they decrypt it.
+func Create(name string, keys Keys) (*Output, error) {
 	if target, err := filepath.EvalSymlinks(name); err == nil {
 		name = target
 	}
-	if err := CheckReplaceable(name, Full); err != nil {
+	if err := checkReplaceable(name, Full, keys.provesFull); err != nil {
 		return nil, err
 	}
 	_ = os.Remove(name + ".tmp") // left by a killed backup; if it cannot be removed, the next call fails
