@@ -76,6 +76,22 @@ func verify(b []byte) error {
 	return err
 }
 
+func TestTrimmedRecordsDoNotCount(t *testing.T) {
+	for name, gap := range map[string]int32{"dense": 0, "compacted": 2} {
+		first := records(t, 1, nil, "a", "b", "c", "d", "e")
+		h, _ := batch.Parse(first)
+		batch.Extend(first, &h, gap)
+		file := build(sampleManifest(), "", func(w *Writer) { _ = w.Records(Partition{0, 1}, slices.Concat(first, records(t, 9, nil, "f"))) })
+		r, err := Open(bytes.NewReader(file), 1<<20)
+		for err == nil {
+			_, _, err = r.Next()
+		}
+		if err != io.EOF || r.Records != 3 { // the log starts at offset 4
+			t.Errorf("%s: %d records, error %v", name, r.Records, err)
+		}
+	}
+}
+
 func TestRoundTrip(t *testing.T) {
 	for _, size := range []int{0, 10, treeFrameBytes, treeFrameBytes + 1} {
 		tree := strings.Repeat("t", size)
@@ -94,7 +110,7 @@ func TestRoundTrip(t *testing.T) {
 		for ; err == nil; p, _, err = r.Next() {
 			partitions = append(partitions, p)
 		}
-		if err != io.EOF || !slices.Equal(partitions, []Partition{{0, 1}, {1, 0}}) || r.Records != 5 {
+		if err != io.EOF || !slices.Equal(partitions, []Partition{{0, 1}, {1, 0}}) || r.Records != 2 {
 			t.Errorf("partitions %v, %d records, error %v", partitions, r.Records, err)
 		}
 		if start := r.Manifest.Range(Partition{0, 1}).Start; start != 8 || !slices.Equal(r.Notes, []string{"a   note"}) {

@@ -14,7 +14,7 @@ import (
 type Reader struct {
 	// Manifest is valid after Open. Next raises its log start offsets as the backup directs.
 	Manifest *Manifest
-	// Records counts the records read so far.
+	// Records counts the records read so far, except those before their partition's log start offset.
 	Records int64
 	// Notes holds the node's remarks about the backup, once Next has returned io.EOF.
 	Notes []string
@@ -27,6 +27,8 @@ type Reader struct {
 
 	at   Partition // the partition of the last records
 	next int64     // the offset after those records
+	// earlier is the part of Records that is in the partitions before the current one.
+	earlier int64
 	// offsets is the number of offsets in the manifest, and passed the number in the partitions
 	// before the current one.
 	offsets, passed int64
@@ -140,6 +142,7 @@ func (r *Reader) moveTo(p Partition) (*Range, error) {
 	for r.at != p {
 		passed := r.Manifest.Range(r.at)
 		r.passed += passed.End - passed.Start
+		r.earlier = r.Records
 		if r.at.Index, r.next = r.at.Index+1, 0; r.Manifest.Range(r.at) == nil {
 			r.at = Partition{Topic: r.at.Topic + 1}
 		}
@@ -169,12 +172,32 @@ func (r *Reader) records() ([]byte, error) {
 			return nil, r.badBatch(h.BaseOffset, "the batch is empty, or belongs to a producer or a transaction")
 		}
 		r.next = h.NextOffset()
-		r.Records += int64(h.Count)
+		r.Records += CountFrom(h, scan.Bytes(), offsets.Start)
 	}
 	if scan.Err() != nil || scan.Tail() != 0 {
 		return nil, r.badBatch(r.next, "the batch is incomplete, or its header is invalid")
 	}
 	return b[idBytes:], nil
+}
+
+// CountFrom returns the number of a batch's records at or after an offset. A backup stores whole
+// batches, so a partition's first one may begin with deleted records.
+func CountFrom(h *batch.Header, whole []byte, start int64) int64 {
+	count := int64(h.Count)
+	switch {
+	case start <= h.BaseOffset:
+		return count
+	case count == h.NextOffset()-h.BaseOffset:
+		return max(h.NextOffset()-start, 0)
+	}
+	// Compaction has left gaps. Records that cannot be decoded stay in the count.
+	_ = new(batch.Streamer).Walk(h, whole, 0, func(record *batch.Record, _ int) error {
+		if h.BaseOffset+int64(record.OffsetDelta) < start {
+			count--
+		}
+		return nil
+	})
+	return count
 }
 
 func (r *Reader) badBatch(offset int64, problem string) error {
@@ -195,6 +218,9 @@ func (r *Reader) raiseStart() error {
 	}
 	r.passed += s.Start - offsets.Start
 	offsets.Start = s.Start
+	if s.Start >= r.next {
+		r.Records = r.earlier
+	}
 	return nil
 }
 
