@@ -20,7 +20,8 @@ import (
 //     Kafka's cluster ID. A user without a role cannot read that ID. It then suffices that the
 //     address comes from the same place as Kafka's, or that both have their default ports.
 func ConsoleBesideKafka(c *cobra.Command, flag string) (*HTTPClient, error) {
-	if text, _ := c.Flags().GetString(flag); text != "" {
+	// The default of --http may belong to another cluster.
+	if text, _ := c.Flags().GetString(flag); text != "" && (flag != "http" || c.Flags().Changed(flag)) {
 		return consoleAt(c, splitAddresses(text)[0])
 	}
 	if socket, err := selectSocket(c, "bootstrap"); err != nil {

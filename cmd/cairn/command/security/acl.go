@@ -180,13 +180,17 @@ func aclRemove() *cobra.Command {
 	c := &cobra.Command{
 		Use: "remove USER [OPERATION…]", Short: "Remove a user's allow and deny ACLs", Args: cobra.MinimumNArgs(1),
 		Long: "Remove the user's allow and deny ACLs that match the given operations and resources. If you give\n" +
-			"no operation, all operations match. If you give no resource flag, all Kafka resources match.\n" +
-			"MQTT ACLs are removed only with --mqtt or --all-mqtt.",
+			"no operation, all operations match. If you give no resource flag, all Kafka resources and all MQTT\n" +
+			"topic filters match. The command then needs the HTTP API too, unless you add --all-kafka.",
 		Example: "  cairn acl remove sensor-7 write --topic readings\n  cairn acl remove sensor-7",
 	}
 	on := addACLResourceFlags(c)
 	anyFilter := c.Flags().Bool("all-mqtt", false, "select the user's MQTT ACLs, whatever their filter")
+	onlyKafka := c.Flags().Bool("all-kafka", false, "select the user's Kafka ACLs, whatever their resource, and no MQTT ACL")
 	c.RunE = func(c *cobra.Command, args []string) error {
+		if flag := cli.FirstSet(c, "mqtt", "all-mqtt", "topic", "group", "transactional-id", "cluster"); *onlyKafka && flag != "" {
+			return cli.Usage("--all-kafka cannot be combined with --%s", flag)
+		}
 		if len(*on.mqtt) > 0 || *anyFilter {
 			return removeMQTTACLs(c, on, args, *anyFilter)
 		}
@@ -206,7 +210,18 @@ func aclRemove() *cobra.Command {
 		if err := cmp.Or(errs...); err != nil {
 			return fmt.Errorf("remove: %w", explained(err))
 		}
-		return cli.NewPrinter(c).Result("Removed "+cli.Count(gone, "ACL")+".", map[string]any{"user": args[0], "removed": gone})
+		removed := cli.Count(gone, "ACL")
+		if !*onlyKafka && !on.named() && *on.host == "" { // an MQTT ACL has no host
+			more, err := removeMQTTACLsBesideKafka(c, args[0], operations)
+			if err != nil {
+				return fmt.Errorf("removed %s of Kafka, but the user may still have MQTT ACLs (--all-kafka ignores them): %w", removed, err)
+			}
+			if more > 0 {
+				removed += " and " + cli.Count(more, "MQTT ACL")
+				gone += more
+			}
+		}
+		return cli.NewPrinter(c).Result("Removed "+removed+".", map[string]any{"user": args[0], "removed": gone})
 	}
 	return c
 }

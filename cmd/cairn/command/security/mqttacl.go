@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
 
 	"cairn/cmd/cairn/cli"
 	"cairn/cmd/cairn/cli/previous"
@@ -99,6 +100,30 @@ func removeMQTTACLs(c *cobra.Command, on aclResourceFlags, args []string, anyFil
 		return err
 	}
 	return cli.NewPrinter(c).Result("Removed "+cli.Count(removed, "MQTT ACL")+".", map[string]any{"user": args[0], "removed": removed})
+}
+
+// removeMQTTACLsBesideKafka removes a user's MQTT ACLs with any of the operations, in the cluster that
+// the command reaches over Kafka's protocol.
+func removeMQTTACLsBesideKafka(c *cobra.Command, user string, operations []kadm.ACLOperation) (removed int, _ error) {
+	query := url.Values{"user": {strings.TrimPrefix(user, acl.UserPrefix)}}
+	all := slices.Contains(operations, kadm.OpAny) || slices.Contains(operations, kadm.OpAll)
+	read, write := slices.Contains(operations, kadm.OpRead), slices.Contains(operations, kadm.OpWrite)
+	switch {
+	case all, read && write:
+	case read:
+		query.Set("operation", "read")
+	case write:
+		query.Set("operation", "write")
+	default:
+		return 0, nil
+	}
+	at, err := cli.ConsoleBesideKafka(c, "http")
+	if err != nil {
+		return 0, err
+	}
+	var result api.MQTTACLs
+	err = mqttACLArea.Call(c.Context(), at, http.MethodDelete, "/mqtt/acls?"+query.Encode(), nil, &result)
+	return len(result.ACLs), err
 }
 
 // deleteByFilters needs queries that combine each of their filters with each of their operations.
