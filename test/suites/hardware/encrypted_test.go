@@ -117,7 +117,7 @@ func (s *shop) verify(v *vm) {
 }
 
 func (s *shop) unlock(v *vm, keyFile string) error {
-	_, err := try(s.t, "cairn", "machine", "unlock", "--http", v.Address, "--recovery-key-file", s.path(keyFile))
+	_, err := try(s.t, "cairn", "machine", "unlock", "--yes", "--http", v.Address, "--recovery-key-file", s.path(keyFile))
 	return err
 }
 

@@ -29,16 +29,26 @@ var (
 	errOtherMachine = errors.New("the machine has another fingerprint, so the key was not sent")
 )
 
+// unconfirmedError is about a machine that was encrypted with the key, as a stolen one was too.
+type unconfirmedError struct{ fingerprint string }
+
+func (unconfirmedError) Error() string {
+	return "the key was not sent, because a stolen machine could have this address: " +
+		"add --fingerprint with the digits on the machine's screen, or --yes if no machine or disk with this key is missing"
+}
+
 func machineUnlock() *cobra.Command {
 	c := &cobra.Command{
 		Use: "unlock", Short: "Open a locked machine with the recovery key", Args: cobra.NoArgs,
 		Long: "Unlock an encrypted machine with the recovery key, if no peer or TPM unlocks it. The command\n" +
-			"needs no login, and sends the key only to a machine that was encrypted with that key. A stolen\n" +
-			"machine passes this check too, so add --fingerprint after a theft.",
+			"needs no login, and sends the key only to the machine with the fingerprint that you give or\n" +
+			"confirm. The machine's screen shows it. With --yes, any machine that was encrypted with the key\n" +
+			"gets it, even a stolen one that has taken the address.",
 		Example: "  cairn machine unlock --http 192.168.1.10 --recovery-key-file cairn-recovery-key.txt",
 	}
 	readKey := addRecoveryKey(c)
 	fingerprint := c.Flags().String("fingerprint", "", "send the key only to the machine whose screen shows this fingerprint")
+	yes := c.Flags().Bool("yes", false, "do not ask to compare the fingerprint; only if no machine or disk with this key is missing")
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		key, err := readKey()
 		if err != nil {
@@ -48,11 +58,14 @@ func machineUnlock() *cobra.Command {
 		if *fingerprint != "" && len(digits) < fingerprintDigitsMin {
 			return cli.Usage("--fingerprint needs at least %d digits", fingerprintDigitsMin)
 		}
-		refusals := useLockedTLS(c, func(shown *x509.Certificate) error { return checkIdentity(shown, key, digits) })
-		if err := cli.HTTPCall(c, http.MethodPost, status.Unlock, status.UnlockRequest{RecoveryKey: string(key)}, nil); err != nil {
-			if len(refusals) > 0 {
-				return <-refusals
+		err = sendKey(c, key, func(shown *x509.Certificate) error { return checkIdentity(shown, key, digits, *yes) })
+		if machine, ok := errors.AsType[unconfirmedError](err); ok && cli.IsInteractive(c) {
+			if !cli.Confirm(c, "Does the machine's screen show the fingerprint "+claim.Abbreviate(machine.fingerprint)+"?") {
+				return errOtherMachine
 			}
+			err = sendKey(c, key, func(shown *x509.Certificate) error { return checkIdentity(shown, key, machine.fingerprint, false) })
+		}
+		if err != nil {
 			return err
 		}
 		return cli.NewPrinter(c).Result("the machine is unlocked, and its node is starting", map[string]any{"ok": true})
@@ -79,12 +92,29 @@ func addRecoveryKey(c *cobra.Command) func() (settings.RecoveryKey, error) {
 	}
 }
 
-func checkIdentity(shown *x509.Certificate, key settings.RecoveryKey, fingerprint string) error {
-	if !strings.HasPrefix(claim.Fingerprint(shown.Raw), fingerprint) {
-		return errOtherMachine
+// sendKey unlocks the machine, if its certificate passes the check.
+func sendKey(c *cobra.Command, key settings.RecoveryKey, check func(*x509.Certificate) error) error {
+	refusals := useLockedTLS(c, check)
+	err := cli.HTTPCall(c, http.MethodPost, status.Unlock, status.UnlockRequest{RecoveryKey: string(key)}, nil)
+	if err != nil && len(refusals) > 0 {
+		return <-refusals
 	}
-	if fingerprint == "" && !hmac.Equal([]byte(shown.Subject.SerialNumber), []byte(key.Endorse(shown.RawSubjectPublicKeyInfo))) {
+	return err
+}
+
+// checkIdentity accepts the machine with the fingerprint. Without a fingerprint and with anyOwn, it
+// accepts every machine that was encrypted with the key.
+func checkIdentity(shown *x509.Certificate, key settings.RecoveryKey, fingerprint string, anyOwn bool) error {
+	actual := claim.Fingerprint(shown.Raw)
+	switch {
+	case !strings.HasPrefix(actual, fingerprint):
+		return errOtherMachine
+	case fingerprint != "":
+		return nil
+	case !hmac.Equal([]byte(shown.Subject.SerialNumber), []byte(key.Endorse(shown.RawSubjectPublicKeyInfo))):
 		return errOtherKey
+	case !anyOwn:
+		return unconfirmedError{actual}
 	}
 	return nil
 }
