@@ -205,7 +205,7 @@ func testPositions(t *testing.T, s *testNode) {
 		{line: "consume days -g new --from 2001-03-04T00:00:00Z -e", out: []string{"d"}},
 	})
 	for flags, want := range map[string]string{
-		"-e": "abcdxy", "-e -n 5": "abcdx", "-e -p 1,2": "xy", "-e --from 1": "bcdy", "-e --from 99": "", "-e --from end": "", "-e --from 1h": "",
+		"-e": "abcdxy", "-e -n 5": "abcdx", "-e -p 1,2": "xy", "-e --from 1": "bcdy", "-e --from 4": "", "-e --from end": "", "-e --from 1h": "",
 		"-e --from 2001-03-02T12:00:00Z": "cd", "--last 1": "dy", "--last 3": "bcdxy", "--last 9223372036854775807": "abcdxy",
 		"--last 2 --follow -p 0 -n 2": "cd", "--from 1 -p 0 -n 2": "bc", "--from 2001-03-04T00:00:00Z -n 1": "d", "-g by-time -e": "",
 	} {
@@ -245,6 +245,13 @@ func testTrimRequests(t *testing.T, s *testNode) {
 		{line: "topic trim trimmed --before 1", out: []string{"trimmed-0 now starts at offset 1."}, errs: ": 1 record\n"},
 	})
 	s.exactly(t, "consume trimmed -e", "b\nc\n")
+	s.exactly(t, "consume trimmed -e --from 1", "b\nc\n")
+	s.report([]step{
+		{line: "consume trimmed -e --from 0", code: cli.ExitFailed, out: []string{"b c"}, errs: "offsets 0 to 0 of trimmed-0 were deleted"},
+		{line: "consume trimmed --from 0 -n 1", out: []string{"b"}, errs: "offsets 0 to 0 of trimmed-0 were deleted"},
+		{line: "consume trimmed -e --from 4", code: cli.ExitFailed, errs: "offset 4 is beyond the end"},
+		{line: "consume trimmed --from 4", code: cli.ExitFailed, errs: "offset 4 is beyond the end"},
+	})
 	s.report([]step{{line: "topic trim trimmed --yes", out: []string{"starts at offset 3"}}})
 
 	s.report([]step{{line: "produce trimmed e"}})

@@ -224,7 +224,7 @@ func (r *consumer) finish(ctx context.Context, err error) error {
 		err = r.printer.csv.finish()
 	}
 	if err == nil && r.deleted && r.toEnd && r.group == "" {
-		err = errors.New("records were deleted during the read: the output is incomplete")
+		err = errors.New("selected records were deleted: the output is incomplete")
 	}
 	return cmp.Or(err, r.printer.flush(), r.printer.where.report(), r.printer.jq.report())
 }
@@ -401,7 +401,8 @@ func (r *consumer) print(ctx context.Context, fetches kgo.Fetches) (err error) {
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(pollTime, cancel) })()
 	fetches.EachPartition(func(p kgo.FetchTopicPartition) {
 		for i := 0; i < len(p.Records) && err == nil; i++ {
-			if !p.Records[i].Attrs.IsControl() {
+			early := r.startsAtOffset() && p.Records[i].Offset < r.from.Offset // the partition was shorter than that
+			if !early && !p.Records[i].Attrs.IsControl() {
 				err = r.take(grace, &p.FetchPartition, p.Records[i], r.printer.write)
 			}
 		}

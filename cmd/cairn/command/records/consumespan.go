@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cairn/cmd/cairn/cli/kafkaops"
+	"cairn/engine/format/selection"
 	"cairn/engine/kafka/kafkaread"
 	"cairn/engine/kafka/retry"
 )
@@ -29,6 +31,9 @@ func (r *consumer) plan(ctx context.Context) (spans []kafkaops.Span, _ error) {
 		spans, err = kafkaops.ListSpans(ctx, r.client, r.topics, r.partitions, r.from, r.committed && !r.toEnd)
 		return err
 	})
+	if err == nil && r.startsAtOffset() {
+		err = r.checkStart(ctx, spans)
+	}
 	if err == nil {
 		spans, err = r.narrow(ctx, spans)
 	}
@@ -40,6 +45,41 @@ func (r *consumer) plan(ctx context.Context) (spans []kafkaops.Span, _ error) {
 		spans[i].From, err = r.startOfLast(ctx, spans[i])
 	}
 	return spans, err
+}
+
+// startsAtOffset reports whether the user has asked for exactly the records from an offset on. For
+// a group, --from only stands in for missing commits.
+func (r *consumer) startsAtOffset() bool { return r.from.Kind == selection.AtOffset && r.group == "" }
+
+// checkStart reports the offsets that the spans lack at their start. It fails if no partition has
+// reached the offset, which then belongs to another log.
+func (r *consumer) checkStart(ctx context.Context, spans []kafkaops.Span) error {
+	for _, s := range spans {
+		if r.to.Kind == selection.AtOffset {
+			s.From = min(s.From, r.to.Offset)
+		}
+		if s.From > r.from.Offset {
+			r.noteDeleted(s.TopicPartition, r.from.Offset, s.From)
+		}
+	}
+	reached := func(s kafkaops.Span) bool { return s.To >= r.from.Offset }
+	if slices.ContainsFunc(spans, reached) {
+		return nil
+	}
+	err := r.retry(ctx, func() (err error) { // the spans may end at an open transaction
+		spans, err = kafkaops.ListSpans(ctx, r.client, r.topics, r.partitions, r.from, false)
+		return err
+	})
+	if err != nil || slices.ContainsFunc(spans, reached) {
+		return err
+	}
+	return fmt.Errorf("offset %d is beyond the end of every selected partition; `cairn topic describe` shows their offsets", r.from.Offset)
+}
+
+// noteDeleted reports that the offsets of a partition from one up to another are missing.
+func (r *consumer) noteDeleted(p kafkaops.TopicPartition, from, to int64) {
+	r.deleted = true
+	_, _ = fmt.Fprintf(r.errs, "cairn: offsets %d to %d of %s were deleted before they could be read\n", from, to-1, p)
 }
 
 // retry calls f until it succeeds, fails for good, or has failed for too long.
@@ -213,8 +253,7 @@ func (r *consumer) readerOf(s kafkaops.Span) *kafkaread.Reader {
 func (r *consumer) fetch(ctx context.Context, log *kafkaread.Reader, s kafkaops.Span) (p kgo.FetchPartition, next int64, _ error) {
 	chunk, err := log.Fetch(ctx, s.Partition, s.From, s.To, spanFetchBytes, r.committed)
 	if chunk.Deleted {
-		r.deleted = true
-		_, _ = fmt.Fprintf(r.errs, "cairn: offsets %d to %d of %s were deleted before they could be read\n", s.From, chunk.Next-1, s.TopicPartition)
+		r.noteDeleted(s.TopicPartition, s.From, chunk.Next)
 	}
 	if err != nil || len(chunk.RecordBatches) == 0 {
 		return p, chunk.Next, err
