@@ -45,6 +45,7 @@ sasl.password=PASSWORD
 ssl.ca.location=ca.pem
 ssl.endpoint.identification.algorithm=https
 socket.timeout.ms=10000
+enable.idempotence=true
 `},
 		{"librdkafka", cert, `bootstrap.servers=10.0.0.1:9093,[fd00::2]:9093
 security.protocol=SSL
@@ -53,6 +54,7 @@ ssl.endpoint.identification.algorithm=https
 ssl.certificate.location=anna.pem
 ssl.key.location=anna.pem
 socket.timeout.ms=10000
+enable.idempotence=true
 `},
 		{"kafkajs", sasl, `const { readFileSync } = require('node:fs')
 

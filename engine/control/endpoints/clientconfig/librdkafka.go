@@ -28,7 +28,7 @@ func librdkafkaList(k kafkaSettings) []clientSetting {
 		list = append(list, clientSetting{"ssl.certificate.location", k.key()}, clientSetting{"ssl.key.location", k.key()})
 	}
 	if k.failsOver() {
-		list = append(list, clientSetting{"socket.timeout.ms", requestTimeoutMs})
+		list = append(list, clientSetting{"socket.timeout.ms", requestTimeoutMs}, clientSetting{"enable.idempotence", "true"})
 	}
 	return list
 }
@@ -38,7 +38,7 @@ func librdkafkaRemarks(k kafkaSettings) string {
 		return k.remarks("#")
 	}
 	return k.remarks("#") + "# socket.timeout.ms shortens the wait for a machine that has lost its power or its network.\n" +
-		"# For a producer, add enable.idempotence=true, so that a retry repeats no record.\n"
+		"# With enable.idempotence, the retry of a producer repeats no record. A consumer ignores it.\n"
 }
 
 func librdkafkaSettings(k kafkaSettings) string {
