@@ -202,8 +202,9 @@ steps = '[{"type": "window", "size": "1m", "fields": ["x"]}]'
 	want("connect update hook format=json", "", cli.ExitOK)
 	awaitFinding(t, "site-file-drift", true)
 	exported := want("export", "", cli.ExitOK)
-	want("apply - --json", exported, cli.ExitOK, `"applied":false`, `"unrecorded":true`)
-	want("apply - --adopt", exported, cli.ExitOK)
+	want("diff - --json", exported, cli.ExitOK, `"applied":false`, `"unrecorded":true`)
+	want("apply - --json", exported, cli.ExitOK, `"applied":true,"changes":[]`)
+	want("apply - --json", exported, cli.ExitOK, `"applied":false,"changes":[]`)
 	awaitFinding(t, "site-file-drift", false)
 
 	want("apply - --allow-loss notification/owner", admin, cli.ExitOK, "release topic/orders", "delete acl/", "state: (unset) -> paused")

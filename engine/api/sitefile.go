@@ -35,7 +35,7 @@ type SiteRequest struct {
 	// Version, if not empty, is the SitePlan.Version of a comparison. If the changes are now others,
 	// the request fails with version_conflict.
 	Version string `json:"version,omitempty"`
-	// Adopt records the file's resources even if none has to change.
+	// Adopt is accepted and has no effect: every apply records the file's resources.
 	Adopt bool `json:"adopt,omitempty"`
 	// Initial, if not empty, applies the file only as the first setup of a cluster that this node has
 	// helped to create. Irreversible changes are then left out.
@@ -52,7 +52,7 @@ type SitePlan struct {
 	Faults      []SiteFault  `json:"faults,omitempty" doc:"Why the file is refused."`
 	NeededFiles []string     `json:"needed_files,omitempty" doc:"The SHA-256 of each file that the request must attach."`
 	Unmanaged   []string     `json:"unmanaged,omitempty" doc:"The resources that the file neither lists nor owns."`
-	Unrecorded  bool         `json:"unrecorded,omitempty" doc:"The cluster matches the file, but has not recorded that. Set adopt to record it."`
+	Unrecorded  bool         `json:"unrecorded,omitempty" doc:"The cluster matches the file, but has not recorded that. Applying the file records it."`
 	Skipped     string       `json:"skipped,omitempty" doc:"Why an initial file does not apply to this cluster."`
 }
 

@@ -118,8 +118,10 @@ func (a *attempt) prepare(ctx context.Context) (proceed bool, err error) {
 		a.result.Changes = append(a.result.Changes, c.SiteChange)
 	}
 	unrecorded := !maps.Equal(a.owned, a.owned.Finish(s.kinds(), a.plan, have))
-	writes := len(a.plan.Changes) > 0 || q.Initial != "" || unrecorded && (q.Adopt || len(a.owned.Pending()) > 0)
-	a.result.Unmanaged, a.result.Unrecorded = a.plan.Unmanaged, unrecorded && !writes
+	differs := len(a.plan.Changes) > 0 || q.Initial != ""
+	writes := differs || unrecorded
+	a.result.Unmanaged = a.plan.Unmanaged
+	a.result.Unrecorded = q.DryRun && unrecorded && !differs
 	return writes && !q.DryRun && a.result.NeededFiles == nil && (!blocked || q.Initial != ""), nil
 }
 

@@ -111,9 +111,9 @@ func (s *site) survey(into *survey) bool {
 		return err != nil || k.Stage != resource.Tasks || have[kind][name] != nil
 	})
 	if len(missing) > 0 {
-		report(doctor.Bad, codeDrift, "deleted since the site file was applied: %s; apply or push the file again, or update it and run `cairn apply --adopt`", missing)
+		report(doctor.Bad, codeDrift, "deleted since the site file was applied: %s; apply or push the file again, or update it and run `cairn apply`", missing)
 	} else if len(ids) > 0 {
-		report(doctor.Note, codeDrift, "changed since the site file was applied: %s; apply the file again, or update it and run `cairn apply --adopt`", ids)
+		report(doctor.Note, codeDrift, "changed since the site file was applied: %s; apply the file again, or update it and run `cairn apply`", ids)
 	}
 	return true
 }

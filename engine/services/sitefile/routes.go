@@ -33,7 +33,7 @@ func (s *site) addRoutes(t *route.Table) {
 	}, []string{binaryType}, s.download)
 	route.Handle(t, route.Route{
 		ID: "applySite", Method: http.MethodPost, Path: "/site-file", Tag: tag, Summary: "Compare the cluster with a site file, or apply it",
-		Description: "The body is a JSON object with tables as in the export, and optionally dry_run, version, allow_loss, adopt, initial and files. " +
+		Description: "The body is a JSON object with tables as in the export, and optionally dry_run, version, allow_loss, initial and files. " +
 			"files lists the sizes of the files that directly follow the object. A refused site file also has status 200: check faults, needed_files and blocked.",
 		Consumes: []string{binaryType}, BodyBytesMax: requestBytesMax + limits.ModelsBytesMax, Timeout: applyTimeout,
 	}, s.post)

@@ -28,7 +28,7 @@ type siteUpload struct {
 	DryRun    bool              `json:"dry_run,omitempty"`
 	Version   string            `json:"version,omitempty" doc:"The version of a comparison. If the changes are now others, the request fails with version_conflict."`
 	AllowLoss []string          `json:"allow_loss,omitempty"`
-	Adopt     bool              `json:"adopt,omitempty"`
+	Adopt     bool              `json:"adopt,omitempty" doc:"Has no effect."`
 }
 
 // addTextRoutes adds the routes for clients without a parser, such as the console.
@@ -62,7 +62,7 @@ func (s *site) postText(ctx context.Context, in *struct{ Body siteUpload }) (pla
 	u := &in.Body
 	f, err := u.parse()
 	if err == nil {
-		plan, err = f.Send(ctx, s.call, v1.SiteRequest{DryRun: u.DryRun, Version: u.Version, AllowLoss: u.AllowLoss, Adopt: u.Adopt})
+		plan, err = f.Send(ctx, s.call, v1.SiteRequest{DryRun: u.DryRun, Version: u.Version, AllowLoss: u.AllowLoss})
 	}
 	if _, mistake := errors.AsType[sitefile.Error](err); mistake {
 		problem := route.Invalid("%.4000s", err.Error())

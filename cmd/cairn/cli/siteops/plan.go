@@ -35,7 +35,7 @@ func PrintPlan(c *cobra.Command, plan *api.SitePlan, kept int) error {
 		cli.Note(c, "Not in the file, and left alone: %s.", plaintext.EscapeName(cli.SomeNames(plan.Unmanaged)))
 	}
 	if plan.Unrecorded {
-		cli.Note(c, "The cluster has not recorded this file. `cairn apply --adopt` does that, so that drift and removals are noticed.")
+		cli.Note(c, "The cluster has not recorded this file. `cairn apply` does that, so that drift and removals are noticed.")
 	}
 	return nil
 }

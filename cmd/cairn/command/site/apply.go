@@ -66,7 +66,7 @@ func ApplyCommand() *cobra.Command {
 	}
 	c.Flags().StringArrayVar(&q.AllowLoss, "allow-loss", nil, "allow irreversible changes of a resource, such as topic/orders (repeatable)")
 	c.Flags().StringVar(&q.Version, "if-version", "", "apply only the changes that an earlier cairn diff --json has shown, identified by the version in its output")
-	c.Flags().BoolVar(&q.Adopt, "adopt", false, "mark the file's resources as managed by it, even if nothing needs to change")
+	c.Flags().BoolVar(&q.Adopt, "adopt", false, "mark the file's resources as managed by it even if nothing needs to change, which is the default")
 	c.Flags().BoolVar(&initial, "initial", false, "apply the file only once, to a new cluster, as a disk image does at its first boot")
 	return o.add(c)
 }

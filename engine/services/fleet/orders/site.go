@@ -34,7 +34,7 @@ func (s *site) submit(ctx context.Context, dryRun, withLosses bool) (v1.SitePlan
 		return v1.SitePlan{}, nil, err
 	}
 	job := service.SiteJob{
-		SiteRequest: v1.SiteRequest{Tables: tables, AllowLoss: s.body.Site.AllowLoss, DryRun: dryRun, Adopt: true}, Attached: s.models,
+		SiteRequest: v1.SiteRequest{Tables: tables, AllowLoss: s.body.Site.AllowLoss, DryRun: dryRun}, Attached: s.models,
 		Adjust: func(p *resource.Plan, owned resource.Record) {
 			p.Spare(linkID)
 			if len(tables) == 1 && tables[0].Kind == linkID {

@@ -64,7 +64,7 @@ export function SiteFile() {
   async function apply(allowed: string[]) {
     if (!compared) return
     const { upload, plan: earlier } = compared
-    const body = { ...upload, version: earlier.version, allow_loss: allowed, adopt: true }
+    const body = { ...upload, version: earlier.version, allow_loss: allowed }
     const result = await api('POST /site-file/text', { body }).catch((error) => (isConflict(error) ? undefined : Promise.reject(error)))
     if (!result || result.changes.some((change) => change.blocked)) {
       setCompared({ upload, earlier, plan: await api('POST /site-file/text', { body: { ...upload, dry_run: true } }) })
