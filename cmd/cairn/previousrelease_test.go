@@ -43,3 +43,17 @@ func TestCommandsFallBackToTheRoutesOfThePreviousRelease(t *testing.T) {
 		}
 	}
 }
+
+func TestBackupOfThePreviousReleaseOmitsItsParameter(t *testing.T) {
+	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		response := `{"code":"conflict","message":"the request was understood"}`
+		if r.URL.RawQuery != "" {
+			response = `{"code":"invalid_request","message":"query.unencrypted: unknown parameter"}`
+		}
+		http.Error(w, response, http.StatusBadRequest)
+	}))
+	defer node.Close()
+	if got := cairn("", "backup", "--no-encryption", "--to", "-", "--http", node.Listener.Addr().String()); !strings.Contains(got.errs, "was understood") {
+		t.Errorf("%+v", got)
+	}
+}

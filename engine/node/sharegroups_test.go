@@ -411,7 +411,7 @@ func TestShareGroupsAreInBackups(t *testing.T) {
 	m.want(m.beat(0), "<nil>")
 	m.want(m.fetch(9*time.Second, 1), "[0-9:1]")
 	m.want([]error{m.acknowledge(0, 1, shareAccept), m.acknowledge(4, 6, shareAccept), m.acknowledge(7, 7, shareRelease)}, "[<nil> <nil> <nil>]")
-	backup := post("/api/v1/backup", "application/json", []byte("{}"))
+	backup := post("/api/v1/backup?unencrypted=true", "application/json", []byte("{}"))
 
 	n, post = start("target")
 	post("/api/v1/restore", "application/octet-stream", backup)

@@ -27,7 +27,7 @@ var adminRows = []row{
 	{ID: "getClusterTime", Path: "/cluster/time", Want: forViewers},
 	{ID: "setClusterTime", Path: "/cluster/time", Body: fields{"time_ms": "1"}, Want: forAdmins(409)},
 	{ID: "confirmClusterTime", Path: "/cluster/time/confirm", Body: fields{"time_ms": "1"}, Want: forAdmins(409)},
-	{ID: "downloadBackup", Path: "/backup", Want: forAdmins(200)},
+	{ID: "downloadBackup", Path: "/backup?unencrypted=true", Want: forAdmins(200)},
 	{ID: "restoreBackup", Path: "/restore", Body: "not a backup", Want: forAdmins(400)},
 	{ID: "restoreTopic", Path: "/restore/topic?topic=a&as=b", Body: "not a backup", Want: forAdmins(400)},
 	{ID: "checkImport", Path: "/restore/import/check", Body: "not a backup", Want: forAdmins(400)},
@@ -78,7 +78,7 @@ func TestRestoreAndScrub(t *testing.T) {
 	source, target := newCluster(t, clusterOptions{}).owner(), newCluster(t, clusterOptions{})
 	name, topic := source.newTopic(1, nil)
 	source.produceNumbers(topic, 0, 3)
-	file := source.do("POST", "/backup", nil).want(200).Body
+	file := source.do("POST", "/backup?unencrypted=true", nil).want(200).Body
 
 	h := target.owner()
 	target.anonymous().do("POST", "/restore", file).wantError(403, "forbidden")

@@ -18,7 +18,7 @@ func TestBackupLeavesOutAPartlyRestoredTopic(t *testing.T) {
 	for _, name := range []string{"partial", "closed"} {
 		c.owner().do("POST", "/topics", fields{"name": name, "settings": fields{"max.message.bytes": "0"}}).want(201)
 	}
-	saved := must(archive.Open(bytes.NewReader(c.owner().do("POST", "/backup", nil).want(200).Body), 1<<20))(t)
+	saved := must(archive.Open(bytes.NewReader(c.owner().do("POST", "/backup?unencrypted=true", nil).want(200).Body), 1<<20))(t)
 	if topics := saved.Manifest.Topics; len(topics) != 1 || topics[0].Name != "closed" {
 		t.Fatalf("the backup has the topics %+v", topics)
 	}
@@ -31,7 +31,7 @@ func TestFirstBootFileIsSkippedAfterARestore(t *testing.T) {
 		return fetchJSON[v1.SitePlan](h, "POST", "/site-file", []byte(`{"initial":"first-boot","dry_run":true}`)).Skipped
 	}
 	before := skipped()
-	h.do("POST", "/restore", h.do("POST", "/backup", nil).want(200).Body).want(200)
+	h.do("POST", "/restore", h.do("POST", "/backup?unencrypted=true", nil).want(200).Body).want(200)
 	if after := skipped(); before != "" || !strings.Contains(after, "restored") {
 		t.Fatalf("the reason is %q before the restore, and %q after it", before, after)
 	}

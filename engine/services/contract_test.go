@@ -89,7 +89,7 @@ func TestExampleService(t *testing.T) {
 		t.Error("the finding remains, or the site file lacks the settings or shows the secret")
 	}
 	restored := newCluster(t, options).owner()
-	restored.do("POST", "/restore", h.do("POST", "/backup", nil).want(200).Body).want(200)
+	restored.do("POST", "/restore", h.do("POST", "/backup?unencrypted=true", nil).want(200).Body).want(200)
 	restored.do("POST", "/probe/run", nil).want(204)
 	if got := server.pings.Load(); got != 1 {
 		t.Errorf("the server has had %d requests", got)
@@ -124,7 +124,7 @@ func TestServiceRouteMetricFindingAndBackup(t *testing.T) {
 	c.greet(nil, "", listener.ErrFull.Error())
 	shows("/metrics", "greeter_clients_total 4\n", true)
 
-	file := h.do("POST", "/backup", nil).want(200).Body
+	file := h.do("POST", "/backup?unencrypted=true", nil).want(200).Body
 	target := greeterCluster(t)
 	target.owner().do("POST", "/restore", file).want(200)
 	target.greet(nil, "", "hello guest")

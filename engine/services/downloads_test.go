@@ -78,8 +78,8 @@ func TestALinkDownloadsABackup(t *testing.T) {
 	t.Parallel()
 	page := newCluster(t, clusterOptions{Users: true}).anonymous().loggedIn("admin")
 	browser := page.with(route.SecretHeader, "").with("Accept-Language", "en")
-	browser.with("Sec-Fetch-Site", "cross-site").do("GET", page.link("POST", "/backup"), nil).wantError(403, "forbidden")
-	r := browser.do("GET", page.link("POST", "/backup"), nil).want(200)
+	browser.with("Sec-Fetch-Site", "cross-site").do("GET", page.link("POST", "/backup?unencrypted=true"), nil).wantError(403, "forbidden")
+	r := browser.do("GET", page.link("POST", "/backup?unencrypted=true"), nil).want(200)
 	if must(archive.Open(bytes.NewReader(r.Body), 16<<20))(t); !strings.HasPrefix(r.Header.Get("Content-Disposition"), "attachment") {
 		t.Error(r.Header)
 	}

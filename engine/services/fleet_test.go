@@ -32,7 +32,7 @@ func TestFleetLinkIsMaskedAndKeptByBackups(t *testing.T) {
 		"site": "shop7", "bootstrap.servers": centre.Addr().String(),
 		"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "PLAIN", "sasl.username": "fleet-shop7", "sasl.password": secret,
 	}}).want(204)
-	target.do("POST", "/restore", source.do("POST", "/backup", nil).want(200).Body).want(200)
+	target.do("POST", "/restore", source.do("POST", "/backup?unencrypted=true", nil).want(200).Body).want(200)
 	for _, h := range []client{source, target} {
 		if body := string(h.do("GET", "/fleet/link", nil).want(200).Body); strings.Contains(body, secret) || !strings.Contains(body, "fleet-shop7") {
 			t.Fatalf("the link is %s", body)

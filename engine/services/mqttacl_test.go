@@ -41,6 +41,6 @@ func TestMQTTACLsAreValidatedAndRestored(t *testing.T) {
 	returns(source, "DELETE", "?user=*&filter=a/%2B", nil, "a/+")
 
 	returns(target, "POST", "", allowMQTT("*", "#"), "#")
-	target.do("POST", "/restore", source.do("POST", "/backup", nil).want(200).Body).want(200)
+	target.do("POST", "/restore", source.do("POST", "/backup?unencrypted=true", nil).want(200).Body).want(200)
 	returns(target, "GET", "", nil, "b", "c/{user}")
 }

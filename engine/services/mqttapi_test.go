@@ -61,7 +61,7 @@ func recordMessage(h client, payload string, earlier ...string) {
 	awaitRecorded(h, append(earlier, payload)...)
 }
 
-func backupOf(h client) []byte { return h.do("POST", "/backup", nil).want(200).Body }
+func backupOf(h client) []byte { return h.do("POST", "/backup?unencrypted=true", nil).want(200).Body }
 
 func TestMQTTRoutesFollowTheACLs(t *testing.T) {
 	t.Parallel()

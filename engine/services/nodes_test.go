@@ -150,12 +150,12 @@ func TestHistoryShowsTraffic(t *testing.T) {
 func TestBackupIsACompleteArchive(t *testing.T) {
 	skipIfShort(t)
 	c := openCluster(t)
-	c.anonymous().do("POST", "/backup", nil).wantError(403, "forbidden")
+	c.anonymous().do("POST", "/backup?unencrypted=true", nil).wantError(403, "forbidden")
 	c = newCluster(t, clusterOptions{})
 	if err := c.kafka(kgo.AllowAutoTopicCreation(), kgo.UnknownTopicRetries(-1)).ProduceSync(t.Context(), &kgo.Record{Topic: "t", Value: []byte("precious")}).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
-	r := must(archive.Open(bytes.NewReader(c.owner().do("POST", "/backup", nil).want(200).Body), 16<<20))(t)
+	r := must(archive.Open(bytes.NewReader(c.owner().do("POST", "/backup?unencrypted=true", nil).want(200).Body), 16<<20))(t)
 	must(io.Copy(io.Discard, r.Tree()))(t)
 	found := false
 	for {

@@ -110,7 +110,7 @@ func TestNotificationTargetsAreLimitedAndBackedUp(t *testing.T) {
 	source.do("PUT", "/notifications/t0?replace=true", other).want(204)
 	source.do("DELETE", "/notifications/t1", nil).want(204)
 
-	restored.do("POST", "/restore", source.do("POST", "/backup", nil).want(200).Body).want(200)
+	restored.do("POST", "/restore", source.do("POST", "/backup?unencrypted=true", nil).want(200).Body).want(200)
 	restored.do("PUT", "/notifications/t0", other).want(204) // it has the same secret
 	if page := fetchJSON[v1.Page[v1.NotificationTarget]](restored, "GET", "/notifications", nil); len(page.Items) != target.CountMax-1 {
 		t.Fatalf("restored %+v", page.Items)
@@ -135,7 +135,7 @@ func TestMisspeltCodes(t *testing.T) {
 		t.Fatal(err)
 	}
 	restored := newCluster(t, clusterOptions{}).owner()
-	restored.do("POST", "/restore", h.do("POST", "/backup", nil).want(200).Body).want(200)
+	restored.do("POST", "/restore", h.do("POST", "/backup?unencrypted=true", nil).want(200).Body).want(200)
 	for _, h := range []client{h, restored} {
 		h.do("PUT", "/notifications/chat", fields{"config": config}).want(204)
 		if result := fetchJSON[v1.NotificationTest](h, "POST", "/notifications/chat/test", nil); !result.OK {

@@ -277,6 +277,8 @@ func TestDownloadedBackupIsEncryptedWithItsPassphrase(t *testing.T) {
 	t.Parallel()
 	const header, passphrase = "X-Cairn-Passphrase", "100 % grüne Pferde"
 	h := newCluster(t, clusterOptions{}).owner()
+	h.do("POST", "/backup", nil).wantError(400, "invalid_request")
+	h.with(header, url.PathEscape(passphrase)).do("POST", "/backup?unencrypted=true", nil).want(400)
 	h.with(header, "short").do("POST", "/backup", nil).want(400)
 	file := h.with(header, url.PathEscape(passphrase)).do("POST", "/backup", nil).want(200).Body
 	content := must(age.Decrypt(bytes.NewReader(file), must(age.NewScryptIdentity(passphrase))(t)))(t)

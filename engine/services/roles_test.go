@@ -29,7 +29,7 @@ var coreRows = []row{
 	{ID: "getSession", Path: "/session", Want: statuses{401, 200, 200, 200}},
 	{ID: "getLoginState", Path: "/session/state", Want: statuses{200, 200, 200, 200}},
 	{ID: "logIn", Path: "/session", Body: route.Login{User: "bob", Password: password}, Want: statuses{200, 200, 200, 200}},
-	{ID: "createDownload", Path: "/downloads", Body: fields{"method": "POST", "path": "/backup"}, Want: forAdmins(201)},
+	{ID: "createDownload", Path: "/downloads", Body: fields{"method": "POST", "path": "/backup?unencrypted=true"}, Want: forAdmins(201)},
 	{ID: "download", Path: "/downloads/unknown", Want: statuses{404, 404, 404, 404}},
 	{ID: "logOut", Path: "/session", Want: statuses{204, 204, 204, 204}},
 }

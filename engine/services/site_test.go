@@ -72,7 +72,7 @@ func TestSiteNameIsKeptByBackups(t *testing.T) {
 		source.do("PUT", "/site", fields{"name": invalid}).wantError(400, "invalid_request")
 	}
 	want(source, name)
-	target.do("POST", "/restore", source.do("POST", "/backup", nil).want(200).Body).want(200)
+	target.do("POST", "/restore", source.do("POST", "/backup?unencrypted=true", nil).want(200).Body).want(200)
 	want(target, name)
 
 	// Without a name, a backup has nothing that an earlier release would refuse.
@@ -80,6 +80,6 @@ func TestSiteNameIsKeptByBackups(t *testing.T) {
 	want(source, "")
 	empty := newCluster(t, clusterOptions{}).owner()
 
-	empty.do("POST", "/restore", source.do("POST", "/backup", nil).want(200).Body).want(200)
+	empty.do("POST", "/restore", source.do("POST", "/backup?unencrypted=true", nil).want(200).Body).want(200)
 	empty.do("GET", "/znodes?path=/cairn/site", nil).want(404)
 }

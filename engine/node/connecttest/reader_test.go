@@ -178,7 +178,7 @@ func (s *site) post(path, contentType string, body []byte) []byte {
 }
 
 func (s *site) backUp() (restore func()) {
-	backup := s.post("/api/v1/backup", "application/json", []byte("{}"))
+	backup := s.post("/api/v1/backup?unencrypted=true", "application/json", []byte("{}"))
 	return func() {
 		s.Stop(1)
 		s.startEmpty()

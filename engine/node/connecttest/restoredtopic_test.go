@@ -20,7 +20,7 @@ func (s *site) deleteInput() {
 
 // backUpInput returns a function that replaces the input with its present records.
 func (s *site) backUpInput() (restore func()) {
-	backup := s.post("/api/v1/backup", "application/json", []byte("{}"))
+	backup := s.post("/api/v1/backup?unencrypted=true", "application/json", []byte("{}"))
 	return func() {
 		s.deleteInput()
 		s.post("/api/v1/restore/topic?topic=in&as=in", "application/octet-stream", backup)

@@ -83,10 +83,10 @@ func TestARestoredConnectorResumes(t *testing.T) {
 
 	// The connectors never run in the first restored cluster, but its topic grows.
 	between := startRig(t, 1, nil)
-	between.post("/api/v1/restore", "application/octet-stream", from.post("/api/v1/backup", "application/json", []byte("{}")))
+	between.post("/api/v1/restore", "application/octet-stream", from.post("/api/v1/backup?unencrypted=true", "application/json", []byte("{}")))
 	connecttest.Eventually(t, "the state is in place", func() bool { return len(between.znodes(1, stored.Restored)) == 1 })
 	between.ok(between.Kafka(1).ProduceSync(ctx, &kgo.Record{Topic: "held"}).FirstErr())
-	backup := between.post("/api/v1/backup", "application/json", []byte("{}"))
+	backup := between.post("/api/v1/backup?unencrypted=true", "application/json", []byte("{}"))
 
 	to := startRig(t, 1, nil)
 	_, err = to.Runtime(1).Create(ctx, "taken", map[string]string{task.TypeSetting: "once"}, connect.Stopped)
@@ -146,7 +146,7 @@ func TestABackupKeepsTheLossOfAConnectorThatHasNeverRun(t *testing.T) {
 	from.ok(err)
 	for range 2 { // the next backup does not count them again
 		to := startRig(t, 1, nil)
-		to.post("/api/v1/restore", "application/octet-stream", from.post("/api/v1/backup", "application/json", []byte("{}")))
+		to.post("/api/v1/restore", "application/octet-stream", from.post("/api/v1/backup?unencrypted=true", "application/json", []byte("{}")))
 		to.Await(1, "a", func(s connect.Status) bool {
 			return slices.ContainsFunc(s.Findings, func(f task.Finding) bool { return f.Code == "input-deleted-before-backup" && f.Records == 3 })
 		})
@@ -162,7 +162,7 @@ func TestARestoreRewindsTheConnectorsThatTheTargetHas(t *testing.T) {
 	from.Create("a", "once", map[string]string{"password": password})
 	a := from.next()
 	from.ok(a.put("position", "1"))
-	backup := from.post("/api/v1/backup", "application/json", []byte("{}"))
+	backup := from.post("/api/v1/backup?unencrypted=true", "application/json", []byte("{}"))
 	from.ok(a.put("position", "2"))
 	from.ok(a.put("later", "2"))
 
@@ -192,7 +192,7 @@ func TestTheTopicsOfTransformsDoNotPreventARestore(t *testing.T) {
 		r.ok(client.ProduceSync(ctx, &kgo.Record{Topic: topic}).FirstErr())
 	}
 	write(models)
-	backup := r.post("/api/v1/backup", "application/json", []byte("{}"))
+	backup := r.post("/api/v1/backup?unencrypted=true", "application/json", []byte("{}"))
 	write(models)
 	write(other)
 	r.contains(string(r.post("/api/v1/restore", "application/octet-stream", backup)), "topic "+models+": the backup's models")

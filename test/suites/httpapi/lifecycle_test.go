@@ -145,7 +145,7 @@ func TestTheCommandLineReadsWhatTheAPIWrites(t *testing.T) {
 	}
 
 	restored := newNode(t).start()
-	restored.Cluster.File("backup.cairn", source.want(200, "POST", "/backup", ""))
+	restored.Cluster.File("backup.cairn", source.want(200, "POST", "/backup?unencrypted=true", ""))
 	restored.shell("cairn restore backup.cairn")
 	if got := restored.records(); got != want {
 		t.Errorf("restored:\n%swant:\n%s", got, want)

@@ -98,7 +98,7 @@ func TestBackupWhileTheClusterChanges(t *testing.T) {
 	backupFill(t, source.Kafka(), "vanishing", 100, 10)
 	want := backupDigest(t, source.Kafka, "bulk")
 
-	resp, err := source.Nodes[0].Request("POST", "/api/v1/backup", "application/json", nil)
+	resp, err := source.Nodes[0].Request("POST", "/api/v1/backup?unencrypted=true", "application/json", nil)
 	harness.Must(t, err)
 	defer resp.Body.Close()
 	// The node now waits for this test to read the first partitions.

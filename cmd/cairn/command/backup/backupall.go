@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"cairn/cmd/cairn/cli"
+	"cairn/cmd/cairn/cli/previous"
 	"cairn/cmd/cairn/command/backup/backupfile"
 	"cairn/engine/api"
 	"cairn/engine/broker"
@@ -186,7 +187,11 @@ type backupOutput interface {
 }
 
 func downloadBackup(ctx context.Context, c *cobra.Command, at *cli.HTTPClient, to string, file backupOutput, encryption envelope.Encryption) error {
-	body, err := sendStream(ctx, at, http.MethodPost, api.Prefix+"/backup", nil, nil)
+	// The command encrypts the backup itself, after it has verified the content.
+	body, err := sendStream(ctx, at, http.MethodPost, api.Prefix+"/backup?unencrypted=true", nil, nil)
+	if previous.LacksParameter(err, "unencrypted") {
+		body, err = sendStream(ctx, at, http.MethodPost, api.Prefix+"/backup", nil, nil)
+	}
 	var summary broker.BackupSummary
 	var size int64
 	if err == nil {

@@ -39,7 +39,7 @@ const (
 func (n routes) addBackupRoutes(t *route.Table) {
 	route.HandleDownload(t, route.Route{
 		ID: "downloadBackup", Method: http.MethodPost, Path: "/backup", Tag: "Nodes", Access: route.Admins, Summary: "Download a full backup",
-		Description: "The backup holds the CA's private key. It is encrypted only if the request has a passphrase. " + adminOnly,
+		Description: "The backup holds the CA's private key. The request needs a passphrase, or else unencrypted=true. " + adminOnly,
 	}, []string{backupType}, n.backUp)
 	route.Handle(t, route.Route{
 		ID: "restoreBackup", Method: http.MethodPost, Path: "/restore", Tag: "Nodes", Access: route.Admins, Summary: "Restore a full backup into a cluster without topics",
@@ -74,11 +74,15 @@ func adminAddress(ctx context.Context) (string, error) {
 }
 
 type backupInput struct {
-	Passphrase string `header:"X-Cairn-Passphrase" doc:"Encrypt the backup with this passphrase of at least 12 characters, which is percent-encoded."`
+	Passphrase  string `header:"X-Cairn-Passphrase" doc:"Encrypt the backup with this passphrase of at least 12 characters, which is percent-encoded."`
+	Unencrypted bool   `query:"unencrypted" doc:"Send the backup without encryption, although it holds secrets."`
 }
 
 func (in *backupInput) encryption() (envelope.Encryption, error) {
-	if in.Passphrase == "" {
+	if in.Unencrypted == (in.Passphrase != "") {
+		return envelope.Encryption{}, errors.New("a backup holds the CA's private key: send either the header X-Cairn-Passphrase or unencrypted=true")
+	}
+	if in.Unencrypted {
 		return envelope.Encryption{}, nil
 	}
 	passphrase, err := url.PathUnescape(in.Passphrase)

@@ -32,7 +32,8 @@ export function Backup({ quorum, onClose }: { quorum: boolean; onClose: () => vo
     if (!plain && passphrase !== repeated) throw new Error('The passphrases differ.')
     const headers = plain ? undefined : { 'X-Cairn-Passphrase': encodeURIComponent(passphrase) }
     setRunning(true)
-    await download('POST /backup', { headers }, `backup-${dateTime(Date.now()).slice(0, 10)}.cairn`).finally(() => setRunning(false))
+    const name = `backup-${dateTime(Date.now()).slice(0, 10)}.cairn`
+    await download('POST /backup', { query: { unencrypted: plain }, headers }, name).finally(() => setRunning(false))
     toast('The backup is complete')
   }
   if (role !== 'admin') return <NeedsAdmin title="Back up the cluster" onClose={onClose} />
