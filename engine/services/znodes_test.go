@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/rand"
 	"fmt"
+	"io/fs"
 	"net/url"
 	"reflect"
 	"slices"
@@ -14,6 +15,8 @@ import (
 	"github.com/go-zookeeper/zk"
 
 	"cairn/engine/ensemble/jute"
+	"cairn/engine/ensemble/zkserver/zoocfg"
+	"cairn/engine/node"
 	"cairn/engine/servicekit/route"
 	"cairn/engine/services/httpapi/znodeapi"
 )
@@ -367,6 +370,25 @@ func TestExportAndImport(t *testing.T) {
 	if all := export("/&skip_denied=true"); strings.Contains(all, `"path":"/cairn`) || strings.Contains(all, `"path":"/zookeeper`) {
 		t.Error("the export of the root has system znodes")
 	}
+}
+
+func TestAnExportKeepsTheTypesOfZnodes(t *testing.T) {
+	h := newCluster(t, clusterOptions{Configure: func(_ int, cfg *node.Config, _ *node.Deps) {
+		cfg.ZooKeeper.File = must(zoocfg.Load(zoocfg.Source{File: "zoo.cfg", ReadFile: func(name string) ([]byte, error) {
+			if name != "zoo.cfg" {
+				return nil, fs.ErrNotExist
+			}
+			return []byte("dataDir=/data\nclientPort=0\nextendedTypesEnabled=true\n"), nil
+		}}))(t)
+	}}).owner()
+	h.do("POST", "/znodes", fields{"path": "/app", "container": true}).want(201)
+	h.do("POST", "/znodes", fields{"path": "/app/ttl", "ttl_ms": "3600000"}).want(201)
+	h.do("POST", "/znodes/import?path=/copy", h.do("GET", "/znodes/export?path=/app", nil).want(200).Body).want(200)
+	file := string(h.do("GET", "/znodes/export?path=/copy", nil).want(200).Body)
+	if strings.Count(file, `"container":true`) != 1 || strings.Count(file, `"ttl_ms":"3600000"`) != 1 {
+		t.Errorf("the copy lacks a type: %s", file)
+	}
+	wantMessage(t, openCluster(t).anonymous().do("POST", "/znodes/import?dry_run=true&path="+newZnode(), file), 400, "invalid_request", "has a TTL")
 }
 
 func TestAFaultyImportWritesNothing(t *testing.T) {

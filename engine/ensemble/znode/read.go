@@ -124,6 +124,20 @@ func (t *Tree) Peek(path string) (data []byte, stat jute.Stat, ok bool) {
 	return t.data(id), t.stat(id), true
 }
 
+// Expiry tells without access checks whether a znode is a container, and its TTL or else 0. A Stat
+// shows neither.
+func (t *Tree) Expiry(path string) (container bool, ttlMs int64) {
+	id := t.find(path)
+	if id == 0 {
+		return false, 0
+	}
+	n := t.node(id)
+	if n.kind == kindTTL {
+		return false, n.owner
+	}
+	return n.kind == kindContainer, 0
+}
+
 // NodeACL returns a znode's ACL list without access checks, or nil if the znode does not exist.
 func (t *Tree) NodeACL(path string) []jute.ACL {
 	id := t.find(path)

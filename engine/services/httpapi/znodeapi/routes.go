@@ -1,7 +1,8 @@
 // Package znodeapi has the routes of the HTTP API for znodes. Its handlers are ZooKeeper clients with
 // the caller's rights. A znode's path is a query parameter, because proxies normalize URL paths.
 //
-// The package starts no goroutine, and must not read the tree in any other way.
+// The package starts no goroutine, and must not read the tree in any other way, except for the type
+// of a znode that the caller has read.
 package znodeapi
 
 import (
@@ -31,10 +32,10 @@ func Open(cfg service.Config, env *service.Env) (service.Service, error) {
 	c := Config{FrameBytesMax: env.ZooKeeperFrameBytesMax(), ImportBytesMax: limits.ServicesOf(cfg.Limits).ImportBytesMax}
 	c.Features.TTL = env.Ensemble.AllowsTTL()
 	w := writes{canExpect: func() bool { return env.Require(feature.ExpectedCzxid, feature.AllNodes) == nil }}
-	return service.Service{Routes: func(t *route.Table) { addRoutes(t, c, w) }}, nil
+	return service.Service{Routes: func(t *route.Table) { addRoutes(t, c, w, exporter{env.Ensemble}) }}, nil
 }
 
-func addRoutes(t *route.Table, cfg Config, w writes) {
+func addRoutes(t *route.Table, cfg Config, w writes, e exporter) {
 	newRoute := func(id, method, path, summary string) route.Route {
 		return route.Route{ID: id, Method: method, Path: "/znodes" + path, Summary: summary, Tag: "Znodes", Access: route.ZooKeeper}
 	}
@@ -65,12 +66,11 @@ func addRoutes(t *route.Table, cfg Config, w writes) {
 	route.HandleStream(t, r, watch)
 
 	r = newRoute("exportZnodes", http.MethodGet, "/export", "Export a subtree as JSON Lines")
-	r.Description = "Ephemeral znodes are left out, and so are /zookeeper and /cairn in an export of the root. The export is not a snapshot. " +
-		"Container and TTL znodes are exported as persistent."
+	r.Description = "Ephemeral znodes are left out, and so are /zookeeper and /cairn in an export of the root. The export is not a snapshot."
 	r.File = "znodes.jsonl"
-	route.HandleStream(t, r, export)
+	route.HandleStream(t, r, e.serve)
 	r = newRoute("importZnodes", http.MethodPost, "/import", "Import an exported subtree")
-	r.Description = "The whole file is checked before anything is written. The writes are not atomic. All new znodes are persistent."
+	r.Description = "The whole file is checked before anything is written. The writes are not atomic. Existing znodes keep their types."
 	r.Timeout, r.BodyBytesMax, r.Consumes = bulkTimeout, cfg.ImportBytesMax, []string{route.LinesType, "application/octet-stream"}
-	route.Handle(t, r, (&importer{busy: make(chan struct{}, 1)}).serve)
+	route.Handle(t, r, (&importer{busy: make(chan struct{}, 1), features: cfg.Features}).serve)
 }

@@ -13,22 +13,29 @@ import (
 	"time"
 
 	"cairn/engine/base/limits"
+	"cairn/engine/ensemble"
 	"cairn/engine/ensemble/jute"
+	"cairn/engine/ensemble/znode"
 	"cairn/engine/servicekit/host"
 	"cairn/engine/servicekit/route"
 )
 
 // ZnodeExport is one line of an export. A parent comes before its children.
 type ZnodeExport struct {
-	Path string       `json:"path" doc:"The path below the exported znode, which itself is /."`
-	Data *route.Bytes `json:"data,omitempty"`
-	ACL  []ZnodeACE   `json:"acl,omitempty"`
+	Path      string       `json:"path" doc:"The path below the exported znode, which itself is /."`
+	Data      *route.Bytes `json:"data,omitempty"`
+	ACL       []ZnodeACE   `json:"acl,omitempty"`
+	Container bool         `json:"container,omitempty" doc:"The znode is deleted with its last child."`
+	TTL       route.Int64  `json:"ttl_ms,omitempty" doc:"The znode is deleted when it has had no children and no change for this long."`
 }
 
 // isSystem reports whether a znode is the root of a subtree that ZooKeeper or cairn maintains.
 func isSystem(path string) bool { return path == "/zookeeper" || path == "/cairn" }
 
-func export(ctx context.Context, in *struct {
+// exporter reads the types of znodes from the tree, because ZooKeeper's protocol does not show them.
+type exporter struct{ ensemble *ensemble.Ensemble }
+
+func (e exporter) serve(ctx context.Context, in *struct {
 	Target
 	SkipDenied bool `query:"skip_denied" doc:"Leave out the subtrees that the caller may not read, instead of failing."`
 }, out *route.Stream[ZnodeExport],
@@ -53,8 +60,28 @@ func export(ctx context.Context, in *struct {
 		} else if err != nil {
 			return err
 		}
-		return out.Send(ZnodeExport{path.Join("/", strings.TrimPrefix(at, in.Path)), route.NewBytes(r.Data), encodeACL(acl.ACL)})
+		z := ZnodeExport{Path: path.Join("/", strings.TrimPrefix(at, in.Path)), Data: route.NewBytes(r.Data), ACL: encodeACL(acl.ACL)}
+		if err := e.addType(&z, at, r.Stat.Czxid); err != nil {
+			return err
+		}
+		return out.Send(z)
 	})
+}
+
+// addType completes a znode that the caller has read. It returns errSkipSubtree if the znode has been
+// deleted since.
+func (e exporter) addType(z *ZnodeExport, at string, czxid int64) error {
+	deleted := false
+	err := e.ensemble.View(func(t *znode.Tree, _ *ensemble.Watches) {
+		_, stat, exists := t.Peek(at)
+		deleted = !exists || stat.Czxid != czxid
+		container, ttlMs := t.Expiry(at)
+		z.Container, z.TTL = container, route.Int64(ttlMs)
+	})
+	if deleted {
+		return errSkipSubtree
+	}
+	return err
 }
 
 // ZnodeImport is the result of an import.
@@ -74,7 +101,8 @@ type importInput struct {
 
 // importer runs one import at a time, because it holds the whole file in memory.
 type importer struct {
-	busy chan struct{} // holds a value while an import runs
+	busy     chan struct{} // holds a value while an import runs
+	features ZnodeFeatures
 }
 
 func (m *importer) serve(ctx context.Context, in *importInput) (ZnodeImport, error) {
@@ -95,7 +123,7 @@ func (m *importer) serve(ctx context.Context, in *importInput) (ZnodeImport, err
 	if err != nil {
 		return ZnodeImport{}, err
 	}
-	p := plan{client: c, in: in, existed: map[string]bool{}}
+	p := plan{client: c, in: in, features: m.features, existed: map[string]bool{}}
 	if err := eachLine(file, in, p.check); err != nil {
 		return ZnodeImport{}, err
 	}
@@ -157,17 +185,18 @@ func parseLine(line []byte, root string, acls bool) (op jute.Op, hasACL bool, er
 			return op, false, route.Invalid("the digest of %.100q is hidden: export again with the admin permission on that znode, or import with acls=false", e.ID)
 		}
 	}
-	op = jute.Op{Type: jute.OpCreate, Path: path.Join(root, z.Path), ACL: decodeACL(z.ACL)}
-	op.Data, err = z.Data.Decode()
+	creation := ZnodeCreation{Path: path.Join(root, z.Path), Data: z.Data, ACL: z.ACL, Container: z.Container, TTL: z.TTL}
+	op, err = creation.op()
 	return op, len(z.ACL) > 0, err
 }
 
 // plan is what an import will do.
 type plan struct {
 	client
-	in      *importInput
-	existed map[string]bool // for each znode of the file, whether it existed before the import
-	counts  ZnodeImport
+	in       *importInput
+	features ZnodeFeatures
+	existed  map[string]bool // for each znode of the file, whether it existed before the import
+	counts   ZnodeImport
 }
 
 // check adds a line's znode to the plan.
@@ -182,6 +211,8 @@ func (p *plan) check(op jute.Op, _ bool) error {
 	switch {
 	case err != nil:
 		return err
+	case !exists && op.TTL > 0 && !p.features.TTL:
+		return route.Invalid("the znode %.200s has a TTL, which this cluster does not allow: set zookeeper.extendedTypesEnabled, or remove ttl_ms from the line", op.Path)
 	case !exists:
 		p.counts.Created++
 	case p.in.Existing == "overwrite":

@@ -12,8 +12,7 @@ export function Export({ target: { path, headers }, onClose }: { target: Target;
   }
   return (
     <FormDialog title={`Export ${path}`} submit="Export" onClose={onClose} onSubmit={start}>
-      <p>The file has one line of JSON for each znode, with its data and ACL. Ephemeral znodes are left out.</p>
-      <p>Container and TTL znodes are exported as persistent, so their imported copies never expire.</p>
+      <p>The file has one line of JSON for each znode, with its type, data and ACL. Ephemeral znodes are left out.</p>
       <Checkbox
         label="Skip znodes that I may not read"
         hint="Otherwise such a znode makes the download fail."
@@ -66,7 +65,6 @@ export function Import({
       onClose={onClose}
       onSubmit={submit}
     >
-      <p>All new znodes are persistent, even if the originals were container or TTL znodes.</p>
       <FileField label="File" required hint="An export of a subtree, in JSON Lines." onChange={(file) => setForm({ ...form, file })} />
       <TextField
         label="Target path"
