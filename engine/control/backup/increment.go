@@ -11,6 +11,7 @@ import (
 
 	"cairn/engine/kafka/batch"
 	"cairn/engine/kafka/kafkaread"
+	"cairn/engine/storage/backup/archive"
 	"cairn/engine/storage/backup/series"
 	"cairn/platform/heap"
 )
@@ -158,7 +159,8 @@ func (n *increment) copyPartition(ctx context.Context, x partitionOf) error {
 		r.start, r.stable = at.Offset, max(r.stable, at.Offset)
 		n.out.Open(key, at)
 		c.gapless = c.Index != "" && (c.Compacted || previous.Compacted)
-		if err = copyCommitted(r, n.tracking(ctx, f, c), n.append); err == nil {
+		use := func(batches []byte) error { return n.append(batches, f.start) }
+		if err = copyCommitted(r, n.tracking(ctx, f, c), use); err == nil {
 			err = c.skipTo(r.stable)
 		}
 	}
@@ -206,9 +208,10 @@ func (n *increment) checkpointDue() bool {
 	return packs > 0 && (packs >= checkpointPacks || time.Since(n.saved) >= checkpointInterval || n.options.Allowance() < scarceBytes)
 }
 
-func (n *increment) append(batches []byte) error {
+// append stores batches of a partition with the given log start offset.
+func (n *increment) append(batches []byte, start int64) error {
 	for scan := batch.Scan(batches); scan.Next(); {
-		n.result.Records += int64(scan.Header().Count)
+		n.result.Records += archive.CountFrom(scan.Header(), scan.Bytes(), start)
 	}
 	n.garbage.Collect()
 	return n.out.Append(batches)

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"cairn/engine/kafka/batch"
+	"cairn/engine/storage/backup/archive"
 )
 
 // partitionCopy is the state of one partition's copy. Its methods are pure.
@@ -72,19 +73,20 @@ func (p *partitionCopy) observe(fetched []byte) {
 	}
 }
 
-// advance records that the committed batches before an offset have been sent, and counts their records.
+// advance records that the committed batches before an offset have been sent, and counts their records
+// from the position on.
 func (p *partitionCopy) advance(committed []byte, next int64) (records int64) {
 	var last []byte
 	for scan := batch.Scan(committed); scan.Next(); {
 		last = scan.Bytes()
 		p.tail.Offset, p.tail.End = scan.Header().BaseOffset, scan.Header().NextOffset()
-		records += int64(scan.Header().Count)
+		records += archive.CountFrom(scan.Header(), last, p.position)
+		if p.counted >= 0 {
+			p.counted += int64(scan.Header().Count)
+		}
 	}
 	if last != nil {
 		p.tail.Checksum = batch.ContentChecksum(0, last)
-	}
-	if p.counted >= 0 {
-		p.counted += records
 	}
 	p.position = next
 	return records
