@@ -97,6 +97,10 @@ func TestEditsOfAnExportAreNotIgnored(t *testing.T) {
 		{`{"t":250}`, "ERR", true}, {`{"t":250}`, "Err 5", true}, {`{"t":250}`, "#DIV/0!", true},
 		{`{"t":21.50}`, "21,5", false}, {`{"t":21.456}`, "21.46", false}, {`{"t":12345678901234567890}`, "1,23457E+19", false},
 		{`{"t":12345678901234567890}`, "12345678901234500000", false}, {`{"t":"007"}`, "7", false}, {`{"t":21.5}`, "21. Mai", false}, {`{"t":1,`, "", false},
+		{`{"t":"open"}`, "closed", true}, {`{"t":"open"}`, "Open", true}, {`{"t":"open"}`, "", true}, {`{"t":"pump 1"}`, "pump 2", true},
+		{`{"t":true}`, "FALSCH", true}, {`{"t":null}`, "open", true}, {`{"u":1}`, "5", true}, {"", "open", true}, {`{"t":"2026-03-14"}`, "unknown", true},
+		{`{"t":true}`, "WAHR", false}, {`{"t":"=A1"}`, "'=A1", false}, {`{"t":"2026-03-14"}`, "14.03.2026", false}, {`{"t":"n/a"}`, "", false},
+		{`{"t":{"u":1}}`, "", false}, {`{"t":"\u0001"}`, "base64:AQ==", false},
 	} {
 		content := "partition;offset;time;key;value;headers;t\n0;0;2026-03-14T08:00:00.000Z;;"
 		if c.value != "" {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode"
 
 	"cairn/engine/format/recordfmt"
 	"cairn/platform/lazy"
@@ -62,7 +63,7 @@ func fieldColumns(header []string) (list []fieldColumn) {
 // element matches the path of an array's element, whose cell is empty if the array is long.
 var element = lazy.Regexp(`(^|\.)\d+(\.|$)`)
 
-// checkUnedited fails if a number in the column of a field is not that of the value.
+// checkUnedited fails if the cell in the column of a field is not that of the value.
 func checkUnedited(r row, columns []fieldColumn, value []byte) error {
 	for _, c := range columns {
 		cell := r.cells[c.index]
@@ -70,10 +71,12 @@ func checkUnedited(r row, columns []fieldColumn, value []byte) error {
 		var edited bool
 		switch number := plainNumber(stored); {
 		case value == nil:
-			edited = !math.IsNaN(plainNumber(cell))
-		case cell == stored || math.IsNaN(number):
+			edited = cell != ""
+		case cell == stored:
 		case cell == "":
-			edited = !element().MatchString(c.Name) && json.Valid(value)
+			edited = !mayBeEmpty(c, stored) && json.Valid(value)
+		case math.IsNaN(number):
+			edited = !sameText(cell, stored) && json.Valid(value)
 		default:
 			edited = differs(cell, number) || isRemark(cell)
 		}
@@ -83,6 +86,41 @@ func checkUnedited(r row, columns []fieldColumn, value []byte) error {
 		}
 	}
 	return nil
+}
+
+// mayBeEmpty reports whether an empty cell can stand for a field's text. An object or an array has its
+// content in other columns, and programs such as pandas clear a placeholder.
+func mayBeEmpty(c fieldColumn, stored string) bool {
+	stored = strings.TrimSpace(stored)
+	return stored == "" || stored[0] == '{' || stored[0] == '[' || isPlaceholder(stored) || element().MatchString(c.Name)
+}
+
+// convertible matches the texts that a spreadsheet may take for a date, a time or a number.
+var convertible = lazy.Regexp(`^[-+(]?\d[-+\d .,:/%)TZEe]*$`)
+
+// booleans has the words of common spreadsheet languages for JSON's booleans.
+var booleans = map[string][]string{
+	"true":  {"true", "wahr", "vrai", "verdadero", "verdadeiro", "vero", "waar"},
+	"false": {"false", "falsch", "faux", "falso", "onwaar"},
+}
+
+// sameText reports whether a cell has a text as an export has escaped it, or a spreadsheet has saved it.
+func sameText(cell, stored string) bool {
+	bare := func(text string) string {
+		return strings.Map(func(r rune) rune {
+			if r == '\'' || unicode.IsSpace(r) {
+				return -1
+			}
+			return r
+		}, strings.ReplaceAll(text, hiddenCR, ""))
+	}
+	switch {
+	case bare(cell) == bare(stored), cell == recordfmt.Cell([]byte(stored)):
+		return true
+	case convertible().MatchString(stored):
+		return !isRemark(cell)
+	}
+	return slices.Contains(booleans[strings.ToLower(stored)], strings.ToLower(cell))
 }
 
 // isRemark reports whether a cell has text such as ERR, rather than a number that a spreadsheet has
