@@ -63,6 +63,25 @@ func (e *Encoder) CheckMissing(column string, defaults bool) (err error) {
 	return err
 }
 
+// checkColumns refuses a row that lacks the column of a Protobuf field which cannot be absent. Unlike
+// Protobuf's JSON mapping, a table does not omit a default.
+func (e *Encoder) checkColumns(row map[string]any) error {
+	fields := e.message.Fields()
+	for i := range fields.Len() {
+		name := string(fields.Get(i).Name())
+		if _, found := row[name]; found {
+			continue
+		}
+		if _, found := row[fields.Get(i).JSONName()]; found {
+			continue
+		}
+		if err := e.CheckMissing(name, false); err != nil {
+			return inField(name, fmt.Errorf("there is no such column, so %w", err))
+		}
+	}
+	return nil
+}
+
 // avroKinds returns the kinds that a field can have. The record and the field may be unions.
 func avroKinds(root *AvroType, name string) (kinds []string) {
 	for _, record := range avroBranches(root) {

@@ -30,7 +30,8 @@ type Input struct {
 	Cells bool
 	// NoEmptyCells, with Cells, converts only the types. null and "" then stand for themselves.
 	NoEmptyCells bool
-	// Defaults gives an empty cell the default of its field, if the field cannot be null.
+	// Defaults gives an empty cell, or a Protobuf field without a column, the default of its field, if
+	// the field cannot be null.
 	Defaults bool
 	// Times, unless it is nil, reads the fields whose types are dates or times.
 	Times *timefield.Row
@@ -113,7 +114,8 @@ func newBranchEncoder(schema *Schema, id int32, name string) (*Encoder, error) {
 func (e *Encoder) avroType() *AvroType { return cmp.Or(e.branch, e.schema.avro) }
 
 func (e *Encoder) encodeProtobuf(out []byte, document any, convert scalars) (_ []byte, err error) {
-	if row, ok := document.(map[string]any); ok && convert.cells && convert.defaults {
+	row, isRow := document.(map[string]any)
+	if isRow && convert.cells && convert.defaults {
 		maps.DeleteFunc(row, func(name string, cell any) bool { return convert.absent(cell) && findField(e.message, name) != nil })
 	}
 	if convert.times != nil {
@@ -121,7 +123,14 @@ func (e *Encoder) encodeProtobuf(out []byte, document any, convert scalars) (_ [
 			return nil, err
 		}
 	}
-	return protobufEncoder{convert}.encode(out, e.message, document)
+	out, err = protobufEncoder{convert}.encode(out, e.message, document)
+	if err == nil && isRow && convert.hasEmptyCells() && !convert.defaults {
+		err = e.checkColumns(row)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
 }
 
 // encodeJSON keeps the text, unless it has to convert a part of it.

@@ -185,7 +185,7 @@ func TestProtobufEncodingChangesNoValue(t *testing.T) {
 		{"proto3", "string a = 1;", `{"a":null}`, refused, `{"a":""}`},
 		{"proto3", "M m = 1; int32 a = 2;", `{"m":{"a":null}}`, `!"m.a"`, refused},
 		{"proto3", "double a = 1;", `{"a":"n/a"}`, "!expected", "!expected"},
-		{"proto3", "double a = 1;", `{}`, `{"a":0}`, `{"a":0}`},
+		{"proto3", "double a = 1;", `{}`, `{"a":0}`, "!no such column"},
 		{"proto3", "optional double a = 1; google.protobuf.DoubleValue b = 2;", `{"a":null,"b":null}`, `{"a":null,"b":null}`, `{"a":null,"b":null}`},
 		{"proto3", "repeated double a = 1;", `{"a":[1,null]}`, "!found null", "!found null"},
 		{"proto3", "map<string, double> a = 1;", `{"a":{"k":null}}`, "!found null", "!found null"},

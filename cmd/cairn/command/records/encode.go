@@ -28,7 +28,7 @@ func addSchemaFlags(c *cobra.Command, schemas cli.Schemas) *recordEncoder {
 	f.StringVar(&e.subject, "schema", "", "encode each JSON value or CSV row with the schema of this subject; needs a running cluster, also with --dry-run")
 	f.StringVar(&e.version, "schema-version", "latest", "version of the subject in --schema")
 	f.StringVar(&e.message, "schema-message", "", "with --schema, the Protobuf message to encode (default: the first), or the full name of a record in an Avro union")
-	f.BoolVar(&e.defaults, "schema-defaults", false, "store a field's default for an empty CSV cell, if the field cannot be null (default: refuse the file)")
+	f.BoolVar(&e.defaults, "schema-defaults", false, "store a field's default for an empty CSV cell or a missing column, if the field cannot be null (default: refuse the file)")
 	f.StringVar(&e.keySubject, "key-schema", "", "encode each key, which is JSON or plain text, with the latest schema of this subject")
 	addSchemasFrom(c)
 	return e
