@@ -40,6 +40,7 @@ func TestProduceSaysWhenHistoryExpires(t *testing.T) {
 		{in: oldReadings, line: "produce recent" + importReadings, errs: "is 2 days; to keep them longer, run `cairn topic alter recent --config retention.ms=-1`"},
 		{in: `{"t":1584176400}`, line: "produce recent --input-format jsonl --time-field t", errs: "the imported records expire from "},
 		{in: oldReadings, line: "produce limited --allow-expired" + importReadings, errs: "created topic limited (retention: 2 days)"},
+		{in: export, line: "produce fresh --file -", errs: "`cairn topic alter fresh --config retention.ms=-1`"},
 		{in: export, line: "produce recent --file -", errs: "the imported records expire from "},
 		{in: in(3 * time.Hour), line: "produce recent --file - --time-field t", code: cli.ExitFailed, errs: "the 1 hour that message.timestamp.after.max.ms"},
 		{line: "topic alter recent --config retention.ms=-1 --config message.timestamp.before.max.ms=1d"},

@@ -15,7 +15,6 @@ import (
 	"cairn/engine/base/quantity"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -103,19 +102,26 @@ func (t *TimeCheck) Settle(ctx context.Context) error {
 		return nil
 	}
 	t.settled = true
+	if t.logAppendTime && t.flags.HasTimeField() {
+		return errors.New(t.describeReplacement())
+	}
+	creates := t.missing && !kafkaops.AutoCreationDisabled(ctx, t.client)
+	if creates && t.flags.HasTimeField() && !t.flags.allowExpired && t.create(ctx) {
+		return nil
+	}
+	if creates {
+		t.missing = false // the first record creates the topic, before the user can follow the advice
+	}
 	if t.logAppendTime {
-		problem := fmt.Sprintf("topic %s has message.timestamp.type=LogAppendTime, so it replaces the timestamps; to keep them, run %s", t.topic, t.command("message.timestamp.type=CreateTime"))
-		if t.flags.HasTimeField() {
-			return errors.New(problem)
-		}
-		_, _ = fmt.Fprintln(t.warnings, "cairn: warning:", problem)
-		return nil
+		_, _ = fmt.Fprintln(t.warnings, "cairn: warning:", t.describeReplacement())
+	} else {
+		_, _ = fmt.Fprintln(t.warnings, "cairn:", t.describeExpiry(time.Now()))
 	}
-	if t.missing && t.flags.HasTimeField() && !t.flags.allowExpired && t.create(ctx) {
-		return nil
-	}
-	_, _ = fmt.Fprintln(t.warnings, "cairn:", t.describeExpiry(time.Now()))
 	return nil
+}
+
+func (t *TimeCheck) describeReplacement() string {
+	return fmt.Sprintf("topic %s has message.timestamp.type=LogAppendTime, so it replaces the timestamps; to keep them, run %s", t.topic, t.command("message.timestamp.type=CreateTime"))
 }
 
 func (t *TimeCheck) describeExpiry(arrival time.Time) string {
@@ -127,13 +133,10 @@ func (t *TimeCheck) describeExpiry(arrival time.Time) string {
 		formatTime(arrival.UnixMilli()+t.retention), limit, formatMillis(t.retention), t.command("retention.ms=-1"))
 }
 
-// create creates the topic, unless the cluster is set up to refuse topics that producers create.
+// create creates the topic without a time limit.
 func (t *TimeCheck) create(ctx context.Context) bool {
-	if kafkaops.AutoCreationDisabled(ctx, t.client) {
-		return false
-	}
 	_, err := kadm.NewClient(t.client).CreateTopic(ctx, -1, -1, map[string]*string{"retention.ms": new("-1")}, t.topic)
-	if t.missing = err != nil && !errors.Is(err, kerr.TopicAlreadyExists); err == nil {
+	if err == nil {
 		_, _ = fmt.Fprintf(t.warnings, "cairn: created topic %s with retention.ms=-1 (no time limit), because the records from %s are older than the default of %s\n",
 			t.topic, formatTime(t.oldest), formatMillis(t.retention))
 	}
