@@ -289,7 +289,7 @@ export type ZnodeChild = { name: string; stat?: ZnodeStat }
 export type ZnodeCreation = { acl?: Array<ZnodeACE>; container?: boolean; data?: Bytes; parents?: boolean; path: string; sequential?: boolean; ttl_ms?: string | number }
 export type ZnodeDeletion = { deleted: number }
 export type ZnodeEvent = { path: string; type: "created" | "deleted" | "data_changed" | "children_changed" }
-export type ZnodeExport = { acl?: Array<ZnodeACE>; data?: Bytes; path: string }
+export type ZnodeExport = { acl?: Array<ZnodeACE>; container?: boolean; data?: Bytes; path: string; ttl_ms?: string }
 export type ZnodeFeatures = { ttl: boolean }
 export type ZnodeImport = { created: number; skipped: number; updated: number }
 export type ZnodeMatch = { in_data: boolean; in_name: boolean; path: string }
@@ -322,7 +322,7 @@ export interface Routes {
   "GET /audit/key": { args: {  }; result: AuditKey }
   "POST /audit/key": { args: {  }; result: AuditKey }
   "POST /audit/origins": { args: {  }; result: AuditOrigins }
-  "POST /backup": { args: {  }; result: undefined }
+  "POST /backup": { args: { query?: { unencrypted?: boolean } }; result: undefined }
   "GET /ca": { args: {  }; result: ClusterCA }
   "POST /ca/rotation": { args: { body: CARotationRequest }; result: CARotation }
   "GET /clients": { args: {  }; result: ClientChoices }
@@ -434,7 +434,7 @@ export interface Routes {
   "PUT /rebalance": { args: { body: RebalanceControl }; result: undefined }
   "POST /recovery-keys": { args: {  }; result: GeneratedRecoveryKey }
   "DELETE /restore": { args: {  }; result: undefined }
-  "POST /restore": { args: { query?: { keep_expired?: boolean; bytes?: number | string; batch_bytes_max?: number | string } }; result: RestoreResult }
+  "POST /restore": { args: { query?: { keep_expired?: boolean; replace_znodes?: boolean; bytes?: number | string; batch_bytes_max?: number | string } }; result: RestoreResult }
   "POST /restore/contents": { args: {  }; result: BackupContents }
   "POST /restore/import/check": { args: { query?: { run?: string; bytes?: number | string; tree_bytes?: number | string; needs_logins?: boolean; needs_acls?: boolean } }; result: ImportCheck }
   "POST /restore/import/finish": { args: { query?: { run?: string; bytes?: number | string; tree_bytes?: number | string; needs_logins?: boolean; needs_acls?: boolean } }; result: RestoreResult }
