@@ -63,8 +63,8 @@ func ConfirmLoss(c *cobra.Command, all ...loss.Loss) error {
 	return RequireConsent(c)
 }
 
-// RequireConsent follows the warning of a loss that the command does not name. Without --yes, it asks
-// a person, and fails in a script.
+// RequireConsent follows the warning of a loss that the command does not name. Without --yes, it
+// asks a person, and fails in a script.
 func RequireConsent(c *cobra.Command) error {
 	if yes, _ := c.Flags().GetBool("yes"); yes {
 		return nil

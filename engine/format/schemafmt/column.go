@@ -63,8 +63,8 @@ func (e *Encoder) CheckMissing(column string, defaults bool) (err error) {
 	return err
 }
 
-// checkColumns refuses a row that lacks the column of a Protobuf field which cannot be absent. Unlike
-// Protobuf's JSON mapping, a table does not omit a default.
+// checkColumns refuses a row that lacks the column of a Protobuf field which cannot be absent.
+// Unlike Protobuf's JSON mapping, a table does not omit a default.
 func (e *Encoder) checkColumns(row map[string]any) error {
 	fields := e.message.Fields()
 	for i := range fields.Len() {

@@ -30,8 +30,8 @@ type Input struct {
 	Cells bool
 	// NoEmptyCells, with Cells, converts only the types. null and "" then stand for themselves.
 	NoEmptyCells bool
-	// Defaults gives an empty cell, or a Protobuf field without a column, the default of its field, if
-	// the field cannot be null.
+	// Defaults gives an empty cell, or a Protobuf field without a column, the default of its field,
+	// if the field cannot be null.
 	Defaults bool
 	// Times, unless it is nil, reads the fields whose types are dates or times.
 	Times *timefield.Row

@@ -73,8 +73,8 @@ func (p *partitionCopy) observe(fetched []byte) {
 	}
 }
 
-// advance records that the committed batches before an offset have been sent, and counts their records
-// from the position on.
+// advance records that the committed batches before an offset have been sent, and counts their
+// records from the position on.
 func (p *partitionCopy) advance(committed []byte, next int64) (records int64) {
 	var last []byte
 	for scan := batch.Scan(committed); scan.Next(); {

@@ -22,7 +22,8 @@ const LicencesPath = "/machine/licences"
 // LacksRoute reports whether a request has failed because the node's /api/v1 has no such route.
 func LacksRoute(err error) bool { return cli.HasCode(err, "unknown_route") }
 
-// LacksParameter reports whether a request has failed because its route has no such query parameter.
+// LacksParameter reports whether a request has failed because its route has no such query
+// parameter.
 func LacksParameter(err error, name string) bool {
 	return cli.HasCode(err, "invalid_request") && strings.Contains(err.Error(), "query."+name+": unknown parameter")
 }

@@ -88,8 +88,8 @@ func checkUnedited(r row, columns []fieldColumn, value []byte) error {
 	return nil
 }
 
-// mayBeEmpty reports whether an empty cell can stand for a field's text. An object or an array has its
-// content in other columns, and programs such as pandas clear a placeholder.
+// mayBeEmpty reports whether an empty cell can stand for a field's text. An object or an array has
+// its content in other columns, and programs such as pandas clear a placeholder.
 func mayBeEmpty(c fieldColumn, stored string) bool {
 	stored = strings.TrimSpace(stored)
 	return stored == "" || stored[0] == '{' || stored[0] == '[' || isPlaceholder(stored) || element().MatchString(c.Name)
@@ -104,7 +104,8 @@ var booleans = map[string][]string{
 	"false": {"false", "falsch", "faux", "falso", "onwaar"},
 }
 
-// sameText reports whether a cell has a text as an export has escaped it, or a spreadsheet has saved it.
+// sameText reports whether a cell has a text as an export has escaped it, or a spreadsheet has
+// saved it.
 func sameText(cell, stored string) bool {
 	bare := func(text string) string {
 		return strings.Map(func(r rune) rune {

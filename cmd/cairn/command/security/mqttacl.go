@@ -102,8 +102,8 @@ func removeMQTTACLs(c *cobra.Command, on aclResourceFlags, args []string, anyFil
 	return cli.NewPrinter(c).Result("Removed "+cli.Count(removed, "MQTT ACL")+".", map[string]any{"user": args[0], "removed": removed})
 }
 
-// removeMQTTACLsBesideKafka removes a user's MQTT ACLs with any of the operations, in the cluster that
-// the command reaches over Kafka's protocol.
+// removeMQTTACLsBesideKafka removes a user's MQTT ACLs with any of the operations, in the cluster
+// that the command reaches over Kafka's protocol.
 func removeMQTTACLsBesideKafka(c *cobra.Command, user string, operations []kadm.ACLOperation) (removed int, _ error) {
 	query := url.Values{"user": {strings.TrimPrefix(user, acl.UserPrefix)}}
 	all := slices.Contains(operations, kadm.OpAny) || slices.Contains(operations, kadm.OpAll)

@@ -32,7 +32,8 @@ type ZnodeExport struct {
 // isSystem reports whether a znode is the root of a subtree that ZooKeeper or cairn maintains.
 func isSystem(path string) bool { return path == "/zookeeper" || path == "/cairn" }
 
-// exporter reads the types of znodes from the tree, because ZooKeeper's protocol does not show them.
+// exporter reads the types of znodes from the tree, because ZooKeeper's protocol does not show
+// them.
 type exporter struct{ ensemble *ensemble.Ensemble }
 
 func (e exporter) serve(ctx context.Context, in *struct {
@@ -68,8 +69,8 @@ func (e exporter) serve(ctx context.Context, in *struct {
 	})
 }
 
-// addType completes a znode that the caller has read. It returns errSkipSubtree if the znode has been
-// deleted since.
+// addType completes a znode that the caller has read. It returns errSkipSubtree if the znode has
+// been deleted since.
 func (e exporter) addType(z *ZnodeExport, at string, czxid int64) error {
 	deleted := false
 	err := e.ensemble.View(func(t *znode.Tree, _ *ensemble.Watches) {

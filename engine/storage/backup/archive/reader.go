@@ -14,7 +14,8 @@ import (
 type Reader struct {
 	// Manifest is valid after Open. Next raises its log start offsets as the backup directs.
 	Manifest *Manifest
-	// Records counts the records read so far, except those before their partition's log start offset.
+	// Records counts the records read so far, except those before their partition's log start
+	// offset.
 	Records int64
 	// Notes holds the node's remarks about the backup, once Next has returned io.EOF.
 	Notes []string

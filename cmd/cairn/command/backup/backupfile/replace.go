@@ -46,8 +46,8 @@ func CheckReplaceable(name string, scope Scope) error {
 	return checkReplaceable(name, scope, func(*Input) bool { return true })
 }
 
-// checkReplaceable calls isBackup for an encrypted file without a label, which Open can only presume
-// to be a full backup.
+// checkReplaceable calls isBackup for an encrypted file without a label, which Open can only
+// presume to be a full backup.
 func checkReplaceable(name string, scope Scope, isBackup func(*Input) bool) error {
 	switch info, err := os.Stat(name); {
 	case errors.Is(err, fs.ErrNotExist):
@@ -73,7 +73,8 @@ func checkReplaceable(name string, scope Scope, isBackup func(*Input) bool) erro
 	return nil
 }
 
-// provesFull reports whether an encrypted file has the mark, or the keys show it to be a full backup.
+// provesFull reports whether an encrypted file has the mark, or the keys show it to be a full
+// backup.
 func (k *Keys) provesFull(in *Input) bool {
 	if in.Kind == envelope.PublicKey {
 		var mark markFinder

@@ -24,8 +24,8 @@ type Output struct {
 }
 
 // Create creates the temporary file for a full backup, readable only by its owner. The caller must
-// call Discard, also after a successful Save. The keys have the new backup's passphrase, if it has one:
-// an existing file with a passphrase is replaced only if they decrypt it.
+// call Discard, also after a successful Save. The keys have the new backup's passphrase, if it has
+// one: an existing file with a passphrase is replaced only if they decrypt it.
 func Create(name string, keys Keys) (*Output, error) {
 	if target, err := filepath.EvalSymlinks(name); err == nil {
 		name = target
