@@ -2,13 +2,16 @@ package services_test
 
 import (
 	"fmt"
+	"net/netip"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	v1 "cairn/engine/api"
 	"cairn/engine/base/limits"
+	"cairn/engine/node"
 	"cairn/engine/servicekit/route"
 )
 
@@ -70,6 +73,29 @@ func TestTransformHasItsCreatorsRights(t *testing.T) {
 	}
 	admin.do("PATCH", "/transforms/t", fields{"take_over": true}).want(200)
 	c.wantCommitted("out", "1", "2", "3", "4")
+}
+
+func TestOnlyOperatorsManageTransformsWithoutUsers(t *testing.T) {
+	t.Parallel()
+	var operator atomic.Bool
+	c := newCluster(t, clusterOptions{Configure: func(_ int, _ *node.Config, deps *node.Deps) {
+		deps.IsOperator = func(_, _ netip.AddrPort) bool { return operator.Load() }
+	}})
+	h := c.anonymous()
+	c.newTopic("in", 1)
+	c.feed("in", `{"n":1}`)
+	create := fields{"name": "t", "from": "in", "to": "out", "jq": ".n", "paused": true}
+	wantMessage(t, h.do("POST", "/transforms", create), 403, "forbidden", "group cairn")
+	c.owner().do("POST", "/transforms", create).want(201)
+	h.do("PATCH", "/transforms/t", fields{"jq": "."}).want(403)
+	h.do("DELETE", "/transforms/t", nil).want(403)
+
+	h.do("GET", "/transforms/t", nil).want(200)
+	h.do("GET", "/topics/in/records?"+jqParameter(".n == 1"), nil).want(200)
+	h.do("POST", "/transform-previews", fields{"from": "in", "jq": ".n"}).want(200)
+
+	operator.Store(true)
+	h.do("PATCH", "/transforms/t", fields{"jq": "."}).want(200)
 }
 
 func TestUsersAreKeptApart(t *testing.T) {

@@ -100,6 +100,10 @@ func ZooKeeperSession(ctx context.Context) (*host.Session, error) {
 	return nil, errNoLease
 }
 
+// IsOperator reports whether the routes for admins would serve the request whose handler was given
+// ctx without a login.
+func IsOperator(ctx context.Context) bool { return callOf(ctx).isOperator() }
+
 // isOperator reports whether the routes for admins would serve the request without its credentials.
 func (c *call) isOperator() bool {
 	r := c.request.Clone(c.request.Context())

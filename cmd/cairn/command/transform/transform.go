@@ -46,7 +46,7 @@ func Command() *cobra.Command {
 		Use: "transform", Aliases: []string{"transforms"}, Short: "Manage transforms, which filter, aggregate and score records",
 		Long: "A transform reads a topic, applies its steps to each record, and writes the results to other topics\n" +
 			"exactly once. It runs with the ACLs of the user who has created it. Until the cluster has users,\n" +
-			"run these commands on a node's own machine.\n\n" + stepsOverview(),
+			"run these commands on a node's machine, as root, the node's user or a member of the group cairn.\n\n" + stepsOverview(),
 	}
 	cli.AddHTTP(c)
 	cli.Group(c)

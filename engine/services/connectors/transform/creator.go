@@ -86,25 +86,34 @@ type Caller struct {
 	Admin bool
 	// Viewer callers see the status of all transforms and models, and change nothing.
 	Viewer bool
+	// local is set for a viewer without a login on the node's machine, in a cluster without users.
+	local bool
 }
+
+// MayRunSteps reports whether the caller may run steps on the records that it can read, as a
+// preview and a search do.
+func (c *Caller) MayRunSteps() bool { return c.Admin || c.User != "" || c.local }
 
 // Owns reports whether the caller may read and change something that belongs to the owner.
 func (c *Caller) Owns(owner Creator) bool {
 	return c.Admin || !c.Viewer && c.User != "" && c.User == owner.User && (owner.ID == "" || owner.ID == c.ID)
 }
 
-// CallerOf returns the caller for an authenticated principal. Until the cluster has users, a client on
-// the node's machine is an admin, and any other client is a viewer, as for connectors.
-func (n *Node) CallerOf(p *policy.Principal, role auth.Role) Caller {
+// CallerOf returns the caller for an authenticated principal. Until the cluster has users, an
+// operator of the node's machine is an admin, and any other client is a viewer, as for connectors.
+func (n *Node) CallerOf(p *policy.Principal, role auth.Role, isOperator func() bool) Caller {
 	if p.User == nil {
-		admin := p.Owner || p.Local() && !n.deps.Users.Any()
-		return Caller{Admin: admin, Viewer: !admin}
+		local := p.Local() && !n.deps.Users.Any()
+		if p.Owner || (local && isOperator()) {
+			return Caller{Admin: true}
+		}
+		return Caller{Creator: Creator{Address: p.Address, Proxied: p.Proxied}, Viewer: true, local: local}
 	}
 	user, exists := n.deps.Users.Find(p.User.Name)
 	if !exists || !p.User.IsUser() {
 		return Caller{}
 	}
-	return Caller{Creator{user.Name, user.ID(), p.Address, p.Certified, p.Proxied}, role == auth.Admin, role == auth.Viewer}
+	return Caller{Creator: Creator{user.Name, user.ID(), p.Address, p.Certified, p.Proxied}, Admin: role == auth.Admin, Viewer: role == auth.Viewer}
 }
 
 // Enroll prepares the caller to own something, or refuses that. It gives the user an ID if necessary.
@@ -113,7 +122,8 @@ func (n *Node) Enroll(ctx context.Context, c *Caller) error {
 	case c.Viewer && c.User != "":
 		return fmt.Errorf("%w: a viewer cannot change transforms or models", ErrDenied)
 	case c.User == "" && !c.Admin:
-		return fmt.Errorf("%w: log in as a user of the cluster; until it has users, it accepts this request only on a node's own machine", ErrDenied)
+		return fmt.Errorf("%w: log in as a user of the cluster; until it has users, run the command on a node's machine "+
+			"as root, as the node's user or as a member of the group cairn", ErrDenied)
 	case c.User == "" || c.ID != "":
 		return nil
 	}

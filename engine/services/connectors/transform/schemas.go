@@ -7,6 +7,7 @@ import (
 	"hash/crc32"
 	"time"
 
+	"cairn/engine/auth/policy"
 	"cairn/engine/servicekit/records"
 	"cairn/engine/services/connect/task"
 	"cairn/engine/services/connectors/transform/steps"
@@ -64,7 +65,9 @@ func (n *Node) schemaFinder(ctx context.Context, c *Caller) steps.SchemaFinder {
 		if err != nil {
 			return schema, err
 		}
-		p.Owner = p.Owner && c.Admin // an anonymous caller has no user either
+		if c.User == "" && !c.Admin { // an anonymous caller
+			p = policy.Principal{Address: c.Address, Proxied: c.Proxied}
+		}
 		return findSchema(ctx, n.deps.Schemas.ReaderFor(p), q)
 	}
 }

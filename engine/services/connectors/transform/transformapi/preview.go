@@ -22,7 +22,7 @@ const previewRecordsDefault = 100
 
 func (c routes) preview(ctx context.Context, in *struct{ Body v1.TransformDraft }) (v1.TransformPreview, error) {
 	caller, draft := c.caller(ctx), &in.Body
-	if caller.User == "" && !caller.Admin {
+	if !caller.MayRunSteps() {
 		return v1.TransformPreview{}, problemOf(c.node.Enroll(ctx, caller))
 	}
 	values, err := c.draftSettings(ctx, caller, draft)

@@ -75,7 +75,7 @@ type TransformName struct {
 
 func (c routes) caller(ctx context.Context) *transform.Caller {
 	who := route.CallerOf(ctx)
-	return new(c.node.CallerOf(&who.Principal, who.Role))
+	return new(c.node.CallerOf(&who.Principal, who.Role, func() bool { return route.IsOperator(ctx) }))
 }
 
 // author returns the caller of a request that changes something.

@@ -15,7 +15,7 @@ func JQ(node *transform.Node) records.JQ { return routes{node: node}.predicate }
 
 func (c routes) predicate(ctx context.Context, topic, expr string) (records.Predicate, error) {
 	caller := c.caller(ctx)
-	if caller.User == "" && !caller.Admin {
+	if !caller.MayRunSteps() {
 		return nil, problemOf(c.node.Enroll(ctx, caller))
 	}
 	run := c.node.Predicate(caller, topic, expr)
