@@ -45,7 +45,10 @@ func (s *session) loadState(rd *records.Reader, all records.Range, last *checkpo
 	if err != nil {
 		return err
 	}
-	changed := earlier.Text != s.spec.Text
+	if last.Steps != "" && !s.earlierBroken { // the defaults decide where windows start
+		s.child.FormerDefaults = last.FormerDefaults
+	}
+	changed := earlier.Text != s.spec.Text || s.child.FormerDefaults != s.env.FormerDefaults
 	if changed {
 		if err := s.define(earlier); err != nil {
 			return s.blameEarlierSteps(err)
@@ -63,6 +66,7 @@ func (s *session) loadState(rd *records.Reader, all records.Range, last *checkpo
 	}
 	s.dirty = true
 	s.status.setSummary(child.Summary{}) // the next commit describes the present steps
+	s.child.FormerDefaults = s.env.FormerDefaults
 	return s.child.Succeed(s.spec.Text, applies)
 }
 

@@ -26,8 +26,9 @@ const previewInferenceBatch = 64
 // string with `tonumber`. Only a preview reports this. Grade: note.
 const codeTypeMismatch task.Code = "transform-string-compared-with-number"
 
-// A window step has `time` and `time_zone`, but its windows are aligned to UTC. Add `day_start` to
-// make them follow the zone. Only a preview reports this. Grade: note.
+// A window step has `time` and `time_zone`, but keeps the windows in UTC with which an earlier
+// release has stored it. Add `day_start` to make them follow the zone. Only a preview reports this.
+// Grade: note.
 const codeZoneIgnored task.Code = "transform-windows-in-utc"
 
 // errFull ends a preview whose output has reached a limit.
@@ -122,6 +123,9 @@ func (n *Node) Preview(ctx context.Context, c *Caller, config settings.Config, f
 		}
 		return v.run(p, input)
 	})
+	if !formerDefaults {
+		return &v.Preview, err
+	}
 	for i, text := range s.Outline.IgnoredZones(n.deps.Clock.Now().UnixMilli()) {
 		v.Warnings = append(v.Warnings, task.Finding{Code: codeZoneIgnored, Subject: "window/" + strconv.Itoa(i+1), Text: text})
 	}

@@ -236,7 +236,8 @@ func (s *session) commit() error {
 	c := checkpoint{
 		Topic: s.spec.From, TopicID: s.input.id[:], StateID: s.stateID[:], Totals: s.totals, TimeMs: s.env.Clock.Now().Wall.UnixMilli(),
 		Harm: s.counts.Harm, Checksum: &summary.Checksum, Survey: summary.Survey, Open: summary.Open,
-		Ordered: s.input.growth.ordered, KeysMove: s.input.growth.keysMove, Tails: s.tails, Steps: s.stepsID,
+		Ordered: s.input.growth.ordered, KeysMove: s.input.growth.keysMove, Tails: s.tails,
+		Steps: s.stepsID, FormerDefaults: s.env.FormerDefaults,
 	}
 	for _, p := range s.input.partitions {
 		c.Offsets, c.Records, c.Proofs = append(c.Offsets, p.At.Offset), append(c.Records, p.At.Records), append(c.Proofs, p.Proof())

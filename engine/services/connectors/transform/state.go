@@ -95,6 +95,8 @@ type checkpoint struct {
 	Tails    tails      `json:"tails,omitzero"`
 	// Steps is Spec.stepsID. Without it, the record with stepsKey may be outdated.
 	Steps string `json:"steps,omitempty"`
+	// FormerDefaults is the task.Env.FormerDefaults with which those steps have run.
+	FormerDefaults bool `json:"former_defaults,omitempty"`
 	// Unconfirmed lists the partitions in which a record that was read may still close windows.
 	Unconfirmed []int32 `json:"unconfirmed,omitempty"`
 	// Open is the number of records in open windows.

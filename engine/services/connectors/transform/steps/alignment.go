@@ -17,8 +17,7 @@ const (
 )
 
 // alignment makes windows follow the clock of a time zone. Without one, windows are multiples of
-// their size since 1970, as in the releases that lack it. Those releases accept time_zone beside
-// time, as the zone of that field, so this combination alone must not align the windows.
+// their size since 1970.
 type alignment struct {
 	grid   timefield.Grid
 	zone   *time.Location
@@ -42,10 +41,11 @@ func parseSize(s *settings) (millis int64, _ timefield.Length) {
 }
 
 // align applies the settings day_start and time_zone.
-func (c *windowConfig) align(s *settings, length timefield.Length) {
+func (c *windowConfig) align(s *settings, length timefield.Length, o options) {
 	text := s.text("day_start", "")
-	zoneOnly := c.times.zone != "" && c.time == nil
-	if text == "" && !zoneOnly && length.Months() == 0 {
+	onlyByZone := text == "" && length.Months() == 0
+	c.formerlyUTC = onlyByZone && c.times.zone != "" && c.time != nil
+	if (onlyByZone && c.times.zone == "") || (c.formerlyUTC && o.formerDefaults) {
 		return
 	}
 	dayStart, err := timefield.ParseDayStart(cmp.Or(text, "00:00"))
@@ -90,18 +90,18 @@ func (g tumbling) formatBound(t int64) string {
 	return formatTime(t)
 }
 
-// ignoresZone reports whether the windows are not aligned, and differ at a time from those that
-// would follow time_zone.
+// ignoresZone reports whether the windows of ParseFormer differ at a time from those that follow
+// time_zone.
 func (c *windowConfig) ignoresZone(t int64) bool {
-	if c.aligned != nil || c.times.zone == "" {
+	if !c.formerlyUTC {
 		return false
 	}
 	grid, err := timefield.NewGrid(timefield.LengthOf(time.Duration(c.size)*time.Millisecond), c.times.location, 0)
-	return err == nil && grid.At(t) != c.window(t)
+	return err == nil && grid.At(t) != tumbling{size: c.size}.window(t)
 }
 
-// IgnoredZones returns a warning for each window step that a user may expect to follow its
-// time_zone, but that does not at the given time.
+// IgnoredZones returns a warning for each window step that does not follow its time_zone at the
+// given time, if the transform runs with the defaults of ParseFormer.
 func (d *Definition) IgnoredZones(t int64) (warnings []string) {
 	for _, s := range d.steps {
 		if c, ok := s.config.(*windowConfig); ok && c.ignoresZone(t) {

@@ -29,8 +29,7 @@ func TestWindowsFollowAZone(t *testing.T) {
 		{`size = "1w"; day_start = "00:00"`, "2026-03-14T00:00:00Z", 1, []string{"2026-03-09T00:00:00Z 2026-03-16T00:00:00Z 1"}},
 		{`size = "1d"` + vienna, "1970-01-01T00:00:00Z", 23, []string{"1970-01-01T00:00:00+01:00 1970-01-02T00:00:00+01:00 23"}},
 		{`size = "1d"; time_zone = "Africa/Monrovia"`, "1970-06-01T12:00:00Z", 1, []string{"1970-06-01T00:44:30Z 1970-06-02T00:44:30Z 1"}},
-		// Released steps keep their windows.
-		{`size = "1d"; time = "t"; time_unit = "s"` + vienna, "2026-10-25T00:00:00Z", 24, []string{"2026-10-25T00:00:00Z 2026-10-26T00:00:00Z 24"}},
+		{`size = "1d"; time = "t"; time_unit = "s"` + vienna, "2026-10-24T22:00:00Z", 25, []string{"2026-10-25T00:00:00+02:00 2026-10-26T00:00:00+01:00 25"}},
 		{`size = "7d"`, "2026-03-14T00:00:00Z", 1, []string{"2026-03-12T00:00:00Z 2026-03-19T00:00:00Z 1"}},
 	} {
 		from, _ := time.Parse(time.RFC3339, c.from)
@@ -81,9 +80,14 @@ func TestALongDayIsNotIdle(t *testing.T) {
 	}
 }
 
+func TestStoredWindowsWithATimeStayInUTC(t *testing.T) {
+	c := parseWindow(newSettings(map[string]any{"size": "1d", "time": "t", "time_zone": "+01:00"}), options{formerDefaults: true})
+	expect(t, []string{c.layout(), c.formatBound(c.window(0).End)}, `window 86400000 [] "" ".t" auto "" "+01:00"`, "1970-01-02T00:00:00Z")
+}
+
 func TestAlignmentSettings(t *testing.T) {
 	const released = `type = "window"; size = "1d"; time = "t"; time_zone = "Asia/Kolkata"`
-	earlier, _ := Parse(file(released))
+	earlier, _ := ParseFormer(file(released))
 	for settings, want := range map[string]string{
 		`; day_start = "00:00"`: "", `; day_start = "6"`: `day_start "6" is not a time of day`, `; day_start = 06:00:00`: "must be a string in quotes",
 	} {

@@ -55,7 +55,8 @@ type Anomaly struct{ Field, Into string }
 // Parse validates a steps file, in TOML or JSON. It runs none of the file's expressions.
 func Parse(text string) (*Definition, error) { return parse(text, options{}) }
 
-// ParseFormer is like Parse, for steps that release 6 has stored: a window has no grace by default.
+// ParseFormer is like Parse, for steps that release 6 has stored: a window has no grace by default,
+// and its time_zone alone does not align it if it has a time.
 func ParseFormer(text string) (*Definition, error) { return parse(text, options{formerDefaults: true}) }
 
 // Outline is like Parse, but leaves the jq expressions unread, so that its time and memory are small

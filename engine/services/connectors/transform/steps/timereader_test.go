@@ -16,9 +16,9 @@ func TestWindowsReadTimesWithAFormatAndAZone(t *testing.T) {
 		{"", `202603141000`, 0, `"1976-06-02T22:39:00Z"`},
 		{`; time_format = "%Y%m%d%H%M"`, `202603141000`, 0, `"2026-03-14T10:00:00Z"`},
 		{`; time_unit = "s"`, `"2026-03-14 10:00"`, 0, `"2026-03-14T10:00:00Z"`},
-		{`; time_format = "mdy"` + berlin, `"07/02/26 1:00 PM"`, 0, `"2026-07-02T11:00:00Z"`},
-		{berlin, `"2026-10-25 02:30"`, secondPass + 2000, `"2026-10-25T01:30:00Z"`},
-		{berlin, `"2026-10-25 02:30"`, secondPass - 3600_000, `"2026-10-25T00:30:00Z"`},
+		{`; time_format = "mdy"` + berlin, `"07/02/26 1:00 PM"`, 0, `"2026-07-02T13:00:00+02:00"`},
+		{berlin, `"2026-10-25 02:30"`, secondPass + 2000, `"2026-10-25T02:30:00+01:00"`},
+		{berlin, `"2026-10-25 02:30"`, secondPass - 3600_000, `"2026-10-25T02:30:00+02:00"`},
 		{berlin, `"2026-10-25 02:30"`, 0, `step 1 (window): field .t: "2026-10-25 02:30" occurs twice in Europe/Berlin`},
 		{"", `"14/03/2026"`, 0, `step 1 (window): field .t: "14/03/2026" does not show the order of day, month and year; set time_format to dmy`},
 	} {
@@ -70,7 +70,7 @@ func TestJQReadsTimesWithAUnitAFormatAndAZone(t *testing.T) {
 func TestOnlyNewTimeSettingsChangeTheLayoutOfState(t *testing.T) {
 	layout := func(table map[string]any) string {
 		table["size"], table["time"] = "1s", "t"
-		return parseWindow(newSettings(table), options{}).layout()
+		return parseWindow(newSettings(table), options{formerDefaults: true}).layout()
 	}
 	expect(t, []string{layout(map[string]any{}), layout(map[string]any{"time_zone": "+01:00"})}, `window 1000 [] "" ".t" auto`, `window 1000 [] "" ".t" auto "" "+01:00"`)
 }

@@ -27,6 +27,8 @@ type windowConfig struct {
 	keepLate  bool // as dead letters
 	lateTopic string
 	keysMax   int
+	// formerlyUTC means that ParseFormer applies time_zone only to the field in time.
+	formerlyUTC bool
 	// estimatedWindows is the number of open windows per key in the estimate of the state. It leaves
 	// out the default grace, which must not make a valid file invalid.
 	estimatedWindows int64
@@ -37,7 +39,7 @@ func parseWindow(s *settings, o options) *windowConfig {
 	size, length := parseSize(s)
 	c := &windowConfig{tumbling: tumbling{size: size}, fields: s.fields("fields", 64), key: s.field("key"), time: s.field("time")}
 	c.times = parseTimeReader(s, c.time != nil, true)
-	c.align(s, length)
+	c.align(s, length, o)
 	if c.grace = s.duration("grace", 0, 0); c.grace > limits.StepGraceWindowsMax*c.size {
 		s.fail("grace", "must be at most %d times the size", limits.StepGraceWindowsMax)
 	}
