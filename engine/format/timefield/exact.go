@@ -24,7 +24,7 @@ func (p *Parser) parseExact(text string) (exact, error) {
 	switch {
 	case len(text) > textBytesMax:
 		return exact{}, errLong
-	case p.unit != "", p.pattern == "" && !p.serial && isNumber(text) && !isCompactDate(text):
+	case p.unit != "", p.pattern == "" && !p.serial && isNumber(text) && !IsCompactDate(text):
 		return p.parseUnix(text)
 	}
 	c, err := p.parseCivil(text)

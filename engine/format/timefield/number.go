@@ -48,9 +48,10 @@ func isNumber(text string) bool {
 	return err == nil && !math.IsNaN(n) && !math.IsInf(n, 0)
 }
 
-// isCompactDate reports whether a number is YYYYMMDD, YYYYMMDDhhmm or YYYYMMDDhhmmss. As Unix times,
-// these would be in 1970, 1976 or the 27th century. Ten digits are Unix seconds of the 2030s.
-func isCompactDate(number string) bool {
+// IsCompactDate reports whether a number is YYYYMMDD, YYYYMMDDhhmm or YYYYMMDDhhmmss. As Unix
+// times, these would be in 1970, 1976 or the 27th century. Ten digits are Unix seconds of the
+// 2030s.
+func IsCompactDate(number string) bool {
 	n := len(number)
 	return (n == 8 || n == 12 || n == 14) && digitsAt(number) == n && (number[:2] == "19" || number[:2] == "20")
 }

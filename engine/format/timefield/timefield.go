@@ -122,7 +122,7 @@ func (p *Parser) parse(text string) (Time, error) {
 			return Time{}, fmt.Errorf("is not a number, but %sformat is %s", p.prefix, p.unit)
 		}
 		return Time{Millis: millis}, nil
-	case isNumber(text) && !isCompactDate(text):
+	case isNumber(text) && !IsCompactDate(text):
 		millis, ok := Unix(text, "")
 		if !ok {
 			return Time{}, fmt.Errorf("is a number whose unit is unclear; set %sformat to s, ms, us or ns since 1970, or to excel for a spreadsheet's days", p.prefix)

@@ -69,7 +69,7 @@ func (r timeReader) read(f *field, d document, timestamp int64) (int64, error) {
 	} else if value.Type != gjson.Number {
 		return 0, f.errNot("a time such as 2026-03-14T08:00:00Z or a number since 1970", value)
 	}
-	if r.format == "" && isNumeric(text) { // also 202603141000, as in earlier releases
+	if r.format == "" && r.isUnixTime(text) {
 		if t, ok := timefield.Unix(text, strings.TrimPrefix(r.unit, "auto")); ok {
 			return t, nil
 		}
@@ -94,7 +94,7 @@ func (r timeReader) readResult(value any, timestamp int64) (int64, error) {
 		text = string(encode(value))
 	}
 	switch {
-	case r.format != "" && (isText || isNumber), isText && !isNumeric(text):
+	case r.format != "" && (isText || isNumber), isText && !isNumeric(text), r.hasUnit && r.isCompactDate(text):
 		return r.parse(text, timestamp)
 	case r.hasUnit:
 		if t, ok := timefield.Unix(text, strings.TrimPrefix(r.unit, "auto")); ok && t >= 0 && t < timeMax {
@@ -113,6 +113,13 @@ func (r timeReader) parse(text string, timestamp int64) (int64, error) {
 		}
 	}
 	return t.Millis, err
+}
+
+func (r timeReader) isUnixTime(text string) bool { return isNumeric(text) && !r.isCompactDate(text) }
+
+// isCompactDate reports whether a number such as 202603141000 is a date, as it is in an import.
+func (r timeReader) isCompactDate(text string) bool {
+	return r.unit == "auto" && timefield.IsCompactDate(text)
 }
 
 func isNumeric(text string) bool {
