@@ -93,29 +93,44 @@ func (c *modelConfig) checkFields(m *onnx.Model) error {
 		return fmt.Errorf("model %q takes %s, but the step lists %s%s", c.name,
 			plural.Count(m.Features(), "feature"), plural.Count(len(c.fields), "field"), order)
 	}
-	var names []string
-	for _, f := range c.fields {
-		names = append(names, f.name)
-	}
-	// Earlier releases run the other models with fields in any order, and such steps must still start.
-	if m.Imputes() && !slices.Equal(names, inputs) && slices.Equal(slices.Sorted(slices.Values(names)), slices.Sorted(slices.Values(inputs))) {
-		return fmt.Errorf("the step lists the columns of model %q in another order%s", c.name, order)
-	}
 	return nil
+}
+
+// featuresFor returns the features in the order of a model's inputs. Fields that have exactly the
+// inputs' names are matched by name, and any others by position.
+func (c *modelConfig) featuresFor(m *onnx.Model) features {
+	inputs := m.Inputs()
+	if len(inputs) != len(c.fields) {
+		return c.features
+	}
+	ordered := c.features
+	ordered.fields = make([]*field, 0, len(inputs))
+	for _, name := range inputs {
+		i := slices.IndexFunc(c.fields, func(f *field) bool { return f.name == name })
+		if i < 0 {
+			return c.features
+		}
+		ordered.fields = append(ordered.fields, c.fields[i])
+	}
+	return ordered
 }
 
 func (c *modelConfig) start() (stage, stateful) { return &modelStage{modelConfig: c}, nil }
 
 type modelStage struct {
 	*modelConfig
+	// ordered is featuresFor the model of the current batch, because a model can be replaced.
+	ordered features
 	row     modelRow
 	outputs []byte
 }
 
 func (m *modelStage) process(r *run, in, out []item) ([]item, error) {
+	model := r.env.Models[m.name]
+	m.ordered = m.featuresFor(model)
 	for i := range in {
 		if it := &in[i]; it.live() && it.Value != nil {
-			if err := m.score(r.env.Models[m.name], it); err != nil {
+			if err := m.score(model, it); err != nil {
 				r.fail(it, err)
 				continue
 			}
@@ -130,7 +145,7 @@ func (m *modelStage) score(model *onnx.Model, it *item) error {
 	if err != nil {
 		return err
 	}
-	if err := m.row.read(m.features, d, model); err != nil {
+	if err := m.row.read(m.ordered, d, model); err != nil {
 		return err
 	}
 	if err := m.evaluate(model); err != nil {
@@ -147,18 +162,18 @@ func (m *modelStage) evaluate(model *onnx.Model) (err error) {
 	switch {
 	case !incomplete:
 	case imputeOnly && !model.Imputes() && model.Routes():
-		return fmt.Errorf(useTrees, m.row.errMissing(m.features))
+		return fmt.Errorf(useTrees, m.row.errMissing(m.ordered))
 	case imputeOnly && !model.Imputes(), m.missing == missingFail:
-		return m.row.errMissing(m.features)
+		return m.row.errMissing(m.ordered)
 	}
 	m.outputs, err = model.Run(m.outputs[:0], m.row.numbers, m.row.strings...)
 	switch {
 	case incomplete && (errors.Is(err, onnx.ErrMissing) || errors.Is(err, onnx.ErrTreesLackMissing)):
-		return m.row.errUnhandled(m.features, err)
+		return m.row.errUnhandled(m.ordered, err)
 	case err != nil:
 		return fmt.Errorf("model %q: %w", m.name, err)
 	case incomplete && imputeOnly && model.Routed():
-		return fmt.Errorf(useTrees, m.row.errMissing(m.features))
+		return fmt.Errorf(useTrees, m.row.errMissing(m.ordered))
 	}
 	return nil
 }

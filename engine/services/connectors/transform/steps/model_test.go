@@ -76,10 +76,24 @@ func TestFieldsMustFitNamedInputs(t *testing.T) {
 	for fields, want := range map[string]string{
 		`["wide", "line", "site"]`: "<nil>",
 		`["w", "line", "at.site"]`: "<nil>",
-		`["line", "wide", "site"]`: `step 1 (model): the step lists the columns of model "m" in another order` + order,
+		`["line", "wide", "site"]`: "<nil>",
 		`["wide", "line"]`:         `step 1 (model): model "m" takes 3 features, but the step lists 2 fields` + order,
 	} {
 		d, _ := Parse(file(`type = "model"; model = "m"; fields = ` + fields))
 		expect(t, []string{fmt.Sprint(d.CheckModel("m", m))}, want)
 	}
+}
+
+func TestNamedInputsAreMatchedByName(t *testing.T) {
+	m := loadModel(t, "pipelines/columns-double")
+	const value = `{"wide":1,"line":10,"site":"north"}`
+	score := func(fields string) []string {
+		p := start(t, file(`type = "model"; model = "m"; fields = `+fields), Env{Models: map[string]*onnx.Model{"m": m}})
+		return process(p, record("", 0, value))
+	}
+	want := score(`["wide", "line", "site"]`)
+	if !strings.Contains(want[0], `"prediction"`) {
+		t.Fatal(want)
+	}
+	expect(t, score(`["site", "wide", "line"]`), want...)
 }
