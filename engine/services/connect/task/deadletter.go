@@ -59,9 +59,11 @@ func DeadLetterOf(topic string, r *records.Record, reason error) DeadLetter {
 	return DeadLetter{Record: letter, Reason: reason, Batch: r.Batch, WholeBatch: r.Size == 0}
 }
 
-// DeadLetterTopicSettings returns the settings of a new dead letter topic.
+// DeadLetterTopicSettings returns the settings of a new dead letter topic. A dead letter may be the
+// only copy of its record, so it does not expire. If a full disk refuses the topic, its connectors
+// wait, and keep their input.
 func DeadLetterTopicSettings() map[string]string {
-	return map[string]string{"max.message.bytes": strconv.Itoa(deadLetterBatchBytes)}
+	return map[string]string{"max.message.bytes": strconv.Itoa(deadLetterBatchBytes), "retention.ms": "-1"}
 }
 
 // deadLetters is the producer of dead letters, which is opened on first use.

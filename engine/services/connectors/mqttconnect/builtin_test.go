@@ -115,6 +115,10 @@ func TestBuiltinSinkKeepsPropertiesAndDoesNotLoop(t *testing.T) {
 	if text := fmt.Sprintf("%d %s %s %s %s", len(got), got[0].Key, got[1].Key, dead[0].Key, dead[1].Key); text != "2 valves/first valves/last # oversized" {
 		t.Errorf("the records and the dead letters are %s", text)
 	}
+	kept, err := kafkaadmin.DescribeSettings(t.Context(), producer, kmsg.ConfigResourceTypeTopic, "_dead_letters", false, "retention.ms")
+	if err != nil || *kept[0].Value != "-1" {
+		t.Errorf("the dead letters expire: %v", err)
+	}
 	if text := fmt.Sprintf("%s", got[0].Headers); !strings.HasPrefix(text, "[{cairn.mqtt.source mqtt} {mqtt.content.type text/plain} {unit bar} {cairn.mqtt.sink ") {
 		t.Errorf("the headers are %s", text)
 	}
