@@ -290,6 +290,12 @@ func TestCertificatesOfUsers(t *testing.T) {
 	if _, old := u.Shows("anna", first); err != nil || other == first || !IsRefusal(old) {
 		t.Errorf("%v; the old certificate: %v", err, old)
 	}
+	if u.Is(*who) || u.RoleOf(*who) != NoRole || !u.Is(u.Called("anna")) {
+		t.Error("a renewal must end the logins by the old certificate, and no others")
+	}
+	if who, err = u.Shows("anna", other); err != nil || !(Delegation{}).Of(*who).MayRenew(*who) {
+		t.Fatalf("the new certificate cannot renew its own token: %v", err)
+	}
 	if err := errors.Join(u.Delete(ctx, "anna"), u.Create(ctx, "anna", "correct horse", Admin, false)); err != nil {
 		t.Fatal(err)
 	}

@@ -47,6 +47,7 @@ const userKind = "User:"
 
 // MayRenew reports whether a client may renew or expire the token.
 func (d Delegation) MayRenew(who Client) bool {
+	who.issuer, who.certificate = "", "" // how the owner has logged in does not matter
 	return d.owner() == who || d.Owner != userKind+who.Name && d.Concerns(userKind+who.Name)
 }
 

@@ -55,6 +55,8 @@ type Client struct {
 	created int64
 	foreign bool   // authenticated by the operator's own CA, token issuer or password list
 	issuer  string // the cluster CA that signed the client's certificate, if any; see CertifiedBy
+	// certificate is the id in that certificate, if it names a user of the cluster.
+	certificate string
 }
 
 // Created returns the Entry.Created of the client's user, or 0 for an external client.
@@ -84,7 +86,7 @@ func (u *Users) Shows(name, id string) (*Client, error) {
 	case id == "" || user.Certificate() != id:
 		return nil, refuse("the certificate of user %q has been revoked", name)
 	}
-	return &Client{Name: name, created: e.Created}, nil
+	return &Client{Name: name, created: e.Created, certificate: id}, nil
 }
 
 // NewCertificates returns the certificate id to put into a user's new client certificate. A
@@ -172,27 +174,31 @@ func (u *Users) All() []User {
 }
 
 // Is reports whether an authenticated client is still valid. A client becomes invalid when its user
-// is deleted, or when the cluster CA that signed its certificate is replaced. A client that was
-// authenticated externally (see External) needs no user.
+// is deleted, when its certificate is revoked, or when the cluster CA that signed that certificate
+// is replaced. A client that was authenticated externally (see External) needs no user.
 func (u *Users) Is(c Client) bool {
-	if u.issuerRetired(c) {
-		return false
-	}
 	if c.foreign {
-		return true
+		return !u.issuerRetired(c)
 	}
-	_, e, ok := u.find(c.Name)
-	return ok && e.Created == c.created
+	_, valid := u.userOf(c)
+	return valid
 }
 
 // RoleOf returns the role of an authenticated client. It returns NoRole if the client is no longer
 // valid (see Is), or if the client was authenticated externally (see External).
 func (u *Users) RoleOf(c Client) Role {
-	user, e, ok := u.find(c.Name)
-	if !ok || c.foreign || e.Created != c.created || u.issuerRetired(c) {
+	user, valid := u.userOf(c)
+	if !valid {
 		return NoRole
 	}
 	return user.Role()
+}
+
+// userOf returns a client's user, and whether the client is still valid as that user.
+func (u *Users) userOf(c Client) (_ User, valid bool) {
+	user, e, exists := u.find(c.Name)
+	revoked := c.certificate != "" && c.certificate != user.Certificate()
+	return user, exists && !c.foreign && e.Created == c.created && !revoked && !u.issuerRetired(c)
 }
 
 // Count is the number of users.

@@ -167,7 +167,7 @@ func (c *conn) rawStep() error {
 	return err
 }
 
-var errUserGone = fmt.Errorf("%w: the user was deleted, or the CA that signed the client certificate was replaced", errLogin)
+var errUserGone = fmt.Errorf("%w: the user was deleted, or the client certificate was revoked, or its CA was replaced", errLogin)
 
 // closeDeletedUsers closes the connections of deleted users whenever the users change. It runs
 // until the server stops.

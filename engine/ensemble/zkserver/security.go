@@ -295,7 +295,7 @@ func (c *conn) alter(change func(*znode.Access)) {
 	}
 }
 
-var errUserGone = errors.New("the user was deleted, the user's role has changed, or the CA that signed the client certificate was replaced")
+var errUserGone = errors.New("the user was deleted, the user's role has changed, or the client certificate was revoked, or its CA was replaced")
 
 // followUsers closes the connections of deleted users and of users whose role has changed. It runs
 // until the server closes.

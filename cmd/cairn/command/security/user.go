@@ -198,7 +198,7 @@ func userCertificate() *cobra.Command {
 		Example: "  cairn user certificate sensor-7\n  cairn user certificate sensor-7 --renew --to new.pem",
 	}
 	to := c.Flags().String("to", "", "new file to write the key and certificate to, or - for standard output; the file must not exist yet (default: NAME.pem)")
-	renew := c.Flags().Bool("renew", false, "revoke the user's earlier certificates; this closes their MQTT connections, but open Kafka and ZooKeeper connections stay open")
+	renew := c.Flags().Bool("renew", false, "revoke the user's earlier certificates, and close the connections that use them")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if cli.IsStdout(*to) {
 			return issueCertificate(c, args[0], *renew, c.OutOrStdout())
