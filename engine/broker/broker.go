@@ -148,6 +148,8 @@ type Deps struct {
 	// KeptClock reports whether the clock is kept synchronized, so that it can be used to validate
 	// producers' timestamps.
 	GoodClock, KeptClock func(clock.Now) bool
+	// EarliestTime is authority.Policy.Earliest.
+	EarliestTime func() time.Time
 	// Peers connects to the other brokers; it is nil on a standalone node.
 	Peers *peer.Peers
 	// Users holds the accounts that clients authenticate as.

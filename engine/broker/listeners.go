@@ -88,7 +88,7 @@ func (b *Broker) policy(l settings.Listener) (*authority.Policy, error) {
 		Own: own, Trusted: keys.Trusted, TrustedNames: keys.TrustedNames,
 		Authority: b.deps.Certificates.Authority, Users: b.deps.Users, Mapping: mapping, Clients: configured.Clients,
 		GoodClock: func() bool { return b.deps.KeptClock(b.deps.Clock.Now()) }, Now: func() time.Time { return b.deps.Clock.Now().ForCredentials() },
-		VersionMin: configured.Versions[0], VersionMax: configured.Versions[1], Suites: configured.Suites,
+		Earliest: b.deps.EarliestTime, VersionMin: configured.Versions[0], VersionMax: configured.Versions[1], Suites: configured.Suites,
 	}
 	if !keys.HasKey() || p.Clients != tls.NoClientCert {
 		b.deps.Certificates.Want()

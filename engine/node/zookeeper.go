@@ -40,7 +40,7 @@ func (n *Node) startZooKeeper() error {
 	}
 	n.onClose("zookeeper server", n.zookeeper.Stop)
 	return n.zookeeper.Start(zkservice.Deps{
-		Ensemble: n.ensemble, Spool: n.spool, Accounts: n.accounts, Clock: n.deps.Clock, Random: n.deps.Random,
+		Ensemble: n.ensemble, Spool: n.spool, Accounts: n.accounts, Clock: n.deps.Clock, Random: n.deps.Random, EarliestTime: n.time.Earliest,
 		ClockSynchronised: n.clockSynchronised, DirSizes: zkservice.DirSizes(n.deps.FS, n.ensembleConfig().Dir), Policy: &n.policy,
 	})
 }

@@ -31,11 +31,11 @@ type Policy struct {
 	// Clients determines whether clients must present a certificate: tls.NoClientCert,
 	// tls.RequestClientCert or tls.RequireAnyClientCert.
 	Clients tls.ClientAuthType
-	// GoodClock reports whether the wall clock is reliable. While the clock is unreliable,
-	// certificates are accepted regardless of the current time, because a wrong clock would lock
-	// out every client.
-	GoodClock func() bool
-	Now       func() time.Time
+	// GoodClock reports whether the wall clock is reliable. A wrong clock would lock out every
+	// client, so while it is unreliable, a certificate is refused only if it has expired before
+	// Earliest. That is a time that has certainly passed. The function may be nil.
+	GoodClock     func() bool
+	Now, Earliest func() time.Time
 	// The TLS versions and cipher suites that the operator allows. 0 and nil select Go's defaults.
 	VersionMin, VersionMax uint16
 	Suites                 []uint16
@@ -114,18 +114,12 @@ func (p *Policy) Client(s tls.ConnectionState) (*auth.Client, error) {
 
 // verifyExternal verifies a certificate chain against the operator's own CAs.
 func (p *Policy) verifyExternal(leaf *x509.Certificate, others []*x509.Certificate) error {
-	intermediates, times := x509.NewCertPool(), []time.Time{p.Now()}
+	intermediates := x509.NewCertPool()
 	for _, c := range others {
 		intermediates.AddCert(c)
 	}
-	if !p.GoodClock() { // unreliable clock: accept a chain that is valid at any one time
-		times = []time.Time{leaf.NotBefore, leaf.NotAfter}
-		for _, c := range others {
-			times = append(times, c.NotBefore)
-		}
-	}
 	var err error
-	for _, at := range times {
+	for _, at := range p.possibleTimes(leaf, others) {
 		if _, err = leaf.Verify(x509.VerifyOptions{
 			Roots: p.Trusted(), Intermediates: intermediates, CurrentTime: at, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
 		}); err == nil {
@@ -133,4 +127,25 @@ func (p *Policy) verifyExternal(leaf *x509.Certificate, others []*x509.Certifica
 		}
 	}
 	return err
+}
+
+// possibleTimes returns the times at which to verify a chain. With an unreliable clock, the chain
+// may be valid at any one time that is not known to have passed.
+func (p *Policy) possibleTimes(leaf *x509.Certificate, others []*x509.Certificate) []time.Time {
+	if p.GoodClock() {
+		return []time.Time{p.Now()}
+	}
+	times := []time.Time{leaf.NotBefore, leaf.NotAfter}
+	for _, c := range others {
+		times = append(times, c.NotBefore)
+	}
+	if p.Earliest != nil {
+		earliest := p.Earliest()
+		for i, at := range times {
+			if at.Before(earliest) {
+				times[i] = earliest
+			}
+		}
+	}
+	return times
 }

@@ -127,6 +127,17 @@ func (k *Keeper) Now() clock.Now { return k.Adjust(k.deps.Clock.Now()) }
 // System returns the time of this machine's clock.
 func (k *Keeper) System() time.Time { return k.deps.Clock.Now().Wall }
 
+// Earliest returns a time that has certainly passed, whatever the clocks show: the last verified
+// time, or that of the build.
+func (k *Keeper) Earliest() time.Time {
+	v := k.view.Load()
+	verified := time.UnixMilli(v.Own.History.LastVerified(v.origin.Add(k.deps.Clock.Now().Mono).UnixMilli()))
+	if verified.After(k.cfg.Built) {
+		return verified
+	}
+	return k.cfg.Built
+}
+
 // Adjust converts a reading of the machine's clock to the cluster's time. The result derives from
 // the monotonic clock, so a step of the machine's clock ages nothing before the rules have seen it.
 //

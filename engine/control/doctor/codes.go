@@ -26,8 +26,8 @@ const (
 	// A CA rotation is in progress, and the old CA is still valid. It is bad after 30 days.
 	// Grade: note or bad.
 	codeCARotating Code = "ca-rotating"
-	// The validity dates of client certificates are not checked until the clock is synchronised.
-	// Grade: note.
+	// Until the clock is synchronised, a client certificate counts as expired only if it had
+	// expired by the last verified time, or by the date of this build. Grade: note.
 	codeCertificateDatesUnchecked Code = "certificate-dates-unchecked"
 	// The node's TLS certificate has expired. Grade: bad.
 	codeCertificateExpired Code = "certificate-expired"

@@ -561,7 +561,7 @@ func (d *diagnosis) certificate(f *Facts) {
 	}
 	if !f.GoodClock && !f.Certificate.IsZero() {
 		d.addf(Note, codeCertificateDatesUnchecked, about(d.node),
-			"the validity dates of client certificates are not checked while the clock is not synchronised")
+			"while the clock is not synchronised, client certificates are refused only if they had expired by the last verified time")
 	}
 }
 

@@ -74,6 +74,8 @@ type Deps struct {
 	Random   io.Reader
 	// ClockSynchronised reports whether the wall clock is reliable enough to check certificates.
 	ClockSynchronised func() bool
+	// EarliestTime is authority.Policy.Earliest.
+	EarliestTime func() time.Time
 	// DirSizes returns the sizes in bytes of the ensemble's snapshots and of its log.
 	DirSizes func() (snapshots, log int64)
 }

@@ -89,7 +89,7 @@ func (s *Service) openTLS(deps Deps) (*authority.Policy, error) {
 	ca := deps.Accounts.CA
 	p := &authority.Policy{
 		Own: ca.NodeCertificate, Authority: ca.Authority, Users: deps.Accounts.Users, Mapping: subjects, Clients: t.Clients,
-		GoodClock: deps.ClockSynchronised, Now: func() time.Time { return deps.Clock.Now().ForCredentials() },
+		GoodClock: deps.ClockSynchronised, Now: func() time.Time { return deps.Clock.Now().ForCredentials() }, Earliest: deps.EarliestTime,
 		VersionMin: t.VersionMin, VersionMax: t.VersionMax, Suites: t.Suites,
 	}
 	if t.Key.Path != "" {

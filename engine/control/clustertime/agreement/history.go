@@ -168,6 +168,20 @@ func (h *History) unconfirmed() (sum int64) {
 	return max(sum, 0)
 }
 
+// LastVerified returns the latest Unix millisecond that a verified time is known to have reached,
+// or 0. Downtime counts once it is proven. now is the cluster's time.
+func (h *History) LastVerified(now int64) int64 {
+	if h.Trust == Verified && !h.Paused {
+		return now
+	}
+	for _, s := range slices.Backward(h.Steps) {
+		if s.Before == Verified {
+			return min(s.End-s.By, now)
+		}
+	}
+	return 0
+}
+
 // noteGuess updates Since and Guesses for a step.
 func (h *History) noteGuess(from, to int64, trust Trust) {
 	downtime := h.Paused && h.Trust > Guessed
