@@ -92,7 +92,7 @@ func (n *Node) ensembleConfig() ensemble.Config {
 func (n *Node) ensembleDeps() ensemble.Deps {
 	return ensemble.Deps{
 		Runtime: n.deps.Runtime, FS: n.deps.FS, Syncer: n.syncer, Observer: n.deps.Observer, Random: n.deps.Random, UpdateKept: n.deps.UpdateKept,
-		Advance: metastore.AdvanceIn,
+		Advance: services.Advance,
 	}
 }
 

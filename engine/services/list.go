@@ -52,7 +52,7 @@ func List() []service.Entry {
 		named("support bundle", support.Open),
 		named("image updates", updates.Open),
 		named("fleet", fleet.Open), // needs the lockouts, the site file and the two above
-		named("audit", auditapi.Open),
+		[]service.Entry{auditapi.Entry()},
 		named("notifications", notify.Open),
 		named("floating address", floatingip.Open),
 		named("provisioning", provision.Open), // needs the site file, and stops before what that changes

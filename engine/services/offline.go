@@ -6,6 +6,8 @@ import (
 
 	"cairn/engine/control/metastore"
 	"cairn/engine/ensemble"
+	"cairn/engine/ensemble/jute"
+	"cairn/engine/ensemble/znode"
 	"cairn/engine/format/recordfmt"
 	"cairn/engine/format/summaryfmt"
 	"cairn/engine/servicekit/lookup"
@@ -40,6 +42,15 @@ func UnusedTopic(e *ensemble.Ensemble, fs vfs.FS, data string) string {
 		return unused(metastore.New(e).View, fs, data)
 	}
 	return ""
+}
+
+// Advance implements ensemble.Deps.Advance for the broker and all services.
+func Advance(t *znode.Tree, gap int32) []jute.Op {
+	ops := metastore.AdvanceIn(t, gap)
+	for _, recovered := range offer.All[service.AfterRecovery](Offers(List())) {
+		ops = append(ops, recovered(t)...)
+	}
+	return ops
 }
 
 // CompileJQ compiles an expression as a transform's jq step does. The program runs in the calling

@@ -67,15 +67,27 @@ func (s *Store) PublishWitness(node int32, witness bool, log *slog.Logger) {
 // ReadCatalog builds the Kafka metadata from the tree, for a node that has no broker to keep it. It
 // returns nil if the tree cannot be read, or if no broker has ever registered.
 func (s *Store) ReadCatalog(node int32) *catalog.Snapshot {
-	b := catalog.Batch{Reset: true}
-	err := s.View(func(t *znode.Tree) {
-		b.Zxid = t.Zxid()
-		t.Walk(catalog.Root, func(path string, data []byte, stat jute.Stat) bool {
-			b.Changes = append(b.Changes, catalog.Change{Path: path, Data: data, Version: stat.Version, Czxid: stat.Czxid, Mzxid: stat.Mzxid})
-			return true
-		})
+	var b catalog.Batch
+	if err := s.View(func(t *znode.Tree) { b = wholeCatalog(t) }); err != nil {
+		return nil
+	}
+	return projectAll(b, node)
+}
+
+// CatalogIn is like ReadCatalog, for a tree that nothing else uses.
+func CatalogIn(t *znode.Tree) *catalog.Snapshot { return projectAll(wholeCatalog(t), 0) }
+
+func wholeCatalog(t *znode.Tree) catalog.Batch {
+	b := catalog.Batch{Reset: true, Zxid: t.Zxid()}
+	t.Walk(catalog.Root, func(path string, data []byte, stat jute.Stat) bool {
+		b.Changes = append(b.Changes, catalog.Change{Path: path, Data: data, Version: stat.Version, Czxid: stat.Czxid, Mzxid: stat.Mzxid})
+		return true
 	})
-	if err != nil || len(b.Changes) == 0 {
+	return b
+}
+
+func projectAll(b catalog.Batch, node int32) *catalog.Snapshot {
+	if len(b.Changes) == 0 {
 		return nil
 	}
 	return catalog.Project(catalog.Empty(catalog.Base{BrokerID: node}), b)

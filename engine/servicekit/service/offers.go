@@ -30,6 +30,9 @@ type (
 	AutomaticTopic func(*znode.Tree) string
 	// UnusedTopic returns the AutomaticTopic of a standalone node if it has never had a record, or "".
 	UnusedTopic func(view func(func(*znode.Tree)) error, fs vfs.FS, data string) string
+	// AfterRecovery returns the operations with which a recovery from quorum loss keeps a service
+	// from contradicting what the lost nodes may have issued. Each is applied on its own.
+	AfterRecovery func(*znode.Tree) []jute.Op
 	// SetReplicationFactor starts the reassignments that change a topic's replication factor.
 	SetReplicationFactor func(ctx context.Context, client *kgo.Client, topic string, partitions, factor int) error
 	// PlanSchemas returns the schemas that a client with the given rights would find once the cluster

@@ -53,7 +53,9 @@ func newRegistry(cfg *service.Config, env *service.Env) *registry.Registry {
 
 // Entry returns the service.
 func Entry() service.Entry {
-	return service.Entry{Name: "schema registry", Open: Open, Offers: offer.Set{lookup.FromRecords(registry.Stored)}}
+	return service.Entry{Name: "schema registry", Open: Open, Offers: offer.Set{
+		lookup.FromRecords(registry.Stored), service.AfterRecovery(store.AfterRecovery),
+	}}
 }
 
 // Open implements service.Open.

@@ -14,6 +14,7 @@ import (
 	"cairn/engine/broker"
 	"cairn/engine/control/doctor"
 	"cairn/engine/servicekit/host"
+	"cairn/engine/servicekit/offer"
 	"cairn/engine/servicekit/service"
 	"cairn/engine/services/audit/auditor"
 )
@@ -24,6 +25,11 @@ const codeAuditSigning doctor.Code = "audit-signing"
 // Service is the auditor of a node, with its routes.
 type Service struct {
 	auditor *auditor.Auditor // nil if Kafka is disabled; routes with the access rule Kafka are then never reached
+}
+
+// Entry returns the service.
+func Entry() service.Entry {
+	return service.Entry{Name: "audit", Open: Open, Offers: offer.Set{service.AfterRecovery(auditor.AfterRecovery)}}
 }
 
 // Open implements service.Open.

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"cairn/engine/base/limits"
+	"cairn/engine/control/metastore"
 	"cairn/engine/ensemble/jute"
 	"cairn/engine/ensemble/znode"
 	"cairn/engine/kafka/catalog"
@@ -22,14 +23,8 @@ func (a *Auditor) NewOrigins(ctx context.Context) (trails int, err error) {
 	if err := a.store.Sync(ctx); err != nil {
 		return 0, err
 	}
-	var all []partition
-	for t := range a.deps.Catalog().Topics() {
-		for index := range int32(len(t.Partitions)) {
-			all = append(all, partition{t.Name, t.ID, index})
-		}
-	}
 	marked := map[string][]int32{}
-	for some := range slices.Chunk(all, limits.AuditWritePartitionsMax) {
+	for some := range slices.Chunk(allPartitions(a.deps.Catalog()), limits.AuditWritePartitionsMax) {
 		done, err := a.markRestored(ctx, some)
 		for errors.Is(err, catalog.ErrBadVersion) || errors.Is(err, catalog.ErrNoNode) { // signed or deleted meanwhile
 			if err = a.store.Sync(ctx); err == nil {
@@ -54,23 +49,49 @@ func (a *Auditor) NewOrigins(ctx context.Context) (trails int, err error) {
 // markRestored sets State.FromBackup in one transaction, and returns the partitions that have a trail.
 func (a *Auditor) markRestored(ctx context.Context, partitions []partition) (marked []partition, err error) {
 	var ops []jute.Op
-	viewErr := a.store.View(func(t *znode.Tree) {
-		for _, p := range partitions {
-			path := audit.Heads + "/" + p.name()
-			head, stat, exists := t.Peek(path)
-			if s, _ := audit.Summarize(head); !exists || s.TopicID != p.id { // an invalid head cannot be signed either
-				continue
-			}
-			subtrees, _, _ := t.Peek(audit.Subtrees + "/" + p.name())
-			if head, err = audit.MarkRestored(head, subtrees); err != nil {
-				err = fmt.Errorf("partition %s: %w", p.name(), err)
-				return
-			}
-			marked, ops = append(marked, p), append(ops, jute.Op{Type: jute.OpSetData, Path: path, Data: head, Version: stat.Version})
-		}
-	})
+	viewErr := a.store.View(func(t *znode.Tree) { marked, ops, err = markOps(t, partitions) })
 	if err = errors.Join(viewErr, err); err == nil && len(ops) > 0 {
 		err = a.write(ctx, ops...)
 	}
 	return marked, err
+}
+
+// AfterRecovery implements service.AfterRecovery. The lost nodes may have signed more, so every
+// trail continues under a new origin.
+func AfterRecovery(t *znode.Tree) []jute.Op {
+	s := metastore.CatalogIn(t)
+	if s == nil {
+		return nil
+	}
+	_, ops, _ := markOps(t, allPartitions(s)) // an invalid trail cannot be signed either
+	return ops
+}
+
+func allPartitions(s *catalog.Snapshot) (all []partition) {
+	for t := range s.Topics() {
+		for index := range int32(len(t.Partitions)) {
+			all = append(all, partition{t.Name, t.ID, index})
+		}
+	}
+	return all
+}
+
+// markOps returns the partitions that have a valid trail, and the operations that set their
+// State.FromBackup. The error names the invalid trails.
+func markOps(t *znode.Tree, partitions []partition) (marked []partition, ops []jute.Op, invalid error) {
+	for _, p := range partitions {
+		path := audit.Heads + "/" + p.name()
+		head, stat, exists := t.Peek(path)
+		if s, _ := audit.Summarize(head); !exists || s.TopicID != p.id { // an invalid head cannot be signed either
+			continue
+		}
+		subtrees, _, _ := t.Peek(audit.Subtrees + "/" + p.name())
+		head, err := audit.MarkRestored(head, subtrees)
+		if err != nil {
+			invalid = errors.Join(invalid, fmt.Errorf("partition %s: %w", p.name(), err))
+			continue
+		}
+		marked, ops = append(marked, p), append(ops, jute.Op{Type: jute.OpSetData, Path: path, Data: head, Version: stat.Version})
+	}
+	return marked, ops, invalid
 }

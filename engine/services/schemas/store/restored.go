@@ -7,13 +7,16 @@ import (
 	"math/rand/v2"
 
 	"cairn/engine/control/backup/ownstate"
+	"cairn/engine/ensemble/jute"
+	"cairn/engine/ensemble/znode"
+	"cairn/engine/kafka/catalog"
 	"cairn/engine/services/schemas/subjects"
 )
 
 // A backup lacks the IDs that were assigned after it, by its own cluster or by another restore of it,
 // while clients, mirrors and forwarded records still have them. So the registry skips IDs:
 //
-//  1. A restore writes ownstate.SchemaGapPath, without a gap.
+//  1. A restore writes ownstate.SchemaGapPath, without a gap. So does a recovery from quorum loss.
 //  2. The first poll or change chooses the gap, and stores it there.
 //  3. A poll or a registration raises the topic's highest ID past the gap. From then on, backups
 //     include it, and earlier releases respect it.
@@ -34,6 +37,15 @@ const (
 type gap struct {
 	After   int32 `json:"after"`
 	Through int32 `json:"through"`
+}
+
+// AfterRecovery implements service.AfterRecovery. Only the lost nodes may know that the cluster has
+// had schemas, so it applies to every cluster that serves Kafka.
+func AfterRecovery(t *znode.Tree) []jute.Op {
+	if _, _, kafka := t.Peek(catalog.Root); !kafka {
+		return nil
+	}
+	return ownstate.Put(t, ownstate.SchemaGapPath, []byte("{}"))
 }
 
 // chooseGap returns the gap after the highest known ID. random is like rand.Int64N.
