@@ -133,6 +133,8 @@ type Deps struct {
 	// Tree is the replicated znode tree. Follows is called after the catalog subscribes to Tree.
 	Tree    catalog.Tree
 	Follows func()
+	// ReadZnode returns the data of a znode, or nil.
+	ReadZnode func(path string) ([]byte, error)
 	// Serving reports whether the ensemble has a quorum. Quorum describes the ensemble's members.
 	Serving func() bool
 	Quorum  func(done func(kafkaserver.Quorum, error))

@@ -3,8 +3,10 @@ package broker
 import (
 	"net"
 
+	"cairn/engine/broker/group"
 	"cairn/engine/broker/kafkaserver"
 	"cairn/engine/broker/share/shareserver"
+	"cairn/engine/storage/backup/lineage"
 )
 
 // ShareReport lists the records that a share group has not processed in a topic or partition, and
@@ -19,11 +21,17 @@ func (b *Broker) openShares() error {
 		Clock: b.deps.Clock, Observer: b.deps.Observer, Catalog: b.catalog.Current, Recent: b.deps.Tree.ReadIndex,
 		Coordinator: b.coordinators.Groups.Submit, Refused: b.coordinators.Budget.Groups.Refused,
 		ListGroups: b.coordinators.Groups.List, Replicas: kafkaserver.LocalReplicas(b.topics),
-		CreateTopics: b.router.CreateTopics, Dial: b.dialBroker, AwaitsFuller: b.topics.AwaitsFuller,
+		CreateTopics: b.router.CreateTopics, Dial: b.dialBroker, AwaitsFuller: b.topics.AwaitsFuller, FirstOffset: b.firstOffset,
 	})
 	b.catalog.OnChange(b.shares.MetadataChanged)
 	b.onClose("share groups", func() error { b.shares.Close(); return nil })
 	return nil
+}
+
+// firstOffset implements shareserver.Deps.FirstOffset.
+func (b *Broker) firstOffset(p group.Partition) int64 {
+	data, _ := b.deps.ReadZnode(lineage.Path(p.Topic[:])) // it fails only while the node stops
+	return lineage.Decode(p.Topic[:], data).Start(int(p.Number))
 }
 
 // startShareChecks follows openServer, through which the checks write dead letters.

@@ -37,7 +37,7 @@ func (n *Node) openBroker() error {
 		Runtime: n.deps.Runtime, Clock: n.deps.Clock, FS: n.deps.FS, Observer: n.deps.Observer, Random: n.deps.Random, Listen: bind.WithRareProbes(n.claims.Wrap(n.deps.Listen)),
 		Dial: n.deps.Dial, Syncer: n.syncer, Tree: n.tree, Follows: n.tree.Start, Serving: n.ensemble.Serving, Quorum: n.store.DescribeQuorum(n.cluster.Status),
 		GoodClock: clock.Now.Known, KeptClock: func(clock.Now) bool { return n.clockSynchronised() }, EarliestTime: n.time.Earliest,
-		Peers: n.brokers, Removed: n.store.BrokerGone, Users: n.accounts.Users, Policy: &n.policy, IsOperator: n.isOperator, Tokens: n.accounts.Tokens, UpdateKept: n.deps.UpdateKept,
+		Peers: n.brokers, Removed: n.store.BrokerGone, ReadZnode: n.store.Read, Users: n.accounts.Users, Policy: &n.policy, IsOperator: n.isOperator, Tokens: n.accounts.Tokens, UpdateKept: n.deps.UpdateKept,
 		Certificates: broker.Certificates{Own: ca.NodeCertificate, Authority: ca.Authority, Want: ca.Request}, Logins: n.logins, TimeoutFactor: n.ensemble.TimeoutFactor,
 		Features: n.features.Nodes, Resign: n.ensemble.Resign, ReachedAt: func() time.Duration { return n.ensemble.Status().ReachedAt },
 		RolledBack: func() bool { return n.ensemble.Status().RolledBack },

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"fmt"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -11,6 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cairn/engine/broker"
+	"cairn/engine/control/metastore"
+	"cairn/engine/storage/backup/lineage"
 )
 
 // shareReport returns the last report, which is the leader's if there is one.
@@ -70,11 +73,15 @@ func TestJobsInAnAddedPartitionNeedWorkers(t *testing.T) {
 }
 
 func TestJobsInARecreatedTopicNeedWorkers(t *testing.T) {
-	for reset, losses := range map[string]string{"earliest": "[0 2 0]", "latest": "[0 2 3]"} {
+	for _, test := range []struct {
+		reset  string
+		first  int64 // the offset from which the topic was restored
+		losses string
+	}{{"earliest", 0, "[0 2 0]"}, {"latest", 0, "[0 2 3]"}, {"earliest", 2, "[0 0 0]"}} {
 		synctest.Test(t, func(t *testing.T) {
 			n, c := configured(t, nil)
 			m := newShareMember(t, n, "a")
-			m.configure("share.auto.offset.reset=" + reset)
+			m.configure("share.auto.offset.reset=" + test.reset)
 			m.want(m.beat(0), "<nil>")
 			m.want(m.fetch(0, 1), "[]")
 			m.want(m.beat(-1), "<nil>")
@@ -84,6 +91,9 @@ func TestJobsInARecreatedTopicNeedWorkers(t *testing.T) {
 			m = newShareMember(t, n, "b")
 			time.Sleep(3 * time.Minute)
 			m.want(len(n.broker.ShareReports()), "0")
+			id := n.broker.Catalog().Topic("t").ID
+			restored := lineage.Topic{ID: id[:], Starts: []int64{test.first}}
+			m.want(n.store.Write(inTime(t), metastore.Upsert(lineage.Path(id[:]), restored.Encode())...), "<nil>")
 			produce(t, m.client, "t", 0, 5)
 			var before kadm.Offsets
 			before.AddOffset("t", 0, 2, -1)
@@ -91,12 +101,12 @@ func TestJobsInARecreatedTopicNeedWorkers(t *testing.T) {
 			m.want(err, "<nil>")
 			time.Sleep(2 * time.Minute)
 			r := shareReport(n)
-			m.want([]int64{r.Stalled, int64(r.Workers)}, "[5 0]")
+			m.want([]int64{r.Stalled, int64(r.Workers)}, fmt.Sprint([]int64{5 - test.first, 0}))
 			m.want(m.beat(0), "<nil>")
 			m.fetch(time.Second, 1)
 			time.Sleep(10 * time.Second)
 			r = shareReport(n)
-			m.want([]int64{r.Stalled, r.Expired, r.Missed}, losses)
+			m.want([]int64{r.Stalled, r.Expired, r.Missed}, test.losses)
 		})
 	}
 }

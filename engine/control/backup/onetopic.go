@@ -69,17 +69,8 @@ func (s *Service) RestoreTopic(ctx context.Context, file io.Reader, topic, as st
 		return nil, s.failed("/restore/topic", r.undo(context.WithoutCancel(ctx), err))
 	}
 	s.deps.Log.Info("restored a topic", "topic", topic, "as", as, "remote", remote)
-	return slices.Concat(r.plan.notes, r.groupNotes, topicNotes(r.in.Manifest.Topics[0])), nil
-}
-
-// topicNotes returns what is left to do for a restored topic. Brokers do not know at which offsets
-// it began, so a share group that has used its name counts all lower offsets as deleted records.
-func topicNotes(t archive.Topic) (notes []string) {
-	if slices.ContainsFunc(t.Partitions, func(p archive.Range) bool { return p.Start > 0 }) {
-		notes = append(notes, "if a share group has used an earlier topic named "+t.Name+", run `cairn group reset GROUP --share --topic "+t.Name+
-			" --to start` before you start its workers; otherwise it reports the offsets below the restored records as waiting, and then as expired")
-	}
-	return append(notes, "topic "+t.Name+" keeps its records until you set retention.ms or retention.bytes")
+	kept := "topic " + as + " keeps its records until you set retention.ms or retention.bytes"
+	return slices.Concat(r.plan.notes, r.groupNotes, []string{kept}), nil
 }
 
 // groupNotes returns the committed offsets that a backup has for one of its topics. They are not

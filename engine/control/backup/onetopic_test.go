@@ -30,15 +30,6 @@ func TestRestoreOfOneTopicReportsTheBackupsNotes(t *testing.T) {
 	}
 }
 
-func TestRestoreOfATrimmedTopicAdvisesToResetShareGroups(t *testing.T) {
-	for start, want := range map[int64]bool{0: false, 5_000_000: true, 5_000_100: true} {
-		notes := topicNotes(archive.Topic{Name: "jobs", Partitions: []archive.Range{{}, {Start: start, End: 5_000_100}}})
-		if strings.Contains(notes[0], "cairn group reset GROUP --share --topic jobs") != want {
-			t.Errorf("start offset %d: got the notes %q", start, notes)
-		}
-	}
-}
-
 func TestRestoreOfOneTopicReportsItsGroupsOffsets(t *testing.T) {
 	at := func(topic, partition int32, offset int64) []archive.Offset {
 		return []archive.Offset{{Partition: archive.Partition{Topic: topic, Index: partition}, Offset: offset}}

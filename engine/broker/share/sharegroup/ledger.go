@@ -97,7 +97,7 @@ func (s *Groups) countSkipped(g *shareGroup, q *Store) bool {
 	var added share.Losses
 	if s.predecessor(g, q.Topic) != nil && s.env.Settings(g.id).Lookback == 0 {
 		start, _ := q.State.Start() // Store.run has validated it
-		added[share.Expired] = max(start-q.Losses[share.Skipped], 0)
+		added[share.Expired] = max(start-q.First-q.Losses[share.Skipped], 0)
 	}
 	if s.env.Now.Mono < g.newUntil {
 		added[share.Skipped] = q.Losses[share.Skipped]

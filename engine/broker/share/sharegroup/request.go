@@ -63,6 +63,9 @@ type Store struct {
 	// Losses has the owner's total losses up to State. Those of a load count only if it stores the
 	// first state.
 	Losses share.Losses `json:"Losses,omitzero"`
+	// First is set for a load. It is the offset at which the partition began, which only a restore
+	// raises above 0.
+	First int64 `json:"First,omitempty"`
 }
 
 // Offset is the state of a share-partition.

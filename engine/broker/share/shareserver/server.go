@@ -72,6 +72,9 @@ type Deps struct {
 	// AwaitsFuller is as in kafkaserver.Deps, and may be nil.
 	AwaitsFuller func(*catalog.Partition) bool
 	Replicas     kafkaserver.Replicas
+	// FirstOffset returns the offset at which a partition began. It is 0 unless the topic was
+	// restored.
+	FirstOffset func(group.Partition) int64
 	// Refused counts requests that were refused for lack of memory.
 	Refused      func(now time.Duration, n int)
 	CreateTopics func(controller.CreateTopics, func([]controller.CreatedTopic))

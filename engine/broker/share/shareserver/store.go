@@ -116,6 +116,9 @@ func (p *partition) send(state share.State, losses share.Losses) *sharegroup.Res
 	}
 	p.mu.Unlock()
 	defer p.mu.Lock()
+	if q.Sequence == 0 {
+		q.First = p.s.deps.FirstOffset(p.id)
+	}
 	return p.s.relay.store(q)
 }
 

@@ -43,8 +43,9 @@ func (s *Server) addRecreated(snap *catalog.Snapshot, groups map[group.Partition
 	ctx, cancel := context.WithTimeout(s.ctx, unfetchedTimeout)
 	defer cancel()
 	for p, r := range s.LogRanges(ctx, snap, slices.SortedFunc(maps.Keys(groups), group.Partition.Compare)) {
+		waiting := max(r.End-s.deps.FirstOffset(p), 0)
 		for _, id := range groups[p] {
-			backlogs[id] = append(backlogs[id], sharegroup.Backlog{Offset: sharegroup.Offset{Partition: p}, Waiting: r.End})
+			backlogs[id] = append(backlogs[id], sharegroup.Backlog{Offset: sharegroup.Offset{Partition: p}, Waiting: waiting})
 		}
 	}
 }
