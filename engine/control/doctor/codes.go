@@ -42,6 +42,9 @@ const (
 	// The clock shows an implausible date. It is bad if no node knows the date, because
 	// timestamps are then wrong. Grade: note or bad.
 	codeClockWrong Code = "clock-wrong"
+	// A connector, such as a syslog source, accepts records from the network without
+	// authentication. Grade: note.
+	codeConnectorPortUnauthenticated Code = "connector-port-unauthenticated"
 	// A node has repaired corrupt files, and nothing was lost. Grade: note.
 	codeCorruptionRepaired Code = "corruption-repaired"
 	// A node has more corrupt files than are shown. `cairn scrub --status` lists all. Grade: bad.

@@ -123,6 +123,8 @@ type Facts struct {
 	KeyIndexes []KeyIndex
 	// Connectors holds the findings of the connector runtime. An empty subject means this node.
 	Connectors []Finding
+	// ConnectorPorts lists the connectors that listen on this node.
+	ConnectorPorts []ConnectorPort
 	// Stalls lists the stalled disks of all nodes. Partial means that a stall has blocked the
 	// collection of all facts but Node, Failed, Unready and Stalls.
 	Stalls     []Stall
@@ -197,7 +199,7 @@ func Diagnose(f *Facts) []Finding {
 	d.certificate(f)
 	d.overlap(f.CAOverlap)
 	d.logins(f.Logins)
-	d.exposure(f.Listeners)
+	d.exposure(f.Listeners, f.ConnectorPorts)
 	d.dropExplained(f.Stalls)
 	d.dropWithdrawn(f.Network)
 	sortByGrade(d.found)
@@ -562,40 +564,6 @@ func (d *diagnosis) certificate(f *Facts) {
 	if !f.GoodClock && !f.Certificate.IsZero() {
 		d.addf(Note, codeCertificateDatesUnchecked, about(d.node),
 			"while the clock is not synchronised, client certificates are refused only if they had expired by the last verified time")
-	}
-}
-
-// KafkaLogin is the name, in the listener map Facts.Listeners, of the Kafka listener that requires
-// authentication. If there are several such listeners, all their names begin with KafkaLogin.
-const KafkaLogin = "kafka-login"
-
-// exposure reports the listeners that are open to the network without authentication.
-func (d *diagnosis) exposure(listeners map[string]net.Addr) {
-	var open []string
-	login := false
-	for name, a := range listeners {
-		t, ok := a.(*net.TCPAddr)
-		switch {
-		case !ok || t.IP.IsLoopback():
-		case strings.HasPrefix(name, KafkaLogin):
-			login = true
-		default:
-			open = append(open, fmt.Sprintf("%s (%s)", name, a))
-		}
-	}
-	// The schema registry admits an anonymous client only if a Kafka listener would.
-	if len(open) == 1 && strings.HasPrefix(open[0], "schema-registry ") {
-		open, login = nil, true
-	}
-	slices.Sort(open)
-	switch {
-	case len(open) > 0:
-		d.addf(Note, codeListenersUnauthenticated, about(d.node),
-			"these listeners are open to the network without authentication, so any client can read and write: %s", strings.Join(open, ", "))
-	case login:
-		d.addf(Fine, codeListenersAuthenticated, about(d.node), "all listeners that are open to the network require authentication")
-	default:
-		d.addf(Fine, codeListenersLocal, about(d.node), "this node accepts clients only from this machine")
 	}
 }
 

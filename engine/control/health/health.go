@@ -131,6 +131,15 @@ func (r *Reporter) Add(metrics func(io.Writer), findings func() []doctor.Finding
 	}
 }
 
+// AddConnectorPorts adds a source of doctor.Facts.ConnectorPorts. Like Add, it must be called
+// before the routes are served.
+func (r *Reporter) AddConnectorPorts(ports func() []doctor.ConnectorPort) {
+	r.deps.Facts = append(r.deps.Facts, func() func(*doctor.Facts) {
+		found := ports()
+		return func(f *doctor.Facts) { f.ConnectorPorts = append(f.ConnectorPorts, found...) }
+	})
+}
+
 // AddPending adds a source of doctor.Report.Pending. Like Add, it must be called before the routes are
 // served.
 func (r *Reporter) AddPending(f func(context.Context) []string) { r.pending = append(r.pending, f) }

@@ -157,6 +157,17 @@ func (r *Runtime) Diagnose() (list []doctor.Finding) {
 	return list
 }
 
+// Ports returns the listeners of the connectors that are meant to run.
+func (r *Runtime) Ports() (ports []doctor.ConnectorPort) {
+	for _, c := range knownSnapshot(r).byName() {
+		if c.typ != nil && c.typ.Listens != nil && c.Target == string(Running) {
+			address, authenticated := c.typ.Listens(r.looseConfig(c))
+			ports = append(ports, doctor.ConnectorPort{Connector: c.name, Address: address, Authenticated: authenticated})
+		}
+	}
+	return ports
+}
+
 func forDoctor(found []task.Finding) (list []doctor.Finding) {
 	for _, f := range found {
 		grade := doctor.Note

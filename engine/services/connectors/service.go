@@ -56,6 +56,7 @@ func serviceOf(cfg *service.Config, env *service.Env, r *connect.Runtime, transf
 	kinds := connectkinds.All(r, transforms, kindDeps(cfg, env))
 	if env.Broker != nil {
 		broker.ServerOf(env.Broker).SetTransforms(transformsByTopic(r))
+		env.Health.AddConnectorPorts(r.Ports)
 	}
 	return service.Service{
 		Routes: func(t *route.Table) {

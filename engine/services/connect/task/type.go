@@ -32,6 +32,9 @@ type Type struct {
 	ChildBytes int64
 	// RenewsDefaults, if not empty, names the setting whose change ends Env.FormerDefaults.
 	RenewsDefaults string
+	// Listens, if not nil, returns the address on which every node listens for the connector, and
+	// whether all senders must authenticate.
+	Listens func(settings.Config) (address string, authenticated bool)
 	// Full, if not nil, reports whether this node would refuse another task of the type.
 	Full func() bool
 

@@ -46,7 +46,7 @@ func Type() *task.Type {
 			{Name: "max.connections", Kind: settings.Int, Min: 1, Max: 100_000, Doc: "The maximum number of TCP connections on each node. The default is 256 to 1,024, depending on the node's memory."},
 			{Name: "linger.ms", Kind: settings.Duration, Default: "20", Max: int64(10 * time.Second), Doc: "How long messages are gathered for one write to the disk."},
 		}, outbound.ServerTLSSettings()...),
-		Validate: validate, Test: test, Run: run,
+		Validate: validate, Test: test, Run: run, Listens: listens,
 	}
 }
 
@@ -59,6 +59,12 @@ func checkPort(address string) error {
 
 func usesTLS(protocols []string) bool {
 	return slices.Contains(protocols, tlsTCP) || slices.Contains(protocols, tlsRELP)
+}
+
+// listens implements task.Type.Listens.
+func listens(c settings.Config) (address string, authenticated bool) {
+	plain := slices.ContainsFunc(c.List("protocols"), func(p string) bool { return p != tlsTCP && p != tlsRELP })
+	return c.String("listen"), !plain && c.String("ssl.client.auth") == "required"
 }
 
 func validate(c settings.Config) error {
