@@ -70,11 +70,11 @@ const (
 	// Lower the connector's offsets to copy them again. After a restore of an uplink's target, it
 	// counts the records that the site no longer has. Grade: bad.
 	codeTargetGap task.Code = "link-target-gap"
-	// A connector has sent records that are older than the target topic's retention, so the target
-	// may delete them at once. If the connector lacks `DescribeConfigs` on that topic, it assumes a
-	// retention of seven days. An uplink measures the records' age by the target's clock. If it
-	// cannot read that clock, and the site's time is a guess, it counts every record as old. Grade:
-	// bad.
+	// A connector has sent records that may be older than the target topic's retention, so the
+	// target may delete them at once. An uplink does that only with `retention.check=false`, or if
+	// it cannot tell: without `DescribeConfigs` on that topic, it assumes a retention of seven
+	// days, and if it cannot read the target's clock while the site's time is a guess, it counts
+	// every record as old. Grade: bad.
 	codeOldRecords task.Code = "link-old-records"
 	// An uplink has replaced timestamps that are too old or too new for the target topic to accept.
 	// Correct the site's time or the producer's clock, or raise the topic's limit. Grade: bad.

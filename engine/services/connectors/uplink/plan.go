@@ -189,7 +189,7 @@ func (r *runner) plan(ctx context.Context, m *roundSpace) (planned []*stream, er
 		case p.data == nil:
 			s.next = nil
 			r.pass(s, p, task.Outcome{})
-		case r.link.up && r.assign(ctx, s) && r.inTurn(ctx, s) && !taken[s.destination().Partition]:
+		case r.link.up && r.assign(ctx, s) && r.inTurn(ctx, s) && !taken[s.destination().Partition] && !r.mayExpire(ctx, s):
 			taken[s.destination().Partition] = true
 			picked, destinations = append(picked, s), append(destinations, s.destination())
 		}

@@ -44,6 +44,12 @@ func TestOldRecords(t *testing.T) {
 			at := time.Now().Add(-age)
 			s.edge.write(s.topic, &kgo.Record{Key: []byte("a"), Timestamp: at}, &kgo.Record{Key: []byte("b"), Timestamp: at})
 			l := s.start(nil, nil)
+			if counted > 0 && settings != nil {
+				if st := l.await(reports("held back")); st.Sent > 0 || !st.findings[0].Bad {
+					s.t.Errorf("the status is %+v", st)
+				}
+				l = s.start(l.shutDown(), keyValues{"retention.check": "false"})
+			}
 			l.await(sent(2))
 			l.wantIncident("link-old-records", counted)
 		}
@@ -95,6 +101,10 @@ func TestWrongSiteTime(t *testing.T) {
 			l := s.start(nil, nil)
 			for i := range 2 {
 				s.edge.write(s.topic, &kgo.Record{Timestamp: at})
+				if code == "link-topic-waiting" {
+					l.await(func(st status) bool { return st.Sent == 0 && st.reports(text) && st.reports("set-time") })
+					return
+				}
 				l.await(sent(i + 1))
 			}
 			if n := requested.Load(); n != 1 {
@@ -111,8 +121,8 @@ func TestWrongSiteTime(t *testing.T) {
 		}
 	}
 	runQuickScenes(t, map[string]func(*testing.T, *scene){
-		"behind":       test(-month, likeCairn, "link-old-records", "30 days behind"),
-		"behind-kafka": test(-month, likeKafka, "link-old-records", "retention.ms is 7 days"),
+		"behind":       test(-month, likeCairn, "link-topic-waiting", "30 days behind"),
+		"behind-kafka": test(-month, likeKafka, "link-topic-waiting", "retention.ms is 7 days"),
 		"behind-kept":  test(-month, likeCairn, "", "", "retention.ms", "-1"),
 		"behind-limit": test(-month, likeCairn, "link-timestamps-refused", "before.max.ms", "message.timestamp.before.max.ms", "86400000"),
 		"night-off":    test(-12*time.Hour, likeCairn, "", ""),

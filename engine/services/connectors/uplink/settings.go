@@ -65,6 +65,7 @@ func copySettings(template string) []settings.Setting {
 		{Name: "start.from", Default: "earliest", OneOf: []string{"earliest", "latest"}, Doc: "Where to start in the topics that exist when the connector first runs."},
 		{Name: "relay", Kind: settings.Bool, Default: "false", Doc: "Also copy records that another connector has delivered to the source cluster. Records that have already been in the target cluster are skipped, which prevents loops."},
 		{Name: "create.topics", Kind: settings.Bool, Default: "true", Doc: "Create a missing target topic before sending its first record."},
+		{Name: retentionCheckSetting, Kind: settings.Bool, Default: "true", Doc: "Whether an uplink holds records back that are older than the target topic's retention, if the target would delete them at once."},
 		{Name: "linger.ms", Kind: settings.Duration, Default: "1000", Max: int64(time.Hour), Doc: "How long to gather records when there is no backlog. A longer time saves bytes on the link and writes to the disk. " +
 			"If it is not set, `cairn.flash.life.years` adds up to 5 s for an uplink."},
 		{Name: "max.connections", Kind: settings.Int, Default: "4", Min: 1, Max: 16, Doc: "The maximum number of concurrent produce requests."},

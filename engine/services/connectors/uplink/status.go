@@ -302,7 +302,7 @@ func sourceFinding(topic string, err error) task.Finding {
 func needsOperator(err error) bool {
 	_, certificate := errors.AsType[*tls.CertificateVerificationError](err)
 	code, refused := errors.AsType[*kerr.Error](err)
-	return certificate || refused && !code.Retriable || kafkaclient.Is(err, errOwnTopic, errOwnSchemas, errTargetSchemas, errLostVersion, errAudited, errSchemaID, translate.ErrRefused, remotekafka.ErrTokenRefused, kafkaclient.ErrUnsupported, kafkaclient.ErrUnreadable)
+	return certificate || refused && !code.Retriable || kafkaclient.Is(err, errOwnTopic, errOwnSchemas, errTargetSchemas, errLostVersion, errAudited, errSchemaID, errWouldExpire, translate.ErrRefused, remotekafka.ErrTokenRefused, kafkaclient.ErrUnsupported, kafkaclient.ErrUnreadable)
 }
 
 // roughly formats a number of seconds for people.
