@@ -103,7 +103,7 @@ func IsProxied(r *http.Request) bool {
 		}
 	}
 	if !r.ProtoAtLeast(1, 1) {
-		return true // by default, nginx adds no header but uses HTTP/1.0
+		return true // by default, nginx adds no header, but before version 1.29.7 it uses HTTP/1.0
 	}
 	// A tunnel or a TCP proxy adds nothing, but its clients name a host other than the loopback address.
 	name := hostName(r.Host)
