@@ -40,6 +40,9 @@ type Config struct {
 	Replay func(ctx context.Context, from, to []byte) ([]Record, error)
 	// DeadLetter takes a record that the target refuses.
 	DeadLetter func(ctx context.Context, r Record, cause error) error
+	// MakeRoom, if not nil, is called when a single record is refused for its size. It reports
+	// whether the topic's limit has been raised, so that another attempt is worthwhile.
+	MakeRoom func(context.Context) (raised bool, _ error)
 	// OnRetry, if not nil, is told each error that is retried, and nil once the target works again.
 	OnRetry func(error)
 	// OnLoss, if not nil, is told the number of acknowledged records that the target no longer has.
@@ -196,7 +199,7 @@ func (w *Writer) Write(ctx context.Context, records []Record, position func(n in
 	if len(records) == 0 {
 		w.state.Position = position(0)
 	}
-	for done := 0; done < len(records); {
+	for done, refusals := 0, 0; done < len(records); {
 		d, err := w.Destination(ctx)
 		if err != nil {
 			return err
@@ -209,7 +212,7 @@ func (w *Writer) Write(ctx context.Context, records []Record, position func(n in
 		}
 		switch {
 		case f.Stage == Delivered:
-			done, w.countMax = done+n, max(w.countMax, 2*n)
+			done, refusals, w.countMax = done+n, 0, max(w.countMax, 2*n)
 		case RefusalOf(f.Err) == NotRefused:
 			if err = w.checkLast(ctx); err == nil { // a truncated log refuses the next sequence number
 				err = w.retry(ctx, f.Err)
@@ -217,8 +220,11 @@ func (w *Writer) Write(ctx context.Context, records []Record, position func(n in
 		case n > 1:
 			w.countMax = n / 2
 		default:
-			if err = w.cfg.DeadLetter(ctx, records[done], f.Err); err == nil {
-				done, w.state.Position = done+1, to
+			var dead bool
+			dead, err = w.refused(ctx, records[done], f.Err, refusals)
+			refusals++
+			if dead {
+				done, refusals, w.state.Position = done+1, 0, to
 			}
 		}
 		if err != nil {
@@ -226,6 +232,24 @@ func (w *Writer) Write(ctx context.Context, records []Record, position func(n in
 		}
 	}
 	return nil
+}
+
+// refused makes a record a dead letter, unless there may be room for it at the next attempt.
+// earlier is the number of its refusals before this one.
+func (w *Writer) refused(ctx context.Context, r Record, cause error, earlier int) (dead bool, _ error) {
+	const refusalsMax = 8 // a leader learns of a new limit a moment later
+	if w.cfg.MakeRoom != nil && RefusalOf(cause) == TooLarge && earlier < refusalsMax {
+		switch raised, err := w.cfg.MakeRoom(ctx); {
+		case err != nil:
+			return false, w.retry(ctx, err)
+		case raised && !w.pause(ctx, earlier):
+			return false, context.Cause(ctx)
+		case raised:
+			return false, nil
+		}
+	}
+	err := w.cfg.DeadLetter(ctx, r, cause)
+	return err == nil, err
 }
 
 // Flush stores the state if it has changed. Without it, the next Open asks the target.

@@ -123,7 +123,7 @@ func (r *recorder) openWriter(ctx context.Context) error {
 	r.writer, err = delivery.Open(ctx, delivery.Config{
 		Settings: settings, OnSettings: func() { r.env.Log.Info("created the topic with "+task.RingBufferNote, "topic", r.topic) },
 		Client: kafkaclient.Local(client), Topic: r.topic, Key: r.env.Name, Uncompressed: true, State: r.env.State.Get(writerKey),
-		Replay: r.replay, DeadLetter: r.deadLetter, OnRetry: r.observe, Save: r.saveWriter,
+		Replay: r.replay, DeadLetter: r.deadLetter, MakeRoom: r.makeRoom, OnRetry: r.observe, Save: r.saveWriter,
 		OnLoss: func(n int64) {
 			r.env.Incident(task.Incident{Code: codeTopicTruncated, Effect: task.Dropped, Records: n, Text: "topic " + r.topic + " lost them after it had acknowledged them"})
 		},
