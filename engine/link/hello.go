@@ -154,9 +154,9 @@ func (v verdict) Error() string {
 	case verdictProtocol:
 		return "the other node does not support this protocol"
 	case verdictEnsemble:
-		return "the other node belongs to another ensemble: one of the two data directories comes from a different cluster"
+		return "the other node belongs to another cluster: one of the two data directories comes from there"
 	case verdictUnnamed:
-		return "one of the two nodes does not know its ensemble's id yet"
+		return "one of the two nodes does not know its cluster's ID yet"
 	case verdictDouble:
 		return "another machine with the same key is already connected: one machine's disk is a copy of the other's"
 	case verdictSuperseded:

@@ -20,8 +20,8 @@ const (
 	// A step had more keys than its `max_keys`, so it wrote windows early or forgot a key's
 	// history. Grade: bad.
 	codeEvicted task.Code = "transform-state-evicted"
-	// A node of release 6 discarded open windows, because their step was changed or the input is
-	// another topic now. Grade: bad.
+	// A node that is not upgraded yet discarded open windows, because their step was changed or the
+	// input is another topic now. Grade: bad.
 	codeDiscarded task.Code = "transform-state-discarded"
 	// A key's clock returned to a window that was already written, so the output has that window
 	// twice. Grade: bad.
