@@ -56,7 +56,7 @@ func TestTransformCommands(t *testing.T) {
 		{line: "model upload ridge " + saved, code: cli.ExitFailed, errs: "invalid model"},
 		{line: "model list", out: []string{"ridge 1"}},
 		{line: "model delete ridge", out: []string{"Model ridge is deleted."}},
-		{line: "transform delete other hot", code: cli.ExitFailed, errs: "delete transform other: no such transform", out: []string{"Transform hot is deleted."}},
+		{line: "transform delete other hot --yes", code: cli.ExitFailed, errs: "delete transform other: no such transform", out: []string{"Transform hot is deleted."}},
 		{line: "transform status", out: []string{"There are no transforms."}},
 	} {
 		r := cairn(want.in, strings.Fields(want.line+" --http "+s.at["http"].String())...)
