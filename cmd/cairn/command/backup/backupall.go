@@ -178,7 +178,11 @@ func backupAll(c *cobra.Command, to string) error {
 		return err
 	}
 	defer file.Discard()
-	return downloadBackup(ctx, c, at, to, file, encryption)
+	err = downloadBackup(ctx, c, at, to, file, encryption)
+	if err == nil && file.Aside != "" {
+		cli.Note(c, "the former %s is encrypted and may not be a backup, so it was kept as %s; delete it if you do not need it", to, file.Aside)
+	}
+	return err
 }
 
 // backupOutput is a backupfile.Output or a backupfile.Stream.

@@ -239,11 +239,11 @@ func TestBackupReplacesNoOtherAgeFile(t *testing.T) {
 		_, err = w.Write(c.content)
 		must(t, errors.Join(err, w.Close(), os.WriteFile(name, file.Bytes(), 0o600)))
 		out, err := Create(name, keys)
-		if err == nil {
-			out.Discard()
-		}
-		if (err == nil) != c.replaced {
-			t.Errorf("%s: %v", name, err)
+		must(t, err)
+		_, _, err = out.Save(bytes.NewReader(stream()), envelope.Encryption{}, noProgress)
+		must(t, err)
+		if kept, _ := os.ReadFile(out.Aside); bytes.Equal(kept, file.Bytes()) == c.replaced {
+			t.Errorf("%s: %d bytes are kept as %q", name, len(kept), out.Aside)
 		}
 	}
 }

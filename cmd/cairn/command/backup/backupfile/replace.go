@@ -41,14 +41,8 @@ func (f *markFinder) Unwrap(stanzas []*age.Stanza) ([]byte, error) {
 }
 
 // CheckReplaceable fails unless a backup may take a file's name: the file is missing, is empty, or
-// is a backup with the same scope. For a full backup, Create completes the check.
+// is a backup with the same scope. Any encrypted file without a label passes for a full backup.
 func CheckReplaceable(name string, scope Scope) error {
-	return checkReplaceable(name, scope, func(*Input) bool { return true })
-}
-
-// checkReplaceable calls isBackup for an encrypted file without a label, which Open can only
-// presume to be a full backup.
-func checkReplaceable(name string, scope Scope, isBackup func(*Input) bool) error {
 	switch info, err := os.Stat(name); {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil
@@ -64,13 +58,20 @@ func checkReplaceable(name string, scope Scope, isBackup func(*Input) bool) erro
 		return fmt.Errorf("check what the backup would replace: %w", err)
 	}
 	defer old.Close()
-	switch {
-	case old.Scope != scope:
+	if old.Scope != scope {
 		return fmt.Errorf("%s is %s, so %s does not replace it: choose another name, or delete the file", name, old.Scope, scope)
-	case scope == Full && old.Kind != envelope.Unencrypted && !isBackup(old):
-		return fmt.Errorf("%s is encrypted, and cannot be recognized as a full backup, so it is not replaced: choose another name, or delete the file", name)
 	}
 	return nil
+}
+
+// mayBeForeign reports whether a file is encrypted, and not provably a full backup.
+func (k *Keys) mayBeForeign(name string) bool {
+	old, err := Open(name)
+	if err != nil {
+		return false // CheckReplaceable has passed, so it is missing or empty
+	}
+	defer old.Close()
+	return old.Kind != envelope.Unencrypted && !k.provesFull(old)
 }
 
 // provesFull reports whether an encrypted file has the mark, or the keys show it to be a full

@@ -1,6 +1,7 @@
 package backupfile
 
 import (
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -18,6 +19,10 @@ type Progress func(bytes int64, done float64)
 
 // Output is a backup file that is being written under a temporary name.
 type Output struct {
+	// Aside is the name to which Save moves the existing file instead of replacing it, or "". A refusal
+	// would stop the backups of a site without an operator, such as after a change of passphrase.
+	Aside string
+
 	name string
 	temp *os.File
 	info fs.FileInfo // identifies the temporary file
@@ -30,7 +35,7 @@ func Create(name string, keys Keys) (*Output, error) {
 	if target, err := filepath.EvalSymlinks(name); err == nil {
 		name = target
 	}
-	if err := checkReplaceable(name, Full, keys.provesFull); err != nil {
+	if err := CheckReplaceable(name, Full); err != nil {
 		return nil, err
 	}
 	_ = os.Remove(name + ".tmp") // left by a killed backup; if it cannot be removed, the next call fails
@@ -42,7 +47,11 @@ func Create(name string, keys Keys) (*Output, error) {
 	if err != nil {
 		return nil, errors.Join(err, temp.Close())
 	}
-	return &Output{name, temp, info}, nil
+	o := &Output{name: name, temp: temp, info: info}
+	if keys.mayBeForeign(name) {
+		o.Aside = name + ".kept-" + rand.Text()[:8]
+	}
+	return o, nil
 }
 
 // ownsTemp reports whether the temporary name still refers to this Output's file.
@@ -76,6 +85,11 @@ func (o *Output) Save(from io.Reader, e envelope.Encryption, progress Progress) 
 		return s, 0, fmt.Errorf("another backup is writing to %s", o.name)
 	}
 	_ = o.temp.Close() // it is flushed, and Windows cannot rename an open file
+	if o.Aside != "" {
+		if err := os.Rename(o.name, o.Aside); err != nil {
+			return s, 0, err
+		}
+	}
 	if err := os.Rename(o.temp.Name(), o.name); err != nil {
 		return s, 0, err
 	}
