@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"cairn/engine/base/limits"
+	"cairn/engine/kafka/kafkaread"
 )
 
 // merge returns the matching records of several partitions by timestamp. Timestamps can go backward
@@ -17,8 +18,9 @@ import (
 //     sources by the timestamp of their next record.
 //  2. The first source gives that record to the page. If its queue is empty, it is read instead.
 //  3. A read ends when the queue is full, or when the source's share of the budget is spent. Without
-//     a match, the source then ranks by the timestamp that it has reached. So a search scans a
-//     partition only about as far as the others, and returns no record too early.
+//     a match, the source stays first until the leader's index of timestamps confirms that it has
+//     passed a time, by which it then ranks. So a search scans an ordered partition only about as
+//     far as the others, and returns no record too early.
 //  4. If a read takes the queues beyond aheadMax, the source keeps only its rank, and is read again
 //     when it comes first. So memory does not grow with the number of partitions.
 type merge struct {
@@ -39,8 +41,10 @@ type source struct {
 	whole []Range // as in the query
 	rest  []Range // what follows the queue
 	queue []Record
-	// rank is that of the first queued record. For an empty queue, it is the best estimate so far.
+	// rank is that of the first queued record. For an empty queue, it is how far the source has come.
 	rank int64
+	// claim is the rank that an earlier read without a match has reached, if that is above rank.
+	claim int64
 	// dropped is set if the last read has found a record of that rank, but has not kept it.
 	dropped bool
 	// batch is the number of records that the last read was allowed to take, or 0.
@@ -51,7 +55,7 @@ func newMerge(q Query, aheadMax int) *merge {
 	groups := byPartition(slices.DeleteFunc(slices.Clone(q.Ranges), Range.empty))
 	m := &merge{q: q, sources: make([]source, len(groups)), unread: len(groups), aheadMax: aheadMax, recordsLeft: q.Limit, bytesLeft: math.MaxInt}
 	for i, group := range groups {
-		m.sources[i] = source{whole: group, rest: slices.Clone(group), rank: math.MinInt64}
+		m.sources[i] = source{whole: group, rest: slices.Clone(group), rank: math.MinInt64, claim: math.MinInt64}
 		m.pending = append(m.pending, &m.sources[i])
 	}
 	return m
@@ -121,7 +125,7 @@ func (m *merge) pop(s *source) int {
 func (m *merge) read(ctx context.Context, rd *Reader, budget share) (int, error) {
 	s, sharers := m.pending[0], len(m.pending)
 	if s.batch == 0 {
-		sharers = m.unread
+		sharers = 4 * m.unread // leaves enough for the reads that confirm a claim
 		m.unread--
 	}
 	found := m.runFor(s)
@@ -129,12 +133,15 @@ func (m *merge) read(ctx context.Context, rd *Reader, budget share) (int, error)
 		return 0, err
 	}
 	s.rest, s.batch = slices.DeleteFunc(s.rest, Range.empty), found.recordsMax
-	if len(found.records) > 0 {
-		found.reached = found.records[0].Timestamp
+	if len(found.records) == 0 {
+		s.dropped = false
+		err := m.advance(ctx, rd.topic, s, m.rankOf(found.reached))
+		m.reorder(s)
+		return 0, err
 	}
-	rank := m.rankOf(found.reached)
+	rank := m.rankOf(found.records[0].Timestamp)
 	due := len(m.pending) == 1 || (s.dropped && rank == s.rank)
-	s.rank, s.dropped = rank, len(found.records) > 0 && !due && m.ahead+found.bytes > m.aheadMax
+	s.rank, s.claim, s.dropped = rank, math.MinInt64, !due && m.ahead+found.bytes > m.aheadMax
 	if s.dropped {
 		s.rest = m.from(s, found.records[0].Offset)
 	} else {
@@ -143,6 +150,30 @@ func (m *merge) read(ctx context.Context, rd *Reader, budget share) (int, error)
 	}
 	m.reorder(s)
 	return found.bytes, nil
+}
+
+// advance raises the rank of a source whose read has reached a rank without a match. That record's
+// timestamp may be wrong, so it is only a claim. The index has coarse blocks, and can confirm the claim
+// only after a further read.
+func (m *merge) advance(ctx context.Context, t *Topic, s *source, reached int64) error {
+	if len(s.rest) == 0 || len(m.pending) == 1 {
+		return nil
+	}
+	if s.claim > s.rank {
+		before := kafkaread.Period{From: math.MinInt64, To: s.claim}
+		if m.q.Newest {
+			before = kafkaread.Period{From: m.rankOf(s.claim) + 1, To: math.MaxInt64}
+		}
+		rest := Range{s.rest[0].Partition, s.rest[0].Start, s.rest[len(s.rest)-1].End}
+		earlier, _, err := t.NarrowQuickly(ctx, []Range{rest}, &before)
+		if err != nil || len(earlier) > 0 {
+			s.claim = min(s.claim, reached)
+			return err
+		}
+		s.rank = s.claim
+	}
+	s.claim = reached
+	return nil
 }
 
 // runFor returns an empty run with the limits of a source's next read. Each read fetches and

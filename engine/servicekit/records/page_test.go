@@ -19,6 +19,7 @@ import (
 	"cairn/engine/base/limits"
 	"cairn/engine/kafka/batch"
 	"cairn/engine/kafka/kafkaread"
+	"cairn/engine/kafka/periodquery"
 )
 
 // unlimited is a budget that never ends.
@@ -62,6 +63,9 @@ func readerOf(log interface {
 	read(partition int32, offset int64, bytesMax int32) []byte
 }) *Reader {
 	leader := kafkaread.RequestFunc(func(_ context.Context, req kmsg.Request) (kmsg.Response, error) {
+		if query, ok := req.(*kmsg.ListOffsetsRequest); ok {
+			return periodResponse(query, log.read), nil
+		}
 		p := req.(*kmsg.FetchRequest).Topics[0].Partitions[0]
 		return &kmsg.FetchResponse{Topics: []kmsg.FetchResponseTopic{{Partitions: []kmsg.FetchResponseTopicPartition{
 			{Partition: p.Partition, HighWatermark: math.MaxInt64, RecordBatches: log.read(p.Partition, p.FetchOffset, p.PartitionMaxBytes)},
@@ -70,6 +74,27 @@ func readerOf(log interface {
 	return new(buffers).reader(&Topic{log: kafkaread.Reader{
 		Locate: func(int32) (_, _ int32, _ error) { return 1, -1, nil }, Broker: func(int32) kmsg.Requestor { return leader }, EmptyIsGap: true,
 	}})
+}
+
+// periodResponse answers a query for a period in one partition, as an index with a block for each batch does.
+func periodResponse(req *kmsg.ListOffsetsRequest, read func(partition int32, offset int64, bytesMax int32) []byte) kmsg.Response {
+	p := kmsg.ListOffsetsResponseTopicPartition{Partition: req.Topics[0].Partitions[0].Partition}
+	req.UnknownTags.Each(func(_ uint32, query []byte) {
+		period, ranges, _ := periodquery.ParseQuery(query, 1)
+		r, found := ranges[0], periodquery.Collector{Max: 4}
+		for scan := batch.Scan(read(p.Partition, r.Start, math.MaxInt32)); scan.Next() && scan.Header().BaseOffset < r.End; {
+			h, inPeriod := scan.Header(), false
+			_ = new(batch.Streamer).Walk(h, scan.Bytes(), math.MaxInt32, func(rec *batch.Record, _ int) error {
+				inPeriod = inPeriod || period.Includes(rec.Timestamp(h))
+				return nil
+			})
+			if inPeriod {
+				found.Add(periodquery.Range{Start: max(h.BaseOffset, r.Start), End: min(h.NextOffset(), r.End)})
+			}
+		}
+		p.UnknownTags.Set(periodquery.Tag, periodquery.EncodeResult(r.End, found.Ranges()))
+	})
+	return &kmsg.ListOffsetsResponse{Topics: []kmsg.ListOffsetsResponseTopic{{Partitions: []kmsg.ListOffsetsResponseTopicPartition{p}}}}
 }
 
 // drawLog returns a log with gaps, as compaction leaves them, and ranges of each partition.
@@ -213,26 +238,40 @@ func TestMergeBoundsItsMemoryAndItsFetches(t *testing.T) {
 	}
 }
 
-// The newest match must come first, although its partition takes more than the budget to search.
-func TestSearchReturnsNoMatchTooEarly(t *testing.T) {
+// searchNewest returns the first match of a search for the newest needle, and the number of pages.
+// Partition 0 has one at the given time. Partition 1 has one at time 50, and then 200 large records.
+func searchNewest(t *testing.T, needleTime int64, hayTime func(offset int64) int64) (first string, pages int) {
 	log := fakeLog{}
-	log.add(batch.None, Record{Partition: 0, Timestamp: 1, Value: []byte("needle")})
-	log.add(batch.None, Record{Partition: 1, Timestamp: 2, Value: []byte("needle")})
-	for i := int64(1); i <= 20; i++ {
-		log.add(batch.None, Record{Partition: 1, Offset: i, Timestamp: 2 + i, Value: make([]byte, fetchBytesMin)})
+	log.add(batch.None, Record{Partition: 0, Timestamp: needleTime, Value: []byte("needle")})
+	log.add(batch.None, Record{Partition: 1, Timestamp: 50, Value: []byte("needle")})
+	for i := int64(1); i <= 200; i++ {
+		log.add(batch.None, Record{Partition: 1, Offset: i, Timestamp: hayTime(i), Value: make([]byte, fetchBytesMin)})
 	}
-	q := Query{Ranges: []Range{{0, 0, 1}, {1, 0, 21}}, Newest: true, Limit: 1, Filter: Filter{Text: "needle"}}
-	for range 21 {
+	q := Query{Ranges: []Range{{0, 0, 1}, {1, 0, 201}}, Newest: true, Limit: 1, Filter: Filter{Text: "needle"}, Budget: Budget{30 * fetchBytesMin, time.Hour}}
+	for pages = 1; len(q.Ranges) > 0; pages++ {
 		page, err := readerOf(log).Page(t.Context(), q)
-		if err != nil || len(page.Records) > 0 {
-			if got := positions(page.Records); !slices.Equal(got, []string{"1-0@2"}) {
-				t.Fatalf("got %v: %v", got, err)
-			}
-			return
+		if err != nil {
+			t.Fatal(err)
+		}
+		if len(page.Records) > 0 {
+			return positions(page.Records)[0], pages
 		}
 		q.Ranges = page.Rest
 	}
-	t.Fatal("no page has a match")
+	return "", pages
+}
+
+func TestSearchReturnsAMatchNeitherTooEarlyNorLate(t *testing.T) {
+	ordered, withoutClock := func(offset int64) int64 { return 50 + offset }, func(int64) int64 { return 0 }
+	if first, _ := searchNewest(t, 40, ordered); first != "1-0@50" {
+		t.Errorf("ordered: %s comes first", first)
+	}
+	if first, _ := searchNewest(t, 40, withoutClock); first != "1-0@50" {
+		t.Errorf("beside wrong timestamps: %s comes first", first)
+	}
+	if first, pages := searchNewest(t, 249, ordered); first != "0-0@249" || pages != 1 {
+		t.Errorf("a recent match: %s comes first, on page %d", first, pages)
+	}
 }
 
 func positions(records []Record) (list []string) {
