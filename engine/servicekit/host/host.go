@@ -105,6 +105,8 @@ type Request struct {
 	// Stream means that the lease may last indefinitely. Such leases have a separate limit, so that
 	// they cannot block short requests.
 	Stream bool
+	// Optional means that the client can do without the lease, so it gets only a spare slot.
+	Optional bool
 	// SmallWrite means that the lease counts against limits.Services.SmallWritesMax.
 	SmallWrite bool
 	// Unlimited means that the caller bounds the number of such leases itself, so that it takes no slot.
@@ -171,7 +173,11 @@ func (h *Host) takeSlot(ctx context.Context, q *Request) (release func(), err er
 	case q.SmallWrite:
 		pool = h.smallWrites
 	}
-	return pool.take(ctx, holder{q.Principal.Name(), q.Principal.Address}, limits.ServiceWaitMax)
+	client := holder{q.Principal.Name(), q.Principal.Address}
+	if q.Optional {
+		return pool.takeSpare(client)
+	}
+	return pool.take(ctx, client, limits.ServiceWaitMax)
 }
 
 // Context returns a context that ends with the lease, with the context given to Begin, when the node

@@ -33,7 +33,7 @@ func (s *slots) take(ctx context.Context, h holder, wait time.Duration) (release
 	ctx, cancel := context.WithTimeoutCause(ctx, wait, ErrBusy)
 	defer cancel()
 	for {
-		changed := s.tryTake(h)
+		changed := s.tryTake(h, 0)
 		if changed == nil {
 			return func() { s.release(h) }, nil
 		}
@@ -45,11 +45,20 @@ func (s *slots) take(ctx context.Context, h holder, wait time.Duration) (release
 	}
 }
 
-// tryTake takes a slot and returns nil, or returns a channel that tells when to try again.
-func (s *slots) tryTake(h holder) <-chan struct{} {
+// takeSpare returns ErrBusy at once, unless the holder could take two further slots afterwards.
+func (s *slots) takeSpare(h holder) (release func(), err error) {
+	if s.tryTake(h, 2) != nil {
+		return nil, ErrBusy
+	}
+	return func() { s.release(h) }, nil
+}
+
+// tryTake takes a slot and returns nil, or returns a channel that tells when to try again. It leaves
+// the given number of slots available to the holder.
+func (s *slots) tryTake(h holder, left int) <-chan struct{} {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.used >= s.max || s.held[h] >= max(s.max-1, 1) {
+	if s.used+left >= s.max || s.held[h]+left >= max(s.max-1, 1) {
 		return s.changed
 	}
 	s.used++

@@ -241,7 +241,7 @@ func (a *API) lease(op *operation, c *call) (*host.Lease, error) {
 			return nil, err
 		}
 	}
-	q := host.Request{Principal: c.caller.Principal, Protocol: host.Kafka, Stream: op.stream}
+	q := host.Request{Principal: c.caller.Principal, Protocol: host.Kafka, Stream: op.stream, Optional: op.Optional}
 	q.SmallWrite = op.Produces && c.request.ContentLength >= 0 && c.request.ContentLength <= limits.APISmallBodyBytesMax
 	if op.Access == ZooKeeper {
 		q.Protocol = host.ZooKeeper

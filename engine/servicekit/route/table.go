@@ -75,6 +75,9 @@ type Route struct {
 	// Timeout is the deadline of the handler's context. The default is 15 seconds; streams and
 	// downloads have none.
 	Timeout time.Duration
+	// Optional means that clients have a slower route to fall back to. The node responds with busy at
+	// once, rather than give this route one of its last slots.
+	Optional bool
 	// NeedsLeader makes a GET route wait for the end of an election, as a change does.
 	NeedsLeader bool
 	// Consumes lists the media types of a RawBody, for the OpenAPI document.

@@ -26,8 +26,10 @@ func logRoutes(t *route.Table, s *shared) {
 		"Reads the records of any topic as log entries. One request reads for less than a second. Follow the cursor to continue.")
 	read.Timeout = recordsTimeout
 	handle(t, read, s.readLogs)
-	route.HandleStream(t, newRoute("streamLogs", "GET", "/topics/{topic}/logs/pages", "Read all pages of log entries",
-		"Sends one page per line, which is much faster than requesting each page. After an interruption, resume from the last page's cursor."), s.streamLogs)
+	pages := newRoute("streamLogs", "GET", "/topics/{topic}/logs/pages", "Read all pages of log entries",
+		"Sends one page per line, which is much faster than requesting each page. After an interruption, resume from the last page's cursor.")
+	pages.Optional = true
+	route.HandleStream(t, pages, s.streamLogs)
 	route.HandleStream(t, newRoute("tailLogs", "GET", "/topics/{topic}/logs/tail", "Follow new log entries", "Streams until the client disconnects."), s.tailLogs)
 }
 
