@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"syscall"
 
 	"cairn/platform/vfs"
 )
@@ -23,6 +24,8 @@ func Spool(r io.Reader) (*os.File, int64, error) {
 	size, err := io.Copy(f, io.LimitReader(r, spoolBytesMax+1))
 	if err == nil && size > spoolBytesMax {
 		err = fmt.Errorf("%w, or omit --file to stream it", errSpoolFull)
+	} else if errors.Is(err, syscall.ENOSPC) {
+		err = fmt.Errorf("%w; set TMPDIR to a directory with more space", err)
 	}
 	if err != nil {
 		return nil, 0, errors.Join(err, f.Close())
