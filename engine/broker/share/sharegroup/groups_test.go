@@ -39,7 +39,7 @@ func beat(id string, epoch int32) *Heartbeat {
 }
 
 func store(owner, sequence uint64, start int64) *Store {
-	return &Store{group.To("g"), Offset{State: share.StartAt(start)}, owner, sequence, false, share.Losses{}}
+	return &Store{group.To("g"), Offset{State: share.StartAt(start)}, owner, sequence, false, share.Losses{}, 0}
 }
 
 func reset(start int64) *AlterOffsets {
