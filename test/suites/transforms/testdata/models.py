@@ -135,13 +135,11 @@ def columns(estimator, *transformers):
     return make_pipeline(make_column_transformer(*transformers, remainder="passthrough"), estimator)
 
 
-def keep_missing_branches(converted, trees):
-    """The recipe in docs/reference/transform-steps.md."""
+def drop_missing_branches(converted):
+    """Makes the trees what skl2onnx 1.20 exports."""
     node = next(n for n in converted.graph.node if n.op_type.startswith("TreeEnsemble"))
-    lists = {a.name: a.ints for a in node.attribute}
-    lists["nodes_missing_value_tracks_true"][:] = [
-        int(trees[t].tree_.missing_go_to_left[n])
-        for t, n in zip(lists["nodes_treeids"], lists["nodes_nodeids"], strict=True)]
+    branches = next(a.ints for a in node.attribute if a.name == "nodes_missing_value_tracks_true")
+    branches[:] = [0] * len(branches)
 
 
 def record(name, model, fields, y, refuses=None, gap="nan"):
@@ -151,8 +149,8 @@ def record(name, model, fields, y, refuses=None, gap="nan"):
     if all(known.dtypes == np.float32) and not name.startswith("columns"):
         known, new = known.to_numpy(), new.to_numpy()
     converted = to_onnx(model.fit(known, None if y is None else y[:len(known)]), known[:1])
-    if name.endswith("-branches"):
-        keep_missing_branches(converted, getattr(model, "estimators_", [model]))
+    if name.endswith("-as-exported"):
+        drop_missing_branches(converted)
     session = onnxruntime.InferenceSession(converted.SerializeToString())
     names, rows, results = [output.name for output in session.get_outputs()], [], []
     for i in range(len(new)):
