@@ -30,12 +30,12 @@ func TestFormats(t *testing.T) {
 		s.produce(topic, "plain\n\x00\x00\x00\x00\x63x\n")
 		s.decodes(topic, want+"plain\n\x00\x00\x00\x00\x63x\n")
 		for route, part := range map[string]string{
-			"records?decode=true&jq=.celsius>20":           `{\"celsius\":21.5,\"hall\":\"7\"}"}}]`,
-			"records?decode=true&search=hall":              `"value_schema":{"id":`,
-			"records?decode=true&from_offset=3":            `"error":"schema 99: not found in the schema registry"`,
-			"series?decode=true&field=celsius":             `"max":21.5`,
-			"export?decode=true&jq=.celsius>20":            `"value":"\u0000\u0000\u0000\u0000`,
-			"export?decode=true&format=csv&fields=celsius": ",21.5\n",
+			"records?decode=true&jq=.celsius>20":                    `{\"celsius\":21.5,\"hall\":\"7\"}"}}]`,
+			"records?decode=true&search=hall":                       `"value_schema":{"id":`,
+			"records?decode=true&from_offset=3":                     `"error":"schema 99: not found in the schema registry"`,
+			"series?decode=true&field=celsius&skip_unreadable=true": `"max":21.5`,
+			"export?decode=true&jq=.celsius>20&skip_failed=true":    `"value":"\u0000\u0000\u0000\u0000`,
+			"export?decode=true&format=csv&fields=celsius":          ",21.5\n",
 		} {
 			response, err := s.Request("GET", "/api/v1/topics/"+topic+"/"+route, "", nil)
 			harness.Must(t, err)
