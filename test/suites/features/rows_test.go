@@ -86,7 +86,9 @@ var writeRows = []row{
 		name: "http-batch", size: 1000, cardSize: 1000,
 		setup: `seq $N | jq -s '{records: map({key: {text: "sensor-\(.)"}, value: {text: "21.5"}})}' >batch.json
 			cairn topic create wide --partitions 24; cairn topic create narrow --partitions 1
-			for topic in wide narrow; do ` + post + `$API/topics/$topic/records; done`,
+			for topic in wide narrow; do ` + post + `$API/topics/$topic/records; done
+			# The nodes create their commit journals after the first small flushes.
+			until curl -fsS ${API%/api/v1}/metrics | grep -E '^cairn_journal_commits_total.* [1-9][0-9]'; do ` + post + `$API/topics/wide/records; done`,
 		feature: post + `$API/topics/wide/records`, peer: post + `$API/topics/narrow/records`,
 	},
 	{
