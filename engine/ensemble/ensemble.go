@@ -265,6 +265,14 @@ func (e *Ensemble) Subscribe(prefix string, f func(Batch)) (cancel func(), err e
 	return e.subscribe(prefix, f)
 }
 
+// AwaitSubscribers returns once the subscribers have received the changes of every write that has
+// completed. A write's callback runs before the subscribers of its batch, under the same lock. Like
+// View, it must not be called under that lock.
+func (e *Ensemble) AwaitSubscribers() {
+	e.mu.RLock()
+	defer e.mu.RUnlock()
+}
+
 // Leadership calls f with this node's current role and on every change. f runs on the ensemble's
 // goroutine and must not block.
 func (e *Ensemble) Leadership(f func(Leadership)) {

@@ -72,8 +72,10 @@ func (s *Store) Propose(ops []jute.Op, done func(error)) {
 	})
 }
 
-// Write is like Propose, but waits for the result.
+// Write is like Propose, but waits for the result. When it returns, every subscriber on this node
+// has received the change, so the caller reads its own write from any cache of the tree.
 func (s *Store) Write(ctx context.Context, ops ...jute.Op) error {
+	defer s.ensemble.AwaitSubscribers()
 	return outlastElection(ctx, func() error {
 		return backoff.Await(ctx, func(done func(error)) { s.Propose(ops, done) })
 	})

@@ -30,7 +30,6 @@ type Table struct {
 
 	mu      sync.RWMutex // protects the fields below; no other lock is taken while it is held
 	entries map[string]auth.Entry
-	changed chan struct{} // closed at the next change; nil if no writer is waiting
 }
 
 // Table returns the table at a path. The table is empty until Subscribe is called.
@@ -113,7 +112,7 @@ func (t *Table) PutWith(ctx context.Context, key string, data []byte, was *auth.
 	err := t.store.Write(ctx, slices.Concat(checks, further, own)...)
 	switch {
 	case err == nil:
-		return t.awaitChange(ctx, key, was)
+		return nil
 	case errors.Is(err, catalog.ErrNodeExists), errors.Is(err, catalog.ErrNoNode), errors.Is(err, catalog.ErrBadVersion):
 		return auth.ErrAgain
 	case errors.Is(err, ensemble.ErrUncertain), errors.Is(err, ensemble.ErrNotLeader):
@@ -139,34 +138,6 @@ func (t *Table) apply(b ensemble.Batch) {
 			delete(t.entries, key)
 		case jute.EventNodeCreated, jute.EventNodeDataChanged:
 			t.entries[key] = auth.Entry{Data: c.Data, Version: c.Stat.Version, Created: c.Stat.Czxid}
-		}
-	}
-	if t.changed != nil {
-		close(t.changed)
-		t.changed = nil
-	}
-}
-
-// awaitChange waits until the cached entry differs from the previous entry (was), which is nil if
-// the key did not exist. The ensemble completes a write before it notifies subscribers, so without
-// this wait a caller of Put might not see its own write.
-func (t *Table) awaitChange(ctx context.Context, key string, was *auth.Entry) error {
-	for {
-		t.mu.Lock()
-		e, ok := t.entries[key]
-		if ok != (was != nil) || ok && (e.Version != was.Version || e.Created != was.Created) {
-			t.mu.Unlock()
-			return nil
-		}
-		if t.changed == nil {
-			t.changed = make(chan struct{})
-		}
-		changed := t.changed
-		t.mu.Unlock()
-		select {
-		case <-changed:
-		case <-ctx.Done():
-			return context.Cause(ctx)
 		}
 	}
 }
