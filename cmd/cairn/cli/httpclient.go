@@ -262,8 +262,11 @@ func ErrorOf(status int, body []byte) *StatusError {
 	return &StatusError{Status: status, Code: failed.Code, Message: message}
 }
 
-// HasCode reports whether err is a StatusError with that code.
+// HasCode reports whether err is a StatusError or an api.Problem with that code.
 func HasCode(err error, code string) bool {
+	if problem, ok := errors.AsType[*api.Problem](err); ok {
+		return problem.Code == code
+	}
 	failed, ok := errors.AsType[*StatusError](err)
 	return ok && failed.Code == code
 }

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"cairn/cmd/cairn/cli"
+	"cairn/cmd/cairn/cli/previous"
 	"cairn/engine/api"
 	"cairn/engine/api/client"
 	"cairn/engine/base/backoff"
@@ -223,14 +224,14 @@ func (r *logReader) readPages(ctx context.Context, lines int, each func(*api.Log
 			}
 			return eachErr
 		})
-		problem, refused := errors.AsType[*api.Problem](err)
+		_, refused := errors.AsType[*api.Problem](err)
 		switch {
 		case eachErr == errEnough:
 			return after, nil
 		case eachErr != nil, ctx.Err() != nil:
 			return "", cmp.Or(err, ctx.Err())
 		case after != before && !refused: // a node also ends a stream that waits long for a pager
-		case streamed && refused && (problem.Code == "busy" || problem.Code == "unknown_route"):
+		case streamed && (cli.HasCode(err, "busy") || previous.LacksRoute(err)):
 			streamed = false // the node has no free stream, or is not upgraded yet
 		default:
 			return "", cmp.Or(err, io.ErrUnexpectedEOF)

@@ -59,7 +59,7 @@ func shortcutOf(q *gojq.Query) condition {
 }
 
 // onObjects is unsure where a filter passes another value than an object. A step encodes such a value
-// anew, and a search takes null and false for no match.
+// again, and a search takes null and false for no match.
 func onObjects(filter condition) condition {
 	return either(filter, yes, func(in subject) verdict {
 		if in.text[0] == '{' {
