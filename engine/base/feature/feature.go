@@ -32,6 +32,8 @@ var (
 	SparkplugStep = define("sparkplug-step")
 	// ExpectedCzxid means that a node applies the condition of znode.Entry.Expect.
 	ExpectedCzxid = define("expected-czxid")
+	// KeyPartitioner means that a node knows and applies the topic setting cairn.key.partitioner.
+	KeyPartitioner = define("key-partitioner")
 	// BackupExclusions means that a node knows the setting topics.exclude of a backup connector.
 	BackupExclusions = define("backup-exclusions")
 )

@@ -18,11 +18,8 @@ func topicOverrides(s *catalog.Snapshot, f *facts, name string, topic *catalog.T
 	if err := s.Settings.ValidateTopic(overrides); err != nil {
 		return nil, refuse(kerr.InvalidConfig, "%v", err)
 	}
-	const unsent = "cairn.trim.unsent"
-	if overrides[unsent] != s.TopicOverrides(name)[unsent] && overrides[unsent] != "" && f.features != nil {
-		if err := f.features().Require(feature.SpareUnsent, feature.KnownNodes); err != nil {
-			return nil, refuse(kerr.InvalidConfig, "%s cannot be set: %v", unsent, err)
-		}
+	if refused := checkFeatures(f, s.TopicOverrides(name), overrides); refused != nil {
+		return nil, refused
 	}
 	next := s.Settings.Topic(overrides)
 	var before []string
@@ -32,6 +29,11 @@ func topicOverrides(s *catalog.Snapshot, f *facts, name string, topic *catalog.T
 			return nil, refuse(kerr.InvalidConfig, "cairn.audit=true requires cleanup.policy=delete, with which retention deletes the records of this compacted topic. "+
 				"To accept that, set cleanup.policy=delete too. To keep all records, also set retention.ms=-1.")
 		}
+		if next.Conditional && !topic.Settings.Conditional && len(topic.Partitions) > 1 && overrides[settings.KeyPartitioner] == "" {
+			return nil, refuse(kerr.InvalidConfig, "The topic has several partitions, and a key whose records are in the wrong one would look new. "+
+				"If Java's partitioner has placed all records, and the topic has never gained partitions, also set %s=murmur2. "+
+				"Otherwise copy the records to a new topic.", settings.KeyPartitioner)
+		}
 	}
 	for _, setting := range eventSettings(next) {
 		if catalog.IsInternal(name) && !slices.Contains(before, setting) {
@@ -39,6 +41,25 @@ func topicOverrides(s *catalog.Snapshot, f *facts, name string, topic *catalog.T
 		}
 	}
 	return overrides, nil
+}
+
+// gatedSettings are the topic settings that the previous release does not know.
+var gatedSettings = []struct {
+	name  string
+	needs feature.Feature
+}{{"cairn.trim.unsent", feature.SpareUnsent}, {settings.KeyPartitioner, feature.KeyPartitioner}}
+
+// checkFeatures refuses a new value of a setting that some node does not know.
+func checkFeatures(f *facts, before, after map[string]string) *Error {
+	for _, s := range gatedSettings {
+		if after[s.name] == before[s.name] || after[s.name] == "" || f.features == nil {
+			continue
+		}
+		if err := f.features().Require(s.needs, feature.KnownNodes); err != nil {
+			return refuse(kerr.InvalidConfig, "%s cannot be set: %v", s.name, err)
+		}
+	}
+	return nil
 }
 
 // eventSettings lists the event sourcing settings that are turned on.

@@ -58,6 +58,16 @@ func (s *Server) logRejected(c *conn, what string, reason error) {
 	default:
 		return
 	}
+	s.logLimited(c, kind, what, args...)
+}
+
+// logMisplaced logs a conditional append whose key belongs in another partition.
+func (s *Server) logMisplaced(c *conn, topic string, reason error) {
+	s.logLimited(c, "partitioner", "Kafka client uses the wrong partitioner", "topic", topic, "reason", reason, "client", c.net.RemoteAddr())
+}
+
+// logLimited logs a warning about a client, unless one of the same kind is recent.
+func (s *Server) logLimited(c *conn, kind, what string, args ...any) {
 	if times, due := s.logLimit.Due(kind, s.deps.Clock.Now().Mono); due {
 		s.log.Warn(what, append(args, "client_id", shownOr(c.shownID.Load()), "software", shownOr(c.software.Load()), "times", times)...)
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"cairn/engine/base/feature"
 	"cairn/engine/base/limits"
 	"cairn/engine/kafka/batch"
 	"cairn/engine/kafka/catalog"
@@ -64,6 +65,38 @@ func TestOnlyTheLeaderRejectsAConditionalAppend(t *testing.T) {
 		Leader: rigBroker, LeaderEpoch: 3, LeaderBrokerEpoch: rigEpoch, ISR: []int32{rigBroker}, ControllerEpoch: 1})}}})
 	if p := try("1", "3"); p.ErrorCode != kerr.NotLeaderForPartition.Code {
 		t.Errorf("in an old epoch: %+v", p)
+	}
+}
+
+// Settings: cairn.key.partitioner.
+func TestAKeyIsNewInOnlyOnePartition(t *testing.T) {
+	var mixed atomic.Bool
+	r := newRig(t, func(c *rigConfig) {
+		c.deps.Features = func() feature.Nodes {
+			if mixed.Load() {
+				return feature.Nodes{{Online: true, Running: feature.Of(feature.Floor)}}
+			}
+			return feature.Nodes{{Online: true, Running: feature.All()}}
+		}
+	})
+	r.topic("default", 3, "cairn.append", "conditional")
+	r.topic("any", 3, "cairn.append", "conditional", "cairn.key.partitioner", "any")
+	r.topic("mixed", 3, "cairn.append", "conditional")
+	c := r.dial()
+	for topic, want := range map[string]int{"default": 1, "any": 3, "mixed": 3} {
+		mixed.Store(topic == "mixed")
+		winners := 0
+		for partition := range int32(3) {
+			p := c.tryProduce(9, produceRequest(topic, partition, -1, chainOf(t, "", "1")))
+			if p.ErrorCode == 0 {
+				winners++
+			} else if p.ErrorCode != kerr.PolicyViolation.Code || !strings.Contains(*p.ErrorMessage, "partitioner=murmur2_random") {
+				t.Errorf("topic %s: %+v", topic, p)
+			}
+		}
+		if winners != want {
+			t.Errorf("topic %s has accepted the key in %d partitions, want %d", topic, winners, want)
+		}
 	}
 }
 

@@ -47,6 +47,7 @@ func Risks(was, next *settings.Topic, replicas int) []string {
 	r.add(next.MinInSyncReplicas(replicas) < was.MinInSyncReplicas(replicas), "fewer in-sync replicas hold an acknowledged record")
 	r.add(was.Audit && !next.Audit, "ends the audit trail")
 	r.add(was.Conditional && !next.Conditional, "accepts records without checking their conditions")
+	r.add(was.Conditional && next.Conditional && was.AnyPartitioner != next.AnyPartitioner, "a key that has records can look new in another partition")
 	r.add(was.ValidateCompressed && !next.ValidateCompressed, "accepts compressed batches without checking their records")
 	r.add(was.DeadLetters && !next.DeadLetters, "share groups can no longer write their dead letters")
 	return r

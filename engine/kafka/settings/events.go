@@ -13,6 +13,9 @@ const (
 	auditSetting    = "cairn.audit"
 )
 
+// KeyPartitioner is the topic setting that says in which partition a conditional topic accepts a key.
+const KeyPartitioner = "cairn.key.partitioner"
+
 // requirement is a value that one topic setting requires of another.
 type requirement struct {
 	name, value string

@@ -39,6 +39,7 @@ type Topic struct {
 	TrimUnsent          bool          // cairn.trim.unsent
 	ValidateCompressed  bool          // cairn.validate.compressed
 	Conditional         bool          // cairn.append=conditional
+	AnyPartitioner      bool          // cairn.key.partitioner=any
 	KeyIndex            bool          // cairn.key.index
 	Audit               bool          // cairn.audit
 	DeadLetters         bool          // errors.deadletterqueue.group.enable
@@ -106,6 +107,7 @@ func (b *Broker) topic(overrides map[string]string) *Topic {
 	}
 	t.Conditional, t.KeyIndex, t.Audit = get(appendSetting).text == "conditional", get(keyIndexSetting).truth, get(auditSetting).truth
 	t.Compression = strings.TrimSpace(overrides["compression.type"])
+	t.AnyPartitioner = get(KeyPartitioner).text == "any"
 	t.TrimUnsent = get("cairn.trim.unsent").truth
 	t.DeadLetters = get(DeadLettersEnable).truth
 	if get("message.timestamp.type").text == "LogAppendTime" {

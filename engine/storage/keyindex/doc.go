@@ -16,7 +16,7 @@
 // A conditional append takes these steps:
 //
 //  1. The connection's goroutine decompresses the batch, and hashes its keys and ids
-//     (conditions.go).
+//     (conditions.go). It checks that the keys belong in this partition (placement.go).
 //  2. The shard calls Index.Check, which uses only memory: a cache of the keys' last ids
 //     (heads.go), the tables, and the runs' Bloom filters.
 //  3. If that is not enough, the shard queues the append and calls Index.Await. Another goroutine

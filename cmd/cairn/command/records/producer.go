@@ -229,7 +229,8 @@ func (p *producer) refusal() *kgo.Record {
 func explainRefusal(ctx context.Context, client *kgo.Client, r *kgo.Record, err error) error {
 	if errors.Is(err, kerr.PolicyViolation) {
 		return fmt.Errorf("%w In a topic with cairn.append=conditional, each record needs a key, a unique header cairn-id, "+
-			"and a header cairn-after with the cairn-id of the key's last record (empty for a new key): see `cairn get TOPIC KEY --json`", err)
+			"and a header cairn-after with the cairn-id of the key's last record (empty for a new key): see `cairn get TOPIC KEY --json`. "+
+			"A record that names its partition must name the one that Java's partitioner chooses for its key", err)
 	}
 	if errors.Is(err, kerr.InvalidTimestamp) {
 		return fmt.Errorf("%w Compare the timestamps with the broker's clock, and with the topic's message.timestamp.after.max.ms and message.timestamp.before.max.ms", err)

@@ -19,8 +19,9 @@ func TestEachTopicSettingIsClassified(t *testing.T) {
 		"message.timestamp.type": "CreateTime LogAppendTime", "cairn.trim.unsent": "false true",
 		"min.insync.replicas": "auto 1", "unclean.leader.election.enable": "false true", "cairn.durability": "flushed replicated",
 		"cairn.audit": "true false", "cairn.append": "conditional any", "cairn.validate.compressed": "true false",
-		"errors.deadletterqueue.group.enable": "true false",
+		"errors.deadletterqueue.group.enable": "true false", "cairn.key.partitioner": "murmur2 any",
 	}
+	lossyBothWays := []string{"cleanup.policy", "message.timestamp.type", settings.KeyPartitioner}
 	harmless := strings.Fields(`
 		compression.type compression.gzip.level compression.lz4.level compression.zstd.level
 		index.interval.bytes cairn.key.index preallocate file.delete.delay.ms
@@ -41,11 +42,14 @@ func TestEachTopicSettingIsClassified(t *testing.T) {
 		}
 		safe, unsafe := resource.Values{"cleanup.policy": example[2]}, resource.Values{"cleanup.policy": example[2]}
 		safe["cairn.full"], unsafe["cairn.full"] = "trim", "trim"
+		if name == settings.KeyPartitioner {
+			safe["cairn.append"], unsafe["cairn.append"] = "conditional", "conditional"
+		}
 		safe[name], unsafe[name] = example[0], example[1]
 		if topicLoss(defaults, safe, unsafe) == "" {
 			t.Errorf("%s from %s to %s loses nothing", name, example[0], example[1])
 		}
-		if loss := topicLoss(defaults, unsafe, safe); loss != "" && name != "cleanup.policy" && name != "message.timestamp.type" {
+		if loss := topicLoss(defaults, unsafe, safe); loss != "" && !slices.Contains(lossyBothWays, name) {
 			t.Errorf("%s from %s to %s: %s", name, example[1], example[0], loss)
 		}
 	}
