@@ -46,7 +46,7 @@ func (r *Runtime) call(ctx context.Context, name string, config settings.Config,
 	env := &task.Env{
 		Name: name, Config: config, ClusterID: clusterID, Origin: clusterID, Ledger: ledger.NewAccount(), NodeID: r.cfg.NodeID, Clock: r.deps.Clock, Log: r.logger(name, config),
 		MemoryBytes: r.cfg.Limits.TaskBytes, State: state, Meters: meters, NodeLog: logtap.Of(r.deps.Log),
-		Dial: r.deps.Dial, Kafka: clients.open, NodeCertificate: r.deps.NodeCertificate, Logins: r.deps.Logins, Fail: fail, Running: r.runningTasks,
+		Spool: r.deps.Spool, Dial: r.deps.Dial, Kafka: clients.open, NodeCertificate: r.deps.NodeCertificate, Logins: r.deps.Logins, Fail: fail, Running: r.runningTasks,
 		Schemas: r.deps.Schemas, Centre: r.deps.Centre, Stored: func(typeName string) []task.Peer { return r.peers(knownSnapshot(r), typeName, "") },
 		Peers: func(ctx context.Context) ([]task.Peer, error) {
 			s, err := r.readLatest(ctx)

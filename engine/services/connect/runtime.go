@@ -50,6 +50,7 @@ type Deps struct {
 	Ready           <-chan struct{}
 	NodeCertificate func(*tls.ClientHelloInfo) (*tls.Certificate, error)
 	Logins          *admission.Budget
+	Spool           *task.Spool
 	Schemas         task.Schemas
 	Centre          func() task.Centre
 	// Kafka is nil if this node does not serve Kafka. It then neither runs nor manages connectors.

@@ -134,7 +134,7 @@ func openRuntime(cfg *service.Config, env *service.Env) (*connect.Runtime, *tran
 	c := connect.Config{NodeID: cfg.NodeID, Limits: limits.ConnectOf(cfg.Limits), Types: builtin.On(transforms, env.Backups, env.Require, env.Offers), Files: cfg.Connectors, Memory: memory}
 	d := connect.Deps{
 		Ensemble: env.Ensemble, Clock: env.Clock, Log: env.Observer.Log, Ready: env.Ready, ClockSynchronised: env.Health.ClockSynchronised,
-		NodeCertificate: env.Accounts.CA.NodeCertificate, Logins: env.Accounts.Logins,
+		NodeCertificate: env.Accounts.CA.NodeCertificate, Logins: env.Accounts.Logins, Spool: &task.Spool{FS: env.FS, Dir: cfg.Data},
 		Schemas: schemas, Dial: env.Dial, Centre: func() task.Centre { return offer.Find[task.Centre](env.Offers) },
 	}
 	if b := env.Broker; b != nil {

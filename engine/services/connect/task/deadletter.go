@@ -2,8 +2,10 @@ package task
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
+	"io"
 	"strconv"
 	"strings"
 	"sync"
@@ -15,7 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// Headers of a dead letter. Kafka Connect uses the same names, except for the last three.
+// Headers of a dead letter. Kafka Connect uses the same names, except for the last four.
 const (
 	HeaderConnector = "__connect.errors.connector.name"
 	HeaderReason    = "__connect.errors.exception.message"
@@ -28,6 +30,8 @@ const (
 	HeaderSHA256 = "__connect.errors.sha256"
 	// HeaderBatch means that the value is the stored batch that has the record.
 	HeaderBatch = "__connect.errors.batch"
+	// HeaderTruncated means that the value is only the beginning of one with this size in bytes.
+	HeaderTruncated = "__connect.errors.truncated"
 )
 
 const (
@@ -48,6 +52,16 @@ type DeadLetter struct {
 	// large to load. WholeBatch means that the batch cannot be decoded, and is itself the value.
 	Batch      []byte
 	WholeBatch bool
+	// Large, if not nil, describes a value of which Record has only the beginning.
+	Large *LargeValue
+}
+
+// LargeValue is a value that exceeds the task's memory.
+type LargeValue struct {
+	Size   int
+	SHA256 [sha256.Size]byte
+	// Content has the whole value. It is nil if only the beginning could be kept.
+	Content io.ReaderAt
 }
 
 // DeadLetterOf returns the dead letter for a record of a topic, which may be unreadable.

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strconv"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -37,6 +39,12 @@ func (t *DeadLetterTopic) Write(ctx context.Context, d DeadLetter, now time.Time
 	bytesMax := min(t.BatchBytesMax, t.MemoryBytes/2) - batchOverhead
 	reason := d.Reason.Error()
 	headers := deadLetterHeaders(t.Connector, d.Record, reason[:min(len(reason), max(bytesMax/4, 0))])
+	if d.Large != nil && d.Large.Content != nil {
+		return t.writeLarge(ctx, d, headers, bytesMax, now)
+	}
+	if d.Large != nil {
+		headers = append(headers, kgo.RecordHeader{Key: HeaderTruncated, Value: []byte(strconv.Itoa(d.Large.Size))})
+	}
 	from := *d.Record
 	if d.Batch != nil {
 		if !d.WholeBatch {
@@ -53,7 +61,7 @@ func (t *DeadLetterTopic) Write(ctx context.Context, d DeadLetter, now time.Time
 	}
 	parts, err := deadLetterParts(headers, from, bytesMax)
 	if err != nil {
-		return fmt.Errorf("%w: raise max.message.bytes of topic %s", err, t.Name)
+		return t.noRoom()
 	}
 	for r := range parts {
 		r.Topic, r.Partition, r.Timestamp = t.Name, d.Record.Partition, now
@@ -62,6 +70,32 @@ func (t *DeadLetterTopic) Write(ctx context.Context, d DeadLetter, now time.Time
 		}
 	}
 	return nil
+}
+
+// writeLarge divides a value among records of at most bytesMax, of which it holds one at a time.
+func (t *DeadLetterTopic) writeLarge(ctx context.Context, d DeadLetter, headers []kgo.RecordHeader, bytesMax int, now time.Time) error {
+	from, large := kgo.Record{Key: d.Record.Key, Headers: d.Record.Headers}, d.Large
+	size := partSpace(headers, bytesMax) - RecordBytes(&from)
+	if size < partBytesMin {
+		return t.noRoom()
+	}
+	count := (large.Size + size - 1) / size
+	for i := range count {
+		r := copyOf(&from, slices.Concat(headers, partHeaders(i+1, count, large.SHA256)), nil)
+		r.Topic, r.Partition, r.Timestamp = t.Name, d.Record.Partition, now
+		r.Value = make([]byte, min(size, large.Size-i*size))
+		if n, err := large.Content.ReadAt(r.Value, int64(i*size)); n < len(r.Value) {
+			return fmt.Errorf("read part %d of the value: %w", i+1, err)
+		}
+		if err := t.Produce(ctx, r); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (t *DeadLetterTopic) noRoom() error {
+	return fmt.Errorf("%w: raise max.message.bytes of topic %s", errNoRoom, t.Name)
 }
 
 func batchOf(r *kgo.Record) []byte {

@@ -66,7 +66,9 @@ type Env struct {
 	MemoryBytes int
 	// Memory tells how much of that is free at the moment, and measures child processes. It may be nil.
 	Memory *governor.Lease
-	State  State
+	// Spool is for single inputs that exceed MemoryBytes. It may be nil in tests.
+	Spool *Spool
+	State State
 	// Holder is nil unless the connector has a hold and the call is Run.
 	Holder Holder
 	// Meters outlive a restart of the task on this node.

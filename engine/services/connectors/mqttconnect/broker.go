@@ -137,6 +137,9 @@ func newBroker(env *task.Env) (*broker, error) {
 		PacketBytesMax: env.MemoryBytes / 2, WindowMessages: limits.MQTTInFlightMax, WindowBytes: env.MemoryBytes / 4,
 		Sent: peer.Sent,
 	}}
+	if env.Spool != nil {
+		b.config.Spool = env.Spool.Create
+	}
 	if settings.Find(c.Settings(), tryPrivateSetting) != nil {
 		b.config.Bridge, b.tryPrivate, b.refusesEchoes = true, c.Bool(tryPrivateSetting), refusesEchoes(c)
 	}

@@ -84,7 +84,7 @@ func (c *copies) classify(s *selection, d *mqttclient.Delivery) disposition {
 	case matching(s.overlaps, d.Topic) < 2:
 		return keep
 	}
-	switch hash := hashOf(&d.Message); {
+	switch hash := contentHash(d); {
 	case replayed:
 		return c.classifyRetained(hash, skip)
 	case d.Subscription == mqttclient.SeveralSubscriptions:
@@ -96,6 +96,14 @@ func (c *copies) classify(s *selection, d *mqttclient.Delivery) disposition {
 	default:
 		return c.classifyAnonymous(hash)
 	}
+}
+
+// contentHash is like hashOf, but covers the whole payload of an oversized message.
+func contentHash(d *mqttclient.Delivery) uint64 {
+	if d.Oversized != nil {
+		return hashOf(&mqttclient.Message{Topic: d.Topic, Payload: d.Oversized.SHA256[:]})
+	}
+	return hashOf(&d.Message)
 }
 
 // classifyRetained returns ifSeen for a message that equals an earlier one of the connection.

@@ -27,8 +27,8 @@ const (
 )
 
 const (
-	// An MQTT message was too large for the connector's memory. Its dead letter has only its
-	// beginning. Grade: bad.
+	// An MQTT message was too large for both the connector's memory and the node's disk. Its dead
+	// letter has only its beginning. Grade: bad.
 	codeTruncated task.Code = "mqtt-message-truncated"
 	// Equal MQTT messages arrived in a row for overlapping subscriptions without identifiers. They
 	// may be copies of one message, and all were stored. Grade: bad.
@@ -276,12 +276,13 @@ func (s *source) store(d *mqttclient.Delivery) unacknowledged {
 
 func (s *source) deadLetter(d *mqttclient.Delivery, reason error) error {
 	letter := task.DeadLetter{Record: recordOf(&d.Message, s.topic), Reason: fmt.Errorf("invalid MQTT message: %w", reason)}
+	letter.Large = (*task.LargeValue)(d.Oversized)
 	if err := s.env.DeadLetter(s.writing, letter); err != nil {
 		return err
 	}
-	if d.Truncated {
+	if letter.Large != nil && letter.Large.Content == nil {
 		s.env.Incident(task.Incident{Code: codeTruncated, Effect: task.Dropped, Records: 1,
-			Text: d.Fault.Error() + ", as a dead letter"})
+			Text: fmt.Sprintf("a payload of %d bytes is too large for this node's disk, so its dead letter has only its beginning", letter.Large.Size)})
 	}
 	s.env.Settle(task.Outcome{Inputs: 1, DeadLettered: 1})
 	return nil

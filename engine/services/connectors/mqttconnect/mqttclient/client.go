@@ -15,6 +15,8 @@ import (
 	"errors"
 	"net"
 	"time"
+
+	"cairn/platform/vfs"
 )
 
 // Version is a protocol version, as numbered in the CONNECT packet.
@@ -75,6 +77,10 @@ type Config struct {
 	Will *Message
 	// PacketBytesMax is the size above which an incoming message gets a Fault.
 	PacketBytesMax int
+	// Spool, if not nil, returns a temporary file for the payload of such a message, or nil to keep
+	// only its beginning. An error ends the connection, so that the broker keeps the message. With
+	// QoS 0, an error counts as nil.
+	Spool func(size int) (vfs.File, error)
 	// WindowMessages and WindowBytes limit the incoming messages that are not yet acknowledged. At
 	// either limit, the client stops reading from the network.
 	WindowMessages, WindowBytes int
@@ -106,8 +112,8 @@ type Delivery struct {
 	Message
 	// Fault, if not nil, says why the message is incomplete. Payload then has what could be kept.
 	Fault error
-	// Truncated means that the fault is the message's size.
-	Truncated bool
+	// Oversized is not nil if the fault is the message's size. Payload is then only the beginning.
+	Oversized *Oversized
 	// Duplicate means that the broker has tried to send the message before.
 	Duplicate bool
 	// Subscription is the identifier of the subscription that has matched, or 0.
@@ -162,6 +168,7 @@ func Connect(ctx context.Context, network net.Conn, cfg Config) (*Client, error)
 	var err error
 	if c.SessionPresent, err = c.protocol.connect(ctx); err != nil {
 		c.conn.fail(err)
+		c.conn.inlet.closeSpool()
 		return nil, err
 	}
 	if v, ok := c.protocol.(*v5); ok {
@@ -177,6 +184,9 @@ func (c *Client) Deliveries() <-chan *Delivery { return c.conn.deliveries }
 // Ack acknowledges a delivery. MQTT requires acknowledgements in the order of delivery.
 func (c *Client) Ack(d *Delivery) {
 	d.ack()
+	if d.Oversized != nil {
+		c.conn.inlet.closeSpool()
+	}
 	c.conn.inlet.window.release(d.cost)
 }
 
@@ -241,6 +251,7 @@ func (c *Client) Close() {
 	c.conn.leaving.Store(true)
 	c.protocol.disconnect()
 	c.conn.fail(errClosed)
+	c.conn.inlet.closeSpool()
 }
 
 // Confirmed reports, after Close, whether the broker seems to have read all acknowledgements. A

@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"io"
+	"math"
 	"net"
 	"slices"
 	"testing"
@@ -13,6 +14,8 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	"cairn/platform/vfs"
 )
 
 func testConfig(v Version) Config {
@@ -99,6 +102,20 @@ func TestFaultyMessagesAreDeliveredAndAcknowledged(t *testing.T) {
 	})
 }
 
+func TestOnlyAMessageThatTheBrokerKeepsWaitsForASpool(t *testing.T) {
+	cfg, errFull, payload := testConfig(V311), errors.New("full"), make([]byte, 100_000)
+	cfg.Spool = func(int) (vfs.File, error) { return nil, errFull }
+	in := newInlet(t.Context(), bytes.NewReader(slices.Concat(connack(V311),
+		frame(0x30, []byte{0, 1, 't'}, payload), publishFrame(V311, 1, "t", nil, payload))), &cfg)
+	in.window.bytesMax = math.MaxInt // nothing is acknowledged
+	if _, err := io.ReadAll(in); !errors.Is(err, errFull) || len(in.admitted) != 1 {
+		t.Fatalf("%d messages were admitted before %v", len(in.admitted), err)
+	}
+	if o := in.complete(Message{}).Oversized; o.Size != len(payload) || o.Content != nil {
+		t.Errorf("the message with QoS 0 became %+v", o)
+	}
+}
+
 func TestTheWindowStopsReading(t *testing.T) {
 	eachVersion(t, func(t *testing.T, v Version) {
 		script, cfg := connack(v), testConfig(v)
@@ -148,6 +165,7 @@ func TestInletKeepsFraming(t *testing.T) {
 			want = append(want, packet...)
 		}
 		in.from.Reset(bytes.NewReader(sent))
+		in.window.bytesMax = math.MaxInt // nothing is acknowledged
 		if got, err := io.ReadAll(in); err != nil || !bytes.Equal(got, want) {
 			t.Fatalf("read %d bytes, want %d (error: %v)", len(got), len(want), err)
 		}

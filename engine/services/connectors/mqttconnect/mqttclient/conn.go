@@ -124,6 +124,9 @@ func (c *conn) fail(err error) {
 func (c *conn) deliver(m Message, ack func()) {
 	d := c.inlet.complete(m)
 	d.ack = ack
+	if o := d.Oversized; o != nil && o.Content != nil {
+		o.Content = countedSpool{o.Content, &c.received}
+	}
 	c.delivered.Store(true)
 	select {
 	case c.deliveries <- d:

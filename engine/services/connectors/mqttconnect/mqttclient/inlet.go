@@ -9,16 +9,20 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"unicode/utf8"
 
 	"github.com/eclipse/paho.golang/packets"
+
+	"cairn/platform/vfs"
 )
 
 const (
-	// headBytesMax is the most that is kept of an oversized message: the longest topic, the packet
-	// identifier, and the beginning of the rest.
+	// headBytesMax is the most that memory holds of an oversized message: the longest topic, the
+	// packet identifier, and the beginning of the rest.
 	headBytesMax = 2 + 65535 + 2 + excerptBytes
 	// excerptBytes is how much of an oversized payload its Delivery has.
 	excerptBytes = 4 << 10
@@ -45,6 +49,8 @@ type inlet struct {
 	acks      int64          // the PUBACK packets so far
 	packet    []byte         // what Paho has not read yet
 	admitted  chan *Delivery // one for each PUBLISH that Paho has not delivered yet
+	// spool has the payload of the oversized message in the window.
+	spool atomic.Pointer[vfs.File]
 }
 
 func newInlet(ctx context.Context, from io.Reader, cfg *Config) *inlet {
@@ -100,18 +106,17 @@ func (in *inlet) next() ([]byte, error) {
 }
 
 func (in *inlet) nextPublish(first byte, size int) ([]byte, error) {
-	kept := size
-	if size > in.cfg.PacketBytesMax {
+	kept, cost := size, size
+	oversized := size > in.cfg.PacketBytesMax
+	if oversized {
 		kept = min(size, headBytesMax)
+		cost = in.cfg.WindowBytes + 1 // so that it is alone in the window
 	}
-	if err := in.window.acquire(in.ctx, kept); err != nil {
+	if err := in.window.acquire(in.ctx, cost); err != nil {
 		return nil, err
 	}
 	packet, body := newPacket(first, kept)
 	if _, err := io.ReadFull(in.from, body); err != nil {
-		return nil, err
-	}
-	if _, err := in.from.Discard(size - kept); err != nil {
 		return nil, err
 	}
 	topic, id, rest, ok := splitPublish(first, body)
@@ -119,23 +124,31 @@ func (in *inlet) nextPublish(first byte, size int) ([]byte, error) {
 		return nil, errors.New("the MQTT broker sent a PUBLISH packet with an invalid header")
 	}
 	const duplicateFlag = 1 << 3
-	d := &Delivery{cost: kept, AcksBefore: in.acks, Duplicate: first&duplicateFlag != 0, Truncated: size > in.cfg.PacketBytesMax}
+	d := &Delivery{cost: cost, AcksBefore: in.acks, Duplicate: first&duplicateFlag != 0}
 	if len(id) > 0 {
 		d.PacketID = binary.BigEndian.Uint16(id)
 	}
 	if in.cfg.Version == V5 {
 		d.Subscription, d.Fault = readProperties(rest)
 	}
+	var properties []byte // of the placeholder
 	switch {
-	case d.Truncated:
-		d.Fault = fmt.Errorf("the message has %d bytes, and the limit is %d; only its beginning is kept", size, in.cfg.PacketBytesMax)
+	case oversized:
+		if in.cfg.Version == V5 && d.Fault == nil {
+			properties = propertiesOf(rest)
+		}
 		rest = in.withoutProperties(rest)
+		var err error
+		if d.Oversized, err = in.readOversized(rest, size-kept, len(id) > 0); err != nil {
+			return nil, err
+		}
+		d.Fault = errors.Join(fmt.Errorf("the message has %d bytes, and the limit is %d", size, in.cfg.PacketBytesMax), d.Fault)
 		rest = rest[:min(len(rest), excerptBytes)]
 	case topic == "" || !utf8.ValidString(topic) || strings.ContainsRune(topic, 0):
 		d.Fault, rest = errors.New("the MQTT topic is empty, or is not valid UTF-8"), in.withoutProperties(rest)
 	}
 	if d.Fault != nil {
-		d.Topic, d.Payload, packet = topic, rest, in.placeholder(first, id)
+		d.Topic, d.Payload, packet = topic, rest, in.placeholder(first, id, properties)
 	}
 	in.admitted <- d // the window leaves room
 	return packet, nil
@@ -152,12 +165,12 @@ func (in *inlet) complete(m Message) *Delivery {
 }
 
 // placeholder returns an empty message, which can be acknowledged in place of another.
-func (in *inlet) placeholder(first byte, id []byte) []byte {
-	body := append([]byte{0, 1, '-'}, id...)
-	if in.cfg.Version == V5 {
-		body = append(body, 0) // no properties
+func (in *inlet) placeholder(first byte, id, properties []byte) []byte {
+	if in.cfg.Version == V5 && properties == nil {
+		properties = []byte{0}
 	}
-	return append([]byte{first, byte(len(body))}, body...)
+	body := slices.Concat([]byte{0, 1, '-'}, id, properties)
+	return append(binary.AppendUvarint([]byte{first}, uint64(len(body))), body...)
 }
 
 // withoutProperties returns the payload from what follows the packet identifier.
