@@ -91,6 +91,8 @@ type Kind struct {
 	// Loss says what an update or a deletion destroys, or which protection it removes, or returns
 	// "".
 	Loss func(have, want Values) string
+	// NamedLoss replaces Loss if the result depends on more of the stored resource than its values.
+	NamedLoss func(name string, have, want Values) string
 	// Identity lists the keys that tell one site from another. Another value of one is a loss,
 	// because the file or its variables probably belong to another site.
 	Identity []string
@@ -204,6 +206,17 @@ func Keys(a, b Values) []string {
 	keys := slices.AppendSeq(slices.Collect(maps.Keys(a)), maps.Keys(b))
 	slices.Sort(keys)
 	return slices.Compact(keys)
+}
+
+// LossOf returns the result of NamedLoss or Loss, or "" if the kind has neither.
+func (k *Kind) LossOf(name string, have, want Values) string {
+	switch {
+	case k.NamedLoss != nil:
+		return k.NamedLoss(name, have, want)
+	case k.Loss != nil:
+		return k.Loss(have, want)
+	}
+	return ""
 }
 
 // Losses collects the parts of a result of Kind.Loss.

@@ -188,9 +188,7 @@ func (p *Plan) add(c *Change) {
 
 func (c *Change) findLoss() {
 	var losses Losses
-	if c.Kind.Loss != nil {
-		losses.Add(true, c.Kind.Loss(c.Have, c.Want))
-	}
+	losses.Add(true, c.Kind.LossOf(c.Name, c.Have, c.Want))
 	c.onlyIdentity = len(losses) == 0
 	for _, f := range c.Fields {
 		losses.Add(f.From != "" && slices.Contains(c.Kind.Identity, f.Key), "changes "+f.Key+", so the file or its variables may belong to another site")

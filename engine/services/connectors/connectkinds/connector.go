@@ -125,7 +125,7 @@ func valuesOf(info *connect.Info) resource.Values {
 func LossBy(kinds []*resource.Kind) func(connect.Preview) string {
 	return func(p connect.Preview) string {
 		k, _ := resource.Find(kinds, tableOf(p.Before.Type)) // every table has a kind
-		return k.Loss(valuesOf(&p.Before), valuesOf(&p.After))
+		return k.LossOf(p.Before.Name, valuesOf(&p.Before), valuesOf(&p.After))
 	}
 }
 

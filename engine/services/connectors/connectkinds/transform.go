@@ -10,6 +10,7 @@ import (
 	"cairn/engine/servicekit/table"
 	"cairn/engine/services/connect/task"
 	"cairn/engine/services/connectors/transform"
+	"cairn/engine/services/connectors/transform/steps"
 )
 
 // transforms adds the rules of transforms to those of all connectors.
@@ -22,7 +23,7 @@ type transforms struct {
 
 func (a transforms) kind() *resource.Kind {
 	k := a.connectors.kind()
-	k.Resolve, k.Loss, k.Check, k.Put = a.resolve, a.loss, a.check, a.put
+	k.Resolve, k.NamedLoss, k.Check, k.Put = a.resolve, a.loss, a.check, a.put
 	k.Trial = nil // a transform has state, so its old settings do not undo a change
 	return k
 }
@@ -52,15 +53,25 @@ func (a transforms) resolve(name string, have, want resource.Values) error {
 	return a.connectors.resolve(name, have, want)
 }
 
-func (a transforms) loss(have, want resource.Values) string {
-	switch before, after := specOf(a.typ, have), specOf(a.typ, want); {
+func (a transforms) loss(name string, have, want resource.Values) string {
+	switch before, after := a.running(name, have), a.running(name, want); {
 	case want == nil:
 	case before.From != after.From:
 		return "another input discards the position and the state"
-	case before.Text != after.Text && (before.Outline == nil || !after.Outline.KeepsStateOf(before.Outline)):
+	case before.Text != after.Text && (before.Outline == nil || after.Outline == nil || !after.Outline.KeepsStateOf(before.Outline)):
 		return "the new steps write the open windows early, or discard the state of another step"
 	}
 	return a.connectors.loss(have, want)
+}
+
+// running is like specOf, but has the defaults with which a stored transform would run. New steps
+// end those of release 6, which can move a window whose own settings stay the same.
+func (a transforms) running(name string, values resource.Values) transform.Spec {
+	s := specOf(a.typ, values)
+	if s.Outline != nil && a.runtime.KeepsFormerDefaults(name, values) {
+		s.Outline, _ = steps.OutlineFormer(s.Text) // nil counts as a loss
+	}
+	return s
 }
 
 func (a transforms) check(ctx context.Context, run *resource.Run, c *resource.Change) error {

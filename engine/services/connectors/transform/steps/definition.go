@@ -63,6 +63,11 @@ func ParseFormer(text string) (*Definition, error) { return parse(text, options{
 // for any file. The result describes the steps and cannot run.
 func Outline(text string) (*Definition, error) { return parse(text, options{outline: true}) }
 
+// OutlineFormer is like Outline, with the defaults of ParseFormer.
+func OutlineFormer(text string) (*Definition, error) {
+	return parse(text, options{outline: true, formerDefaults: true})
+}
+
 type options struct{ outline, formerDefaults bool }
 
 func parse(text string, o options) (*Definition, error) {
