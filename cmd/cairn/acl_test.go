@@ -37,6 +37,8 @@ func TestACLs(t *testing.T) {
 		{"acl remove bert", cli.ExitOK, "Removed 2 ACLs."},
 		{"acl allow dev all --mqtt p/#", cli.ExitOK, "Created 2 MQTT ACLs."},
 		{"acl allow dev write --topic readings", cli.ExitOK, "Created 1 ACL."},
+		{"acl list dev", cli.ExitOK, "readings\n\nMQTT ACLs:\nUSER  RULE   OPERATION  FILTER\ndev   allow  read       p/#\n"},
+		{"acl list dev --json", cli.ExitOK, `"user":"dev"}` + "\ncairn: this list lacks 2 MQTT ACLs"},
 		{"acl remove dev describe", cli.ExitOK, "Removed 0 ACLs."},
 		{"acl remove dev --host 192.0.2.7", cli.ExitOK, "Removed 0 ACLs."},
 		{"acl remove dev read --all-kafka", cli.ExitOK, "Removed 0 ACLs."},

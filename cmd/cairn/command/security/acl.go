@@ -229,9 +229,12 @@ func aclRemove() *cobra.Command {
 func aclList() *cobra.Command {
 	c := &cobra.Command{
 		Use: "list [USER]", Short: "List ACLs", Args: cobra.MaximumNArgs(1),
+		Long: "List the Kafka ACLs, and then the MQTT ACLs if there are any. The MQTT ACLs need the HTTP API, and\n" +
+			"a note says so if they cannot be read. With --json, the command prints only the Kafka ACLs, or\n" +
+			"with --mqtt only the MQTT ACLs.",
 		Example: "  cairn acl list\n  cairn acl list sensor-7",
 	}
-	mqtt := c.Flags().Bool("mqtt", false, "list the MQTT ACLs instead of Kafka's")
+	mqtt := c.Flags().Bool("mqtt", false, "list only the MQTT ACLs")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if *mqtt {
 			return listMQTTACLs(c, args)
@@ -264,7 +267,10 @@ func aclList() *cobra.Command {
 			}
 		}
 		slices.SortFunc(rows, func(a, b []any) int { return strings.Compare(fmt.Sprint(a), fmt.Sprint(b)) })
-		return cli.NewPrinter(c).Table([]string{"USER", "HOST", "RULE", "OPERATION", "ON", "NAME"}, rows)
+		if err := cli.NewPrinter(c).Table([]string{"USER", "HOST", "RULE", "OPERATION", "ON", "NAME"}, rows); err != nil {
+			return err
+		}
+		return listMQTTACLsBesideKafka(c, args)
 	}
 	return c
 }

@@ -165,6 +165,36 @@ func listMQTTACLs(c *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
+	return printMQTTACLs(cli.NewPrinter(c), found)
+}
+
+// listMQTTACLsBesideKafka completes a list of Kafka's ACLs with the MQTT ACLs of the same cluster.
+// JSON lines have only Kafka's fields, so they get a note instead.
+func listMQTTACLsBesideKafka(c *cobra.Command, args []string) error {
+	query := url.Values{}
+	if len(args) > 0 {
+		query.Set("user", strings.TrimPrefix(args[0], acl.UserPrefix))
+	}
+	var found api.MQTTACLs
+	at, err := cli.ConsoleBesideKafka(c, "http")
+	if err == nil {
+		err = mqttACLArea.Call(c.Context(), at, http.MethodGet, "/mqtt/acls?"+query.Encode(), nil, &found)
+	}
+	switch out := cli.NewPrinter(c); {
+	case err != nil:
+		cli.Note(c, "this list lacks any MQTT ACLs, which `cairn acl list --mqtt` shows: %v", err)
+	case len(found.ACLs) == 0:
+	case out.JSON:
+		cli.Note(c, "this list lacks %s: run it again with --mqtt", cli.Count(len(found.ACLs), "MQTT ACL"))
+	default:
+		out.Line("")
+		out.Line("MQTT ACLs:")
+		return printMQTTACLs(out, found)
+	}
+	return nil
+}
+
+func printMQTTACLs(out cli.Printer, found api.MQTTACLs) error {
 	var rows [][]any
 	headings := []string{"USER", "RULE", "OPERATION", "FILTER"}
 	if slices.ContainsFunc(found.ACLs, func(a api.MQTTACL) bool { return a.Mosquitto != "" }) {
@@ -173,5 +203,5 @@ func listMQTTACLs(c *cobra.Command, args []string) error {
 	for _, a := range found.ACLs {
 		rows = append(rows, []any{a.User, a.Permission, a.Operation, a.Filter, cmp.Or(a.Mosquitto, "-")}[:len(headings)])
 	}
-	return cli.NewPrinter(c).Table(headings, rows)
+	return out.Table(headings, rows)
 }
