@@ -241,6 +241,7 @@ func (e *Ensemble) HandleRequest(from Caller, request []byte, done func([]byte))
 // respond replies to another server's membership request. If that server asked for log entries to
 // repair its corrupt log, the reply includes them.
 func (o *owner) respond(q *membership.Request, reply func([]byte)) {
+	o.members.Restrict(q)
 	response := o.membershipResponse(q)
 	if q.Entries != nil && !q.Cluster && o.members.MaySupply(q) {
 		o.e.supply(*q.Entries, response, reply)

@@ -24,7 +24,7 @@
 // respond. On a busy lane, the kernel's acknowledgements of messages replace most probes.
 //
 // Connections use plaintext TCP until SetKeys requires keys. From then on they use mutual TLS, and
-// each node authenticates with its own key (secure.go).
+// each node authenticates with its own key (secure.go), or with its listed address (byaddress.go).
 //
 // Nodes of a release that is too old for this one are refused in both directions (floor.go).
 //

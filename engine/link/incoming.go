@@ -30,6 +30,8 @@ type incoming struct {
 	joins bool
 	// secret is the join secret that the handshake used, if joins is true.
 	secret identity.Secret
+	// inquiry is Caller.Inquiry.
+	inquiry bool
 	// These fields are set when the peer's hello (its handshake message) is accepted. Link.mu
 	// protects them.
 	greeted  bool
@@ -92,7 +94,7 @@ func (l *Link) serve(in *incoming) {
 		return
 	}
 	v := l.admit(in, h, err)
-	if v == verdictOK && !l.passesFloor(in, h) {
+	if v == verdictOK && !in.inquiry && !l.passesFloor(in, h) {
 		return
 	}
 	if _, werr := c.Write([]byte{byte(v)}); err != nil || werr != nil || v != verdictOK {
@@ -181,6 +183,7 @@ func (l *Link) admit(in *incoming, h hello, err error) verdict {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	in.inquiry = l.isInquiry(in, h)
 	if v = l.checkHello(in, h, err); v == verdictOK && !h.isPublic() {
 		if !in.accepted.Known() {
 			return verdictUnknown
@@ -211,6 +214,8 @@ func (l *Link) checkHello(in *incoming, h hello, err error) verdict {
 		return verdictCluster
 	case !l.authenticated(in, h.from) && in.key != nil && slices.Contains(l.former, h.ensemble):
 		return verdictSuperseded
+	case in.inquiry:
+		return verdictOK
 	case !l.authenticated(in, h.from):
 		return verdictKey
 	case in.key != nil && l.hasDuplicate(h.from, h.process):

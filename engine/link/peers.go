@@ -3,6 +3,8 @@ package link
 import (
 	"maps"
 	"slices"
+
+	"cairn/platform/identity"
 )
 
 // SetPeers replaces the set of peers and their addresses. Connections to and from removed nodes are
@@ -30,6 +32,7 @@ func (l *Link) SetPeers(peers Peers) {
 		}
 	}
 	maps.DeleteFunc(l.newestSequence, func(id laneID, _ uint64) bool { return len(peers[id.to]) == 0 })
+	maps.DeleteFunc(l.keys.found, func(node uint64, _ identity.Public) bool { return len(peers[node]) == 0 })
 	l.peers = maps.Clone(peers)
 	if l.started {
 		l.lanesToAll()

@@ -77,8 +77,12 @@ func writeMessage(c net.Conn, b []byte) error {
 type Caller struct {
 	Node    uint64 // the id that the sender claims
 	Address string // the connection's remote address
-	// Authenticated means that the sender has presented the key that SetKeys lists for Node.
+	// Authenticated means that the sender has presented the key that SetKeys lists for Node. It is
+	// false under Keys.ByAddress, where a node gets its key listed without a secret.
 	Authenticated bool
+	// Inquiry means that the sender has failed to authenticate under Keys.ByAddress. It may only
+	// ask whether it is a member.
+	Inquiry bool
 }
 
 // CallerHandler is a Handler that needs the Caller of a request. A tunneled request has no
@@ -92,7 +96,8 @@ func (l *Link) caller(in *incoming, from uint64) Caller {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	key, listed := l.keys.Of[from]
-	return Caller{Node: from, Address: in.conn.RemoteAddr().String(), Authenticated: listed && in.key != nil && *in.key == key}
+	authenticated := listed && in.key != nil && *in.key == key && !l.keys.byAddress()
+	return Caller{Node: from, Address: in.conn.RemoteAddr().String(), Authenticated: authenticated, Inquiry: in.inquiry}
 }
 
 // serveRequest handles one request sent by Link.Request.
@@ -108,6 +113,9 @@ func (l *Link) serveRequest(in *incoming, h hello) {
 		response = handler.HandleRequestFrom(l.caller(in, h.from), request)
 	} else {
 		response = l.handlers[h.protocol].HandleRequest(h.from, request)
+	}
+	if in.inquiry && len(response) == 0 {
+		return // CheckRelease would take an empty response for that of an older release
 	}
 	if len(response) > RequestBytesMax {
 		response = nil

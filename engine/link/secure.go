@@ -21,15 +21,29 @@ type Keys struct {
 	// Only, if true, requires mutual TLS between nodes, and causes plaintext connections to be
 	// closed. While it is false, nodes without a key can still connect.
 	Only bool `json:"Only"`
+	// ByAddress requires mutual TLS too, in a cluster that has no secret with which a new node could
+	// authenticate (byaddress.go). It has no effect together with Only.
+	ByAddress bool `json:"ByAddress,omitempty"`
+
+	found map[uint64]identity.Public // see Link.noteFound
 }
 
-// holds reports whether key is the listed key of a node. If no keys are known yet, any key is
-// accepted, so that a node that was offline when the cluster introduced keys can reconnect and
-// learn them.
+func (k Keys) requireTLS() bool { return k.Only || k.ByAddress }
+
+// holds reports whether key is the listed key of a node, or was found at its address. If no keys
+// are known yet, any key is accepted, so that a node that was offline when the cluster introduced
+// keys can reconnect and learn them.
 func (k Keys) holds(nodeID uint64, key identity.Public) bool {
-	listed, ok := k.Of[nodeID]
-	return ok && listed == key || len(k.Of) == 0 && !k.Only
+	if listed, ok := k.Of[nodeID]; ok && listed == key {
+		return true
+	}
+	if found, ok := k.found[nodeID]; ok && found == key {
+		return true
+	}
+	return k.acceptAny()
 }
+
+func (k Keys) acceptAny() bool { return len(k.Of) == 0 && !k.requireTLS() }
 
 // plaintextMax is how long existing plaintext connections may stay open once TLS is required. They
 // are not closed at once, because a peer whose connection closes concludes that this node has died.
@@ -44,7 +58,10 @@ func (l *Link) SetKeys(k Keys) {
 	if l.closed {
 		return
 	}
-	if k.Only && !l.keys.Only && l.started {
+	if !k.Only {
+		k.found = l.keys.found
+	}
+	if k.requireTLS() && !l.keys.requireTLS() && l.started {
 		time.AfterFunc(plaintextMax, l.closePlaintext)
 	}
 	l.noteRevoked(k)
@@ -56,7 +73,7 @@ func (l *Link) SetKeys(k Keys) {
 	}
 	l.redial(func(w *lane) bool {
 		secure, holds := w.tlsState(k)
-		if k.Only && !secure {
+		if k.requireTLS() && !secure {
 			w.move()
 		}
 		return secure && !holds || !secure && w.isUp() && l.revoked[w.id.to]
@@ -84,7 +101,7 @@ func (l *Link) noteRevoked(next Keys) {
 func (l *Link) closePlaintext() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.closed || !l.keys.Only {
+	if l.closed || !l.keys.requireTLS() {
 		return
 	}
 	for c, in := range l.incoming {
@@ -102,7 +119,7 @@ func (l *Link) closePlaintext() {
 // holds mu.
 func (l *Link) authenticated(in *incoming, from uint64) bool {
 	if in.key == nil {
-		return !l.keys.Only
+		return !l.keys.requireTLS()
 	}
 	return l.keys.holds(from, *in.key)
 }
@@ -117,12 +134,13 @@ func (w *lane) tlsState(k Keys) (secure, holds bool) {
 }
 
 // mayGreet reports whether a machine with this key may complete the TLS handshake. After a recovery
-// any machine may, because only its hello shows whether it must be fenced. checkHello rejects it.
+// any machine may, because only its hello shows whether it must be fenced. The same applies to the
+// requests of isInquiry. checkHello rejects all other connections of such a machine.
 func (l *Link) mayGreet(p identity.Public) bool {
 	l.mu.Lock()
-	recovered := len(l.former) > 0
+	anyKey := len(l.former) > 0 || l.keys.byAddress()
 	l.mu.Unlock()
-	return recovered || l.belongs(p)
+	return anyKey || l.belongs(p)
 }
 
 // belongs reports whether p is the key of any node.
@@ -134,13 +152,18 @@ func (l *Link) belongs(p identity.Public) bool {
 			return true
 		}
 	}
-	return len(l.keys.Of) == 0 && !l.keys.Only
+	for _, key := range l.keys.found {
+		if key == p {
+			return true
+		}
+	}
+	return l.keys.acceptAny()
 }
 
 func (l *Link) onlyKeys() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.keys.Only && l.machine != nil
+	return l.keys.requireTLS() && l.machine != nil
 }
 
 // tlsConn is an outgoing TLS connection. Its Close does not send the close_notify alert, because
@@ -192,7 +215,7 @@ func (l *Link) startTLS(c net.Conn, at target) (net.Conn, error) {
 	t := tls.Client(sockio.NewRecords(sockio.Direct(c)), l.machine.To(func(p identity.Public) bool {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		return l.keys.holds(at.nodeID, p)
+		return l.keys.holds(at.nodeID, p) || l.trustsAddress(at)
 	}))
 	if err := t.Handshake(); err != nil {
 		if errors.Is(err, identity.ErrOther) {
@@ -201,6 +224,9 @@ func (l *Link) startTLS(c net.Conn, at target) (net.Conn, error) {
 		return nil, fmt.Errorf("TLS: %w", l.noteRejection(at.nodeID, err))
 	}
 	key, err := identity.Shown(t)
+	if err == nil {
+		l.noteFound(at, key)
+	}
 	return tlsConn{t, key}, err
 }
 

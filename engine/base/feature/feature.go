@@ -36,6 +36,8 @@ var (
 	KeyPartitioner = define("key-partitioner")
 	// BackupExclusions means that a node knows the setting topics.exclude of a backup connector.
 	BackupExclusions = define("backup-exclusions")
+	// KeysByAddress means that a node applies link.Keys.ByAddress.
+	KeysByAddress = define("keys-by-address")
 )
 
 var floorNames = []string{

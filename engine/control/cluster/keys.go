@@ -24,6 +24,9 @@ const (
 	// tlsOnly is stored as the data of the znode keysPath to mark that the nodes accept only TLS
 	// connections from each other.
 	tlsOnly = "only"
+	// tlsByAddress is stored there instead if the cluster has no secret for new nodes; see
+	// link.Keys.ByAddress. Release 6 takes it for no mark, and uses TLS with nodes that demand it.
+	tlsByAddress = "address"
 	// keyRevoked replaces the key of a node that has left, so that its ID is never reused.
 	keyRevoked = "gone"
 )
@@ -37,7 +40,7 @@ type keyring struct {
 	// its cluster. They stay valid until the replicated tree marks TLS as required. Without them, a
 	// node whose tree is still empty would accept plaintext connections from other nodes.
 	initial link.Keys
-	tlsOnly bool // the tree requires TLS
+	mark    string // the data of keysPath
 }
 
 // apply updates the link's keys when the znodes under keysPath change.
@@ -48,12 +51,15 @@ func (k *keyring) apply(b ensemble.Batch) {
 	}
 	next := link.Keys{Of: maps.Clone(k.current.Of)}
 	if b.Initial || next.Of == nil {
-		next.Of, k.tlsOnly = map[uint64]identity.Public{}, false
+		next.Of, k.mark = map[uint64]identity.Public{}, ""
 	}
 	for _, c := range b.Changes {
 		deleted := c.Kind == jute.EventNodeDeleted
 		if c.Path == keysPath {
-			k.tlsOnly = !deleted && string(c.Data) == tlsOnly
+			k.mark = string(c.Data)
+			if deleted {
+				k.mark = ""
+			}
 			continue
 		}
 		node, err := strconv.ParseUint(path.Base(c.Path), 10, 32)
@@ -66,7 +72,9 @@ func (k *keyring) apply(b ensemble.Batch) {
 			next.Of[node] = key
 		}
 	}
-	if next.Only = k.tlsOnly || k.initial.Only; !k.tlsOnly {
+	next.Only = k.mark == tlsOnly || k.initial.Only
+	next.ByAddress = k.mark == tlsByAddress || k.initial.ByAddress
+	if k.mark != tlsOnly {
 		for node, key := range k.initial.Of {
 			if _, ok := next.Of[node]; !ok {
 				next.Of[node] = key

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"net"
@@ -13,6 +14,7 @@ import (
 	"cairn/engine/ensemble/quorum"
 	"cairn/engine/link"
 	"cairn/engine/storage/datadir"
+	"cairn/platform/identity"
 	"cairn/platform/vfs"
 )
 
@@ -60,20 +62,30 @@ func OriginOf(fs vfs.FS, dir, ensembleDir string) Origin {
 	switch {
 	case len(stored.Servers) == 0:
 		return OriginNew
-	case slices.ContainsFunc(stored.Servers, func(s quorum.Server) bool { return s.Host != "localhost" && !net.ParseIP(s.Host).IsLoopback() }):
+	case onNetwork(stored):
 		return OriginNetwork
 	}
 	return OriginLoopback
+}
+
+// onNetwork reports whether any member has an address other than loopback.
+func onNetwork(c quorum.Config) bool {
+	return slices.ContainsFunc(c.Servers, func(s quorum.Server) bool { return s.Host != "localhost" && !net.ParseIP(s.Host).IsLoopback() })
 }
 
 // inquiryTimeout limits RunningMembers.
 const inquiryTimeout = 3 * time.Second
 
 // RunningMembers asks the other nodes of a static list for the members of their cluster. The result
-// is empty if no member responds without TLS. It opens no listener and writes nothing, on any node.
+// is empty if no member responds to an unknown key. It opens no listener and writes nothing, on any
+// node.
 func RunningMembers(e *formation.Ensemble, dial Dial) (quorum.Config, error) {
+	key, err := identity.NewKey(rand.Reader)
+	if err != nil {
+		return quorum.Config{}, err
+	}
 	l, err := link.New(link.Config{
-		NodeID: e.NodeID, Cluster: e.Cluster, Peers: e.Peers,
+		NodeID: e.NodeID, Cluster: e.Cluster, Peers: e.Peers, Key: &key,
 		MessageBytesMax: link.RequestBytesMax, StreamBytesMax: 1, QueueMax: 1, QueueBytesMax: link.RequestBytesMax,
 	}, link.Deps{Dial: dial})
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 
 	"cairn/engine/control/metastore"
 	"cairn/engine/ensemble/jute"
+	"cairn/engine/ensemble/znode"
 )
 
 // This file has what the security policy needs from the cluster manager.
@@ -32,8 +33,8 @@ type Admitter func(ctx context.Context, description json.RawMessage) (terms json
 // Standalone reports whether this node has no port for traffic between nodes.
 func (m *Manager) Standalone() bool { return m.cfg.Ensemble == nil }
 
-// NodePortOpen reports whether the port for traffic between nodes accepts unauthenticated
-// connections. It fails without a quorum.
+// NodePortOpen reports whether the port for traffic between nodes accepts a node without a key that
+// the cluster lists. It fails without a quorum.
 func (m *Manager) NodePortOpen() (bool, error) {
 	if m.Standalone() {
 		return false, nil
@@ -55,5 +56,50 @@ func (m *Manager) SecureNodePort(ctx context.Context) error {
 	return err
 }
 
-// OpenNodePortOps returns the operations that make the nodes accept plaintext from each other again.
-func OpenNodePortOps() []jute.Op { return metastore.Upsert(keysPath, nil) }
+// ChecksAddresses reports whether the nodes authenticate each other as link.Keys.ByAddress describes.
+func (m *Manager) ChecksAddresses() bool {
+	mark, _ := m.store.Read(keysPath) // without a quorum, NodePortOpen fails too
+	return string(mark) == tlsByAddress
+}
+
+// CheckAddresses makes the nodes of a list on the network authenticate each other by key or by
+// address, unless they authenticate each other already. It fails while the gate returns an error.
+func (m *Manager) CheckAddresses(ctx context.Context, gate func() error) error {
+	if listed, err := m.listedOnNetwork(); err != nil || !listed {
+		return err
+	}
+	var marked bool
+	var stat jute.Stat
+	err := m.store.View(func(t *znode.Tree) {
+		var mark []byte
+		mark, stat, _ = t.Peek(keysPath)
+		marked = len(mark) > 0
+	})
+	if err != nil || marked {
+		return err
+	}
+	if err := gate(); err != nil {
+		return err
+	}
+	// The version keeps this write from undoing a concurrent SecureNodePort.
+	return m.store.Write(ctx, jute.Op{Type: znode.OpEnsure, Path: keysPath},
+		jute.Op{Type: jute.OpSetData, Path: keysPath, Data: []byte(tlsByAddress), Version: stat.Version})
+}
+
+// OpenNodePortOps returns the operations that undo SecureNodePort. The nodes then check addresses if
+// CheckAddresses would make them, and otherwise accept plaintext from each other.
+func (m *Manager) OpenNodePortOps(gate func() error) []jute.Op {
+	if listed, _ := m.listedOnNetwork(); listed && gate() == nil { // after an error, the write fails too
+		return metastore.Upsert(keysPath, []byte(tlsByAddress))
+	}
+	return metastore.Upsert(keysPath, nil)
+}
+
+// listedOnNetwork reports whether the nodes' settings list the members, and not only on loopback.
+func (m *Manager) listedOnNetwork() (bool, error) {
+	if m.Standalone() || m.cfg.State.Ensemble != nil {
+		return false, nil
+	}
+	c, err := m.store.Servers()
+	return onNetwork(c) || onNetwork(m.cfg.Ensemble.Servers), err
+}

@@ -41,7 +41,7 @@ func (d *diagnosis) security(s Security) {
 	if !s.Policy.Active() {
 		if s.NodePort == policy.Off && s.NodesOnNetwork {
 			d.addf(Note, codeNodePortUnauthenticated, wholeCluster,
-				"the port for traffic between nodes is unauthenticated, so a program on the network can act as a node: run `cairn cluster invite` or `cairn security enable`")
+				"the port for traffic between nodes is unauthenticated, so a program on the network can act as a node: upgrade all nodes, or run `cairn cluster invite` or `cairn security enable`")
 		}
 		return
 	}

@@ -100,7 +100,7 @@ func (s *Service) Enable(ctx context.Context, q Enabling) (Change, error) {
 			return change, fmt.Errorf("secure the port for traffic between nodes: %w", err)
 		}
 	} else if !s.deps.Cluster.Standalone() {
-		ops = append(ops, cluster.OpenNodePortOps()...)
+		ops = append(ops, s.deps.Cluster.OpenNodePortOps(s.canCheckAddresses)...)
 	}
 	err = s.commit(ctx, current, &change, ops)
 	return change, err
@@ -160,7 +160,7 @@ func (s *Service) Disable(ctx context.Context) (Change, error) {
 	change.Unchanged = change.Policy == current.policy
 	var ops []jute.Op
 	if s.cfg.ZooCfg && !s.deps.Cluster.Standalone() {
-		ops = cluster.OpenNodePortOps()
+		ops = s.deps.Cluster.OpenNodePortOps(s.canCheckAddresses)
 	}
 	err = s.commit(ctx, current, &change, ops)
 	return change, err

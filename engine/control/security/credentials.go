@@ -10,6 +10,7 @@ import (
 	"cairn/engine/auth"
 	"cairn/engine/auth/policy"
 	"cairn/engine/base/backoff"
+	"cairn/engine/base/feature"
 	"cairn/engine/control/metastore"
 )
 
@@ -80,10 +81,15 @@ const (
 	keyAttempts = 40
 )
 
-// secureLink implements Config.SecureLink.
+func (s *Service) canCheckAddresses() error {
+	return s.deps.Features.Require(feature.KeysByAddress, feature.KnownNodes)
+}
+
+// secureLink makes the members of a list authenticate each other, with a join secret if
+// Config.SecureLink is set.
 func (s *Service) secureLink(ctx context.Context) error {
 	if !s.cfg.SecureLink {
-		return nil
+		return s.deps.Cluster.CheckAddresses(ctx, s.canCheckAddresses)
 	}
 	err := s.deps.Cluster.SecureLink(ctx)
 	for i := 1; err != nil && i < keyAttempts && backoff.Sleep(ctx, keyInterval); i++ {

@@ -264,7 +264,8 @@ func (s *Service) facts(ctx context.Context) (doctor.Security, []Node, error) {
 	_, hasAdmin := s.deps.Accounts.AdminExists()
 	f := doctor.Security{Policy: s.deps.Live.Get(), Nodes: map[uint64]policy.Node{}, NoAdmin: s.caughtUp.Load() && !hasAdmin, Inherited: s.inheritedFacts()}
 	if open, err := s.deps.Cluster.NodePortOpen(); err == nil && !s.deps.Cluster.Standalone() {
-		f.NodePort = policy.RequiredIf(!open)
+		byAddress := s.deps.Cluster.ChecksAddresses() && !f.Policy.Active() // a policy demands listed keys
+		f.NodePort = policy.RequiredIf(!open || byAddress)
 	}
 	for _, n := range nodes {
 		if n.State == Silent {

@@ -152,11 +152,14 @@ func (r *Raft) HandleRequestFrom(c link.Caller, request []byte) []byte {
 	if e == nil {
 		return nil
 	}
-	if b := r.intercept(request); b != nil {
-		return b
+	if !c.Inquiry {
+		if b := r.intercept(request); b != nil {
+			return b
+		}
 	}
 	response := make(chan []byte, 1)
-	e.HandleRequest(ensemble.Caller{Server: c.Node, Address: c.Address, Authenticated: c.Authenticated}, request, func(b []byte) { response <- b })
+	from := ensemble.Caller{Server: c.Node, Address: c.Address, Authenticated: c.Authenticated, Inquiry: c.Inquiry}
+	e.HandleRequest(from, request, func(b []byte) { response <- b })
 	return <-response
 }
 

@@ -97,8 +97,24 @@ func (m *Members) onAddressResponse(server uint64, b []byte, err error) {
 // Inquiry returns a request that asks whether a server id is in the configuration, for a node that
 // has no data directory yet. The request has a raft id, so that no build takes it for a request to
 // join.
-func Inquiry(server uint64) []byte {
-	return encode(Request{Server: server, Disk: "none", Raft: quorum.RaftID(server, 0), Inquiry: true})
+func Inquiry(server uint64) []byte { return encode(inquiry(server)) }
+
+func inquiry(server uint64) Request {
+	return Request{Server: server, Disk: "none", Raft: quorum.RaftID(server, 0), Inquiry: true}
+}
+
+// Restrict reduces the request of a Caller with Inquiry to what any machine may ask. It cannot speak
+// for a member. A server that is not listed learns so, and counts as waiting to be added.
+func (m *Members) Restrict(q *Request) {
+	if !q.From.Inquiry {
+		return
+	}
+	allowed := inquiry(q.Server)
+	if _, listed := m.servers.Server(int64(q.Server)); !listed {
+		allowed = Request{Server: q.Server, Disk: q.Disk, Raft: q.Raft, Rules: q.Rules, Ensemble: q.Ensemble, Inquiry: q.Inquiry}
+	}
+	allowed.From = q.From
+	*q = allowed
 }
 
 func (m *Members) respondInquiry(q *Request) Response {

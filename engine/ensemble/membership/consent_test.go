@@ -110,3 +110,21 @@ func TestListedServerWithoutARaftIDJoinsAtItsListedAddress(t *testing.T) {
 		t.Errorf("admitted as %+v", s)
 	}
 }
+
+func TestCallerWithoutAKeyCannotSpeakForAMember(t *testing.T) {
+	for server, listed := range map[uint64]bool{2: true, 4: false} {
+		n := withServerDown(t)
+		q := Request{
+			Server: server, Disk: "new", Cluster: true, Split: true, Entries: &EntriesRequest{}, Log: &LogState{},
+			From: Caller{Server: server, Inquiry: true},
+		}
+		n.Restrict(&q)
+		if q.Cluster || q.Split || q.Entries != nil || q.Log != nil {
+			t.Errorf("server %d may ask %+v", server, q)
+		}
+		_, proposes := n.ask(q)
+		if _, waits := n.applicants[server]; proposes || waits == listed || len(n.requested) > 0 {
+			t.Errorf("server %d: proposes %v, waits to be added %v", server, proposes, waits)
+		}
+	}
+}

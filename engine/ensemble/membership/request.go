@@ -44,6 +44,8 @@ type Caller struct {
 	// Authenticated means that the sender has the key that the cluster lists for Server. A server
 	// that is not a member yet gets its key listed only with the join secret.
 	Authenticated bool
+	// Inquiry means that the sender lacks a key that the transport requires. See Members.Restrict.
+	Inquiry bool
 }
 
 // Purpose is the reason for a request.
