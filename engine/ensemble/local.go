@@ -18,8 +18,8 @@ import (
 
 // localBit is the bit that marks the id of a local session (one that only this node knows). It is
 // clear in the ids of replicated sessions that the tree generates. The bits above it hold the node
-// id, as in other session ids. The 55 bits below it hold a counter that starts at a random value in
-// each process, so collisions between processes are negligible.
+// id, as in other session ids. The bits below it end in a counter that starts at a random value in
+// each process, so collisions between processes are negligible (see znode.Tree.LocalSessionID).
 const localBit = znode.LocalBit
 
 // seedLocalIDs chooses the random start of this process's local session ids.
@@ -41,7 +41,7 @@ func (e *Ensemble) createLocal(timeoutMs int32, out Outbox) (Grant, error) {
 	if e.locals >= e.cfg.Limits.SessionsMax {
 		return Grant{}, fmt.Errorf("local session limit reached (%d open): %w", e.locals, ErrFull)
 	}
-	id := int64(e.cfg.NodeID&0x7f)<<56 | localBit | int64(e.nextLocalID&(localBit-1))
+	id := e.tree.LocalSessionID(e.cfg.NodeID, e.nextLocalID)
 	e.nextLocalID++
 	e.attach(id, out, timeoutMs)
 	e.attached[id].local = true

@@ -14,10 +14,12 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"cairn/engine/control/accounts"
 	"cairn/engine/control/cluster"
 	"cairn/engine/control/metastore"
 	"cairn/engine/ensemble"
 	"cairn/engine/ensemble/jute"
+	"cairn/engine/ensemble/znode"
 	"cairn/platform/identity"
 )
 
@@ -284,6 +286,36 @@ func TestEvictionRevokesUnstartedNodes(t *testing.T) {
 	if a, err := m.LookUp(s.nodes[1].key.Public()); err != nil || !a.Known {
 		t.Errorf("the member has lost its key: %v", err)
 	}
+}
+
+func TestEvictionAndCARotationReplaceTheSessionKey(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
+	s := newServers(t, 0)
+	secret, address := s.invited()
+	if err := s.requests(2, address, secret); err != nil {
+		t.Fatal(err)
+	}
+	n := s.nodes[1]
+	awaitKeys := func(want int32) {
+		t.Helper()
+		s.eventually("a session key is added", func() bool {
+			var stat jute.Stat
+			err := n.store.View(func(tree *znode.Tree) { _, stat, _ = tree.Peek(znode.PathSessionKeys) })
+			return err == nil && stat.NumChildren == want
+		})
+	}
+	if _, err := n.cluster.Evict(t.Context(), 2); err != nil {
+		t.Fatal(err)
+	}
+	awaitKeys(1)
+	if _, err := n.accounts.CACertificate(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := n.security.RotateCA(t.Context(), accounts.RotationRequest{Step: accounts.StepReplace}); err != nil {
+		t.Fatal(err)
+	}
+	awaitKeys(2)
 }
 
 // The leader is evicted like any other node, and no node evicts itself.

@@ -38,6 +38,8 @@ var (
 	BackupExclusions = define("backup-exclusions")
 	// KeysByAddress means that a node applies link.Keys.ByAddress.
 	KeysByAddress = define("keys-by-address")
+	// SessionKeys means that a node derives session passwords from the keys in znode.PathSessionKeys.
+	SessionKeys = define("session-keys")
 )
 
 var floorNames = []string{

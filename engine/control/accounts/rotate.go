@@ -64,15 +64,16 @@ func (a *Accounts) RotateCA(ctx context.Context, q RotationRequest, survey func(
 	return result, err
 }
 
-// replace stores a new state of the CA unless the state has changed since before was loaded. It
-// returns once this node uses the new state.
+// replace stores a new state of the CA unless the state has changed since before was loaded, and
+// requests a new session key with it. It returns once this node uses the new state.
 func (c *CA) replace(ctx context.Context, before *issuer, after *authority.Authority) error {
 	text, err := after.Text()
 	if err != nil {
 		return err
 	}
 	// ErrBadVersion can also mean that an earlier attempt succeeded, so the stored state decides.
-	err = c.store.WriteIdempotent(ctx, jute.Op{Type: jute.OpSetData, Path: CAPath, Data: text, Version: before.version})
+	write := jute.Op{Type: jute.OpSetData, Path: CAPath, Data: text, Version: before.version}
+	err = c.store.WriteIdempotent(ctx, append(RequestSessionKeyOps(), write)...)
 	if err != nil && !errors.Is(err, catalog.ErrBadVersion) {
 		return fmt.Errorf("store the CA: %w", err)
 	}

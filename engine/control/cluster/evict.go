@@ -20,7 +20,7 @@ var ErrEvictSelf = errors.New("a node cannot evict itself: run this command on a
 
 // Evict removes a node that may be compromised. It revokes the node's key and rotates the join
 // secret first, and then removes the node from the ensemble. If the node is the leader, the others
-// elect a new leader between these steps.
+// elect a new leader between these steps. Finally, it requests a new key for session passwords.
 //
 // Evict also revokes the keys of the other nodes that Unstarted lists, and returns their IDs. A
 // thief could have added those nodes with the old join secret.
@@ -44,14 +44,17 @@ func (m *Manager) Evict(ctx context.Context, node uint64) (unstarted []uint64, e
 	if err != nil {
 		return nil, fmt.Errorf("the key of node %d is revoked and the join secret is replaced, but the node may still be listed in the cluster; if so, repeat the command: %w", node, err)
 	}
+	if err := m.store.WriteIdempotent(ctx, accounts.RequestSessionKeyOps()...); err != nil {
+		return nil, fmt.Errorf("node %d is evicted, but the key of ZooKeeper's session passwords may be unchanged; `cairn security rotate-ca` replaces it: %w", node, err)
+	}
 	return unstarted, nil
 }
 
 // Secrets describes the credentials that every node stores, and that an evicted node still has.
 func (m *Manager) Secrets() accounts.Secrets { return m.accounts.Secrets() }
 
-// Reconfigure changes the ensemble's membership, and then revokes the keys of the nodes that left.
-// If the second step fails, repeating the request completes it.
+// Reconfigure changes the ensemble's membership, and then revokes the keys of the nodes that left and
+// requests a new key for session passwords. If the second step fails, repeating the request completes it.
 func (m *Manager) Reconfigure(ctx context.Context, request jute.ReconfigRequest) error {
 	if err := m.store.ReconfigureOnce(ctx, request); err != nil {
 		return err
@@ -65,7 +68,7 @@ func (m *Manager) Reconfigure(ctx context.Context, request jute.ReconfigRequest)
 	if len(ops) == 0 || m.deps.Link == nil {
 		return nil
 	}
-	return m.store.WriteIdempotent(ctx, ops...)
+	return m.store.WriteIdempotent(ctx, append(ops, accounts.RequestSessionKeyOps()...)...)
 }
 
 // checkQuorumWithout returns an error unless the online nodes form a quorum without the given node.

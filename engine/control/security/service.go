@@ -13,10 +13,11 @@
 //   - Any host that reaches an unauthenticated port for traffic between nodes can act as a node, so
 //     that port requires the nodes' keys while a policy is active.
 //
-// The service also migrates the access of an upgraded cluster (inherited.go), and generates the first
-// credentials of a node on the network (credentials.go).
+// The service also migrates the access of an upgraded cluster (inherited.go), generates the first
+// credentials of a node on the network (credentials.go), and rotates the key of session passwords
+// (sessionkey.go).
 //
-// It runs goroutines only for those two, and while it applies a change; Close waits for them. The
+// It runs goroutines only for those, and while it applies a change; Close waits for them. The
 // service must not enforce the policy itself: the servers do that.
 package security
 
@@ -42,6 +43,7 @@ import (
 	"cairn/engine/control/zkservice"
 	"cairn/engine/ensemble"
 	"cairn/engine/ensemble/quorum"
+	"cairn/engine/ensemble/znode"
 	"cairn/platform/clock"
 )
 
@@ -141,6 +143,9 @@ func Open(cfg Config, deps Deps) (*Service, error) {
 		if err == nil {
 			_, err = deps.Ensemble.Subscribe(at, s.followLineage)
 		}
+	}
+	if err == nil {
+		_, err = deps.Ensemble.Subscribe(znode.PathSessionKeys, s.followSessionKeys)
 	}
 	if err != nil {
 		s.cancel()

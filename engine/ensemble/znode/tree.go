@@ -1,9 +1,6 @@
 package znode
 
 import (
-	"crypto/hmac"
-	"crypto/sha256"
-	"encoding/binary"
 	"hash/maphash"
 	"slices"
 
@@ -134,24 +131,6 @@ func (t *Tree) TTLCount() int { return t.ttls }
 
 // DataSize returns ZooKeeper's approximate_data_size: the total bytes of all paths and data.
 func (t *Tree) DataSize() int64 { return t.dataSize }
-
-// Password returns a session's password: the HMAC-SHA256 of the session id under the cluster's
-// secret, truncated to 16 bytes. It is derived on demand and never stored. ZooKeeper's password has
-// the same length, but can be computed from the session id alone.
-func (t *Tree) Password(session int64) [16]byte {
-	m := hmac.New(sha256.New, t.secret)
-	var id [8]byte
-	binary.BigEndian.PutUint64(id[:], uint64(session))
-	m.Write(id[:])
-	return [16]byte(m.Sum(nil))
-}
-
-// CheckPassword reports whether passwd is the session's password. The comparison takes constant
-// time.
-func (t *Tree) CheckPassword(session int64, passwd []byte) bool {
-	want := t.Password(session)
-	return hmac.Equal(want[:], passwd)
-}
 
 // touch must be called before every change to a znode. It saves the znode's old state for any
 // snapshot or backup in progress, and for rolling back a multi.
