@@ -232,7 +232,7 @@ var ensembleServer = regexp.MustCompile(`:\d+:\d+`)
 func (c *Config) checkZooKeeperServers() error {
 	for _, name := range []string{"ZOO_SERVERS", "ZOOKEEPER_SERVERS"} {
 		if n := len(ensembleServer.FindAllString(c.environment[name], -1)); n > 1 {
-			return fmt.Errorf("%s lists %d servers, and cairn forms no ensemble from that variable: "+
+			return fmt.Errorf("%s lists %d servers, and cairn forms no cluster from that variable: "+
 				"put the servers into a zoo.cfg, and name that file in zoo-cfg (CAIRN_ZOO_CFG)", name, n)
 		}
 	}

@@ -12,7 +12,7 @@ type ClusterStatus struct {
 	Ready     bool           `json:"ready" doc:"Whether that node can serve clients."`
 	Quorum    bool           `json:"quorum"`
 	Leader    int32          `json:"leader,omitempty" doc:"The raft leader, if it is known."`
-	Problem   string         `json:"trouble,omitempty" doc:"What is wrong with the ensemble, or why the node is not ready."`
+	Problem   string         `json:"trouble,omitempty" doc:"What is wrong with the cluster, or why the node is not ready."`
 	Nodes     []ClusterNode  `json:"nodes"`
 	Events    []ClusterEvent `json:"events" doc:"The leader's recent automatic changes of membership."`
 }

@@ -32,7 +32,7 @@ type JoinSecret struct {
 type ClusterReconfiguration struct {
 	Joining string `json:"joining,omitempty" doc:"The servers to add or change, as in ZooKeeper's reconfig: server.N=host:port:port[:role][;client port], with commas between."`
 	Leaving string `json:"leaving,omitempty" doc:"The IDs of the servers to remove, with commas between."`
-	Version *Int64 `json:"version,omitempty" doc:"Refuse the change unless the ensemble's configuration has this version."`
+	Version *Int64 `json:"version,omitempty" doc:"Refuse the change unless the cluster's configuration has this version."`
 }
 
 // NodeEviction tells what the disk of an evicted node still holds, and so must be replaced.

@@ -30,7 +30,7 @@ var (
 	ErrUncertain = errors.New("the outcome of the write is unknown")
 	// ErrFull means that a limit on in-flight requests was reached. Nothing was proposed. The
 	// caller should apply backpressure or retry.
-	ErrFull = errors.New("ensemble busy")
+	ErrFull = errors.New("the node is busy")
 	// ErrTreeFull means that the write would grow the tree beyond its size limit. Nothing was
 	// proposed.
 	ErrTreeFull = errors.New("no space left for the replicated tree")
@@ -42,10 +42,10 @@ var (
 	// must be closed.
 	ErrSessionMoved = errors.New("session moved")
 	// ErrClosed means that the ensemble was closed.
-	ErrClosed = errors.New("ensemble closed")
+	ErrClosed = errors.New("the node has stopped")
 	// ErrFailed means that the raft log failed, and that this node has stopped taking part in the
 	// ensemble until the process restarts. Ensemble.Failed returns the cause.
-	ErrFailed = errors.New("ensemble failed")
+	ErrFailed = errors.New("the node has failed")
 )
 
 // Config identifies this node in the ensemble and sets its behaviour.
@@ -275,9 +275,9 @@ func (c Config) validate(d Deps) error {
 	case c.Dir == "":
 		return errors.New("ensemble: no directory given")
 	case c.SessionTimeoutMin > c.SessionTimeoutMax:
-		return fmt.Errorf("ensemble: minimum session timeout %v exceeds maximum session timeout %v", c.SessionTimeoutMin, c.SessionTimeoutMax)
+		return fmt.Errorf("minimum session timeout %v exceeds maximum session timeout %v", c.SessionTimeoutMin, c.SessionTimeoutMax)
 	case c.SessionTimeoutMax.Milliseconds() > sessionTimeoutCap:
-		return fmt.Errorf("ensemble: maximum session timeout %v exceeds the protocol's limit of 2^31-1 ms", c.SessionTimeoutMax)
+		return fmt.Errorf("maximum session timeout %v exceeds the protocol's limit of 2^31-1 ms", c.SessionTimeoutMax)
 	case c.Flags&znode.FlagInternal != 0:
 		return errors.New("ensemble: Config.Flags must not include FlagInternal")
 	case d.Runtime == nil || d.FS == nil || d.Syncer == nil || d.Random == nil:

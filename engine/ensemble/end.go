@@ -15,7 +15,7 @@ func (o *owner) fail(cause error) {
 	err := errors.Join(ErrFailed, cause)
 	o.e.failure.Store(&err)
 	o.e.metrics.failures.Inc()
-	o.e.deps.Observer.Log.Error("ensemble failed and stopped serving", "error", cause)
+	o.e.deps.Observer.Log.Error("the node has failed and stopped serving", "error", cause)
 	o.end(err)
 }
 

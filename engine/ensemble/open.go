@@ -44,7 +44,7 @@ func Open(cfg Config, deps Deps) (*Ensemble, error) {
 		in := directory(cfg, deps)
 		in.Files = e.verifier.files
 		if disk, err = membership.ReadDisk(in); err != nil {
-			return nil, fmt.Errorf("open the ensemble in %s: %w", cfg.Dir, err)
+			return nil, fmt.Errorf("open the znodes in %s: %w", cfg.Dir, err)
 		}
 	}
 	began := deps.Runtime.Clock().Now().Mono
@@ -54,7 +54,7 @@ func Open(cfg Config, deps Deps) (*Ensemble, error) {
 	}
 	if first, diverged := divergedAtStart(recovered, e.tree); diverged {
 		if err := abandonDiverged(cfg, log, recovered, first, &disk); err != nil {
-			return nil, fmt.Errorf("open the ensemble in %s: %w", cfg.Dir, err)
+			return nil, fmt.Errorf("open the znodes in %s: %w", cfg.Dir, err)
 		}
 		return Open(cfg, deps) // quarantines the log, and continues with an empty one
 	}
@@ -64,7 +64,7 @@ func Open(cfg Config, deps Deps) (*Ensemble, error) {
 	if err != nil {
 		return nil, errors.Join(err, log.Close())
 	}
-	deps.Observer.Log.Info("ensemble opened", "node", cfg.NodeID, "snapshot", recovered.Snapshot.Index,
+	deps.Observer.Log.Info("opened the znodes", "node", cfg.NodeID, "snapshot", recovered.Snapshot.Index,
 		"entries", len(recovered.Entries), "commit", recovered.HardState.Commit)
 	if c := recovered.Cut; c.File != "" {
 		deps.Observer.Log.Info("truncated a torn write at the end of the raft log", "file", c.File, "at", c.At, "bytes", c.Bytes, "reason", c.Reason)
@@ -84,7 +84,7 @@ func Open(cfg Config, deps Deps) (*Ensemble, error) {
 // It then also returns a salvager, which repairs the real log with the help of other nodes.
 func (e *Ensemble) openEitherLog(disk *membership.Disk) (log *raftlog.Log, r *raftlog.Recovered, s *salvager, err error) {
 	if err := e.finishSalvage(); err != nil {
-		return nil, nil, nil, fmt.Errorf("open the ensemble in %s: %w", e.cfg.Dir, err)
+		return nil, nil, nil, fmt.Errorf("open the znodes in %s: %w", e.cfg.Dir, err)
 	}
 	log, r, e.tree, err = openLog(e.cfg, e.deps)
 	if corrupt := (*corruptLog)(nil); errors.As(err, &corrupt) {
@@ -104,11 +104,11 @@ func (e *Ensemble) openEitherLog(disk *membership.Disk) (log *raftlog.Log, r *ra
 // start creates the raft loop's state from the recovered log.
 func (e *Ensemble) start(log *raftlog.Log, r *raftlog.Recovered, disk membership.Disk) (*owner, error) {
 	if r.ShorterThanPromised {
-		return nil, fmt.Errorf("open the ensemble in %s: the log ends at record %d, but later records were acknowledged: %w",
+		return nil, fmt.Errorf("open the znodes in %s: the log ends at record %d, but later records were acknowledged: %w",
 			e.cfg.Dir, r.LastSeq, raftlog.ErrCorrupt)
 	}
 	if err := e.cfg.checkRules(e.tree); err != nil {
-		return nil, fmt.Errorf("open the ensemble in %s: %w", e.cfg.Dir, err)
+		return nil, fmt.Errorf("open the znodes in %s: %w", e.cfg.Dir, err)
 	}
 	id, err := e.initialRaftID(log, r, &disk)
 	if err != nil {

@@ -58,7 +58,7 @@ func restoreLog(cfg raftlog.Config, deps raftlog.Deps) (*raftlog.Log, *raftlog.R
 		return err
 	})
 	if err != nil {
-		return nil, nil, nil, fmt.Errorf("open the ensemble in %s: %w", cfg.Dir, err)
+		return nil, nil, nil, fmt.Errorf("open the znodes in %s: %w", cfg.Dir, err)
 	}
 	// If the log was recovered without a snapshot, start from an empty tree. The callback above may
 	// still have built a tree, but from a snapshot that then proved corrupt and that the log did

@@ -64,7 +64,7 @@ func (o *owner) beReadOnly() {
 	o.e.mu.Lock()
 	o.e.readOnly.Store(true)
 	o.e.mu.Unlock()
-	o.e.deps.Observer.Log.Warn("entering read-only mode: this server has no leader, and serves only clients that allow read-only connections", "zxid", o.e.tree.Zxid())
+	o.e.deps.Observer.Log.Warn("entering read-only mode: this node has no leader, and serves only clients that allow read-only connections", "zxid", o.e.tree.Zxid())
 }
 
 // endReadOnly clears the read-only flag and reports whether it was set.
@@ -91,4 +91,4 @@ func (o *owner) leaveReadOnly() {
 }
 
 // errReadOnlyOver is the reason for closing connections when the node leaves read-only mode.
-var errReadOnlyOver = errors.New("the server has left read-only mode; the client must reconnect")
+var errReadOnlyOver = errors.New("the node has left read-only mode; the client must reconnect")

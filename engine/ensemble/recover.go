@@ -57,7 +57,7 @@ func Recover(cfg Config, deps Deps) (Recovery, error) {
 		err = log.Flush()
 	}
 	if err := errors.Join(err, log.Close()); err != nil {
-		return out, fmt.Errorf("recover the ensemble in %s: %w", cfg.Dir, err)
+		return out, fmt.Errorf("recover the znodes in %s: %w", cfg.Dir, err)
 	}
 	disk.Begun, disk.Rejoin, disk.Fence = true, "", membership.Fence{}
 	return out, disk.Write()

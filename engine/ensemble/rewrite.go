@@ -73,7 +73,7 @@ func (r *memoryRepair) end(err error) {
 	files := r.current
 	r.current = corruptFiles{}
 	if err != nil {
-		r.e.deps.Observer.Log.Error("the repair of the ensemble's files failed and will be retried", "error", err)
+		r.e.deps.Observer.Log.Error("the repair of the raft log and its snapshots failed and will be retried", "error", err)
 		r.retryAt = r.now.Mono + repairRetryInterval
 		r.add(files.reports, files.inLog)
 		return

@@ -119,7 +119,7 @@ func (o *owner) serve() {
 	o.leaveReadOnly()
 	o.e.beginServing()
 	o.elections.synced()
-	o.e.deps.Observer.Log.Info("the ensemble has started serving clients", "applied", o.applied, "zxid", o.e.tree.Zxid(), "leader", o.raft.Ready)
+	o.e.deps.Observer.Log.Info("the node has started serving clients", "applied", o.applied, "zxid", o.e.tree.Zxid(), "leader", o.raft.Ready)
 	o.sessions.registerWaiting()
 }
 

@@ -151,7 +151,7 @@ func (s *salvager) take(server uint64, a *membership.Response) bool {
 	}
 	err := s.salvage.Supply(s.received)
 	if s.received = nil; err != nil {
-		s.e.deps.Observer.Log.Warn("cannot use the log entries received from another node", "server", server, "error", err)
+		s.e.deps.Observer.Log.Warn("cannot use the log entries received from another node", "node", server, "error", err)
 		return false
 	}
 	s.pause = salvagePause

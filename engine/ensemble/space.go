@@ -55,7 +55,7 @@ type diskSpace struct {
 func (e *Ensemble) Space() (Space, error) {
 	u, err := e.deps.FS.Usage(e.cfg.Dir)
 	if err != nil {
-		return Space{}, fmt.Errorf("get the free space of the ensemble's directory: %w", err)
+		return Space{}, fmt.Errorf("get the free space of the raft log's directory: %w", err)
 	}
 	status := e.status.Load()
 	return Space{
@@ -153,7 +153,7 @@ func (o *owner) yieldWhileFull() {
 	}
 	o.e.leftBehind.Store(true)
 	if o.e.serving.Load() {
-		o.e.deps.Observer.Log.Error("disconnecting clients: the disk is full, and this node has fallen behind the ensemble", "directory", o.e.cfg.Dir)
+		o.e.deps.Observer.Log.Error("disconnecting clients: the disk is full, and this node has fallen behind the cluster", "directory", o.e.cfg.Dir)
 		o.stopServing(errors.Join(ErrNoQuorum, raftlog.ErrNoSpace))
 	}
 }

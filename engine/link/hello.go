@@ -164,5 +164,5 @@ func (v verdict) Error() string {
 	case verdictKey:
 		return "the cluster authenticates its nodes by key, and the connecting node did not present a key that the cluster knows"
 	}
-	return "the connecting node is not in the other node's list of servers"
+	return "the connecting node is not in the other node's list of nodes"
 }

@@ -54,7 +54,7 @@ func (n *Node) openEnsemble() error {
 	}
 	e, err := ensemble.Open(n.ensembleConfig(), deps)
 	if err != nil {
-		return fmt.Errorf("ensemble: %w", err)
+		return fmt.Errorf("znodes: %w", err)
 	}
 	n.ensemble, n.store = e, metastore.New(e)
 	n.onClose("ensemble repair", func() error { return n.cluster.Repair(n.ensembleConfig(), n.ensembleDeps()) })
@@ -64,7 +64,7 @@ func (n *Node) openEnsemble() error {
 		n.raft.SetEnsemble(e)
 	}
 	if err := n.cluster.Attach(e); err != nil {
-		return fmt.Errorf("ensemble: %w", err)
+		return fmt.Errorf("znodes: %w", err)
 	}
 	n.onClose("cluster manager", n.cluster.Close)
 	return nil

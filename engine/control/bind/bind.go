@@ -57,7 +57,7 @@ func (b Binder) Listen(network, address string) (net.Listener, error) {
 func (b Binder) OpenEarly(d *listen.Listener) error {
 	err := d.Open()
 	if err != nil && b.Movable {
-		b.Log.Info("cannot listen yet; waiting for the ensemble's configuration", "error", err)
+		b.Log.Info("cannot listen yet; waiting for the cluster's configuration", "error", err)
 		return nil
 	}
 	return err

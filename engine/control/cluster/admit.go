@@ -184,7 +184,7 @@ func (m *Manager) admit(ctx context.Context, from net.Addr, q joinRequest, sameS
 			if err != nil {
 				return formation.Membership{}, err
 			}
-			m.log.Info("a node is joining the cluster", "server", a.NodeID, "from", from, "build", q.Build)
+			m.log.Info("a node is joining the cluster", "node", a.NodeID, "from", from, "build", q.Build)
 		}
 		if err := m.replaceHolder(ctx, a.Servers, joining, q.Advertise == ""); err != nil {
 			return formation.Membership{}, err

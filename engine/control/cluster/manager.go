@@ -197,7 +197,7 @@ func (m *Manager) Close() error {
 func (m *Manager) SetServers(c quorum.Config, changed bool) {
 	e := m.cfg.Ensemble
 	if difference := e.Servers.Differs(c); changed && difference != "" && !e.Admit && !m.warnedStale.Swap(true) {
-		m.log.Warn("the server lines in this node's configuration file are outdated; using the ensemble's configuration instead",
+		m.log.Warn("the server lines in this node's configuration file are outdated; using the cluster's configuration instead",
 			"difference", difference)
 	}
 	if m.addresses != nil {

@@ -190,7 +190,7 @@ func (m *Manager) tendReplaced(ctx context.Context, s quorum.Server) error {
 	if provisional && now-m.dispensableSince[node] < provisionalTime {
 		return nil
 	}
-	m.log.Info("removing a replaced node, because its replicas have been re-created", "server", node)
+	m.log.Info("removing a replaced node, because its replicas have been re-created", "node", node)
 	return m.store.Reconfigure(jute.ReconfigRequest{Leaving: strconv.FormatInt(node, 10), CurConfigID: -1})
 }
 

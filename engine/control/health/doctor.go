@@ -61,7 +61,7 @@ func (r *Reporter) collectFacts() *doctor.Facts {
 		results[i] = make(chan func(*doctor.Facts), 1)
 		go func() { results[i] <- source() }()
 	}
-	ctx, cancel := context.WithTimeoutCause(context.Background(), StatusTimeout, fmt.Errorf("the ensemble did not respond within %v", StatusTimeout))
+	ctx, cancel := context.WithTimeoutCause(context.Background(), StatusTimeout, fmt.Errorf("the node did not respond within %v", StatusTimeout))
 	defer cancel()
 	var err error
 	if f.Cluster, err = d.Cluster.AwaitStatus(ctx); err != nil {

@@ -32,14 +32,14 @@ func (m *Members) logRejection(server uint64, why string, attributes ...any) {
 	}
 	if c.refused[server] != why {
 		c.refused[server] = why
-		m.deps.Log.With(attributes...).Warn("rejected a server's request to join the ensemble", "server", server, "error", why)
+		m.deps.Log.With(attributes...).Warn("rejected a node's request to join the cluster", "node", server, "error", why)
 	}
 }
 
 // proposeServers proposes a new server configuration. The same entry updates the roster, the table
 // of each server's raft id and data directory, to match.
 func (m *Members) proposeServers(c quorum.Config, stamp int64, why string) Action {
-	m.deps.Log.Info("changing the ensemble's configuration", "reason", why)
+	m.deps.Log.Info("changing the cluster's configuration", "reason", why)
 	a := m.propose(RosterOps(m.roster.Follow(m.servers, c, stamp)), []byte(c.Lines()))
 	a.Act = why
 	return a

@@ -115,7 +115,7 @@ func ReadDisk(in Directory) (Disk, error) {
 	}
 	aside, err := d.asideDir()
 	if err == nil {
-		in.Log.Warn("setting the raft log aside and rejoining the ensemble", "reason", d.Rejoin, "aside", aside)
+		in.Log.Warn("setting the raft log aside and rejoining the cluster", "reason", d.Rejoin, "aside", aside)
 		err = in.setAside(aside)
 	}
 	if err != nil {
@@ -132,11 +132,11 @@ func ReadDisk(in Directory) (Disk, error) {
 func newDisk(in Directory, d Disk) (Disk, error) {
 	var name [16]byte
 	if _, err := io.ReadFull(in.Random, name[:]); err != nil {
-		return Disk{}, fmt.Errorf("generate a random name for the ensemble's directory: %w", err)
+		return Disk{}, fmt.Errorf("generate a random name for the raft log's directory: %w", err)
 	}
 	d.Name, d.in = hex.EncodeToString(name[:]), in
 	if err := in.FS.MkdirAll(in.Path); err != nil {
-		return d, fmt.Errorf("create the ensemble's directory: %w", err)
+		return d, fmt.Errorf("create the raft log's directory: %w", err)
 	}
 	return d, d.Write()
 }
@@ -154,10 +154,10 @@ func (d *Disk) Write() error {
 // as a new raft member. The node must be stopped.
 func (d *Disk) Discard() error {
 	if _, err := d.in.FS.Stat(path.Join(d.in.Path, raftlog.Directories[0])); err != nil {
-		return fmt.Errorf("there is no log to discard; this node can join the ensemble as it is: %w", err)
+		return fmt.Errorf("there is no log to discard; this node can join the cluster as it is: %w", err)
 	}
 	d.reportUnrecovered(d.Fence.End, d.Fence.Committed)
-	d.Rejoin, d.Left, d.Corrupt = "the operator discarded this node's ensemble data", d.Ensemble, false
+	d.Rejoin, d.Left, d.Corrupt = "the operator discarded this node's znodes", d.Ensemble, false
 	return d.Write()
 }
 
@@ -172,7 +172,7 @@ func (d *Disk) Recall(server uint64, fresh bool) (bool, error) {
 		d.Raft, d.Begun = quorum.RaftID(server, 0), true
 		return true, d.Write()
 	case d.Begun:
-		d.in.Log.Warn("this node's raft log is missing; rejoining the ensemble as a new member", "dir", d.in.Path)
+		d.in.Log.Warn("this node's raft log is missing; rejoining the cluster as a new member", "dir", d.in.Path)
 		lost, err := newDisk(d.in, Disk{})
 		*d = lost
 		return false, err

@@ -29,7 +29,7 @@ import (
 func generateID(random io.Reader) (string, error) {
 	var b [16]byte
 	if _, err := io.ReadFull(random, b[:]); err != nil {
-		return "", fmt.Errorf("generate the ensemble id: %w", err)
+		return "", fmt.Errorf("generate the cluster's ID: %w", err)
 	}
 	return hex.EncodeToString(b[:]), nil
 }
@@ -51,7 +51,7 @@ func (m *Members) nameOps(origin quorum.Origin) []jute.Op {
 	}
 	id, err := generateID(m.deps.Random)
 	if err != nil {
-		m.deps.Log.Error("cannot assign an id to the ensemble; will retry", "error", err)
+		m.deps.Log.Error("cannot assign an ID to the cluster; will retry", "error", err)
 		return nil
 	}
 	return IdentityOps(quorum.Identity{ID: id, Origin: origin}, 0)
@@ -185,7 +185,7 @@ func (m *Members) fromOtherEnsemble(server uint64, a *Response) bool {
 		j.misplaced = true
 		j.foreign = whose + fmt.Sprintf(", which has a leader. This node's data is neither modified nor served. Unless the address of node %d is wrong, "+
 			"stop this node, and keep or discard its data with `cairn cluster rejoin`", server)
-		log.Error("this node belongs to a different ensemble", "reason", j.foreign, "dir", m.cfg.Dir)
+		log.Error("this node belongs to a different cluster", "reason", j.foreign, "dir", m.cfg.Dir)
 	case j.foreign == "":
 		j.foreign = whose + "; neither cluster has a leader: start the other nodes of the cluster that you want to keep"
 		log.Warn("no quorum, and a node belongs to another cluster", "reason", j.foreign)

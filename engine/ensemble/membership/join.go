@@ -225,16 +225,16 @@ func (j *joining) logStatus(cfg *Config, log *slog.Logger, server uint64, a Resp
 	switch a.State {
 	case StateUnknownServer:
 		if cfg.Admit {
-			log.Info("waiting to be admitted to the ensemble", "server", cfg.Server, "asks", server)
+			log.Info("waiting to be admitted to the cluster", "node", cfg.Server, "asks", server)
 			break
 		}
-		log.Warn("this node is not a member of the cluster yet: add it with reconfig", "server", cfg.Server, "says", server)
+		log.Warn("this node is not a member of the cluster yet: add it with reconfig", "node", cfg.Server, "says", server)
 	case StateOccupied:
-		log.Error("cannot join: another running node has the same server id", "server", cfg.Server, "says", server)
+		log.Error("cannot join: another running node has the same ID", "node", cfg.Server, "says", server)
 	case StateOlder:
 		j.older = fmt.Sprintf("the tree has rules version %d, and this build (%s) supports up to version %d: start the build that node %d runs (%s)",
 			a.Rules, cfg.Build, cfg.Rules, server, a.Build)
-		log.Error("this node cannot join: "+j.older, "server", cfg.Server)
+		log.Error("this node cannot join: "+j.older, "node", cfg.Server)
 	default:
 		return
 	}
@@ -244,7 +244,7 @@ func (j *joining) logStatus(cfg *Config, log *slog.Logger, server uint64, a Resp
 func (j *joining) logRefusal(cfg *Config, log *slog.Logger, server uint64, why string) {
 	if j.refusal != why {
 		j.refusal = why
-		log.Warn("this node is not a member of the cluster yet", "reason", why, "server", cfg.Server, "says", server)
+		log.Warn("this node is not a member of the cluster yet", "reason", why, "node", cfg.Server, "says", server)
 	}
 }
 
@@ -380,7 +380,7 @@ func (m *Members) Began(b *Beginning) {
 	// be a copy from just before it first used the raft id.
 	m.Comparison = Comparison{m: m, over: !m.joining.listed}
 	m.joining = joining{}
-	m.deps.Log.Info("joined the ensemble", "server", m.cfg.Server, "raft_id", b.ID, "voters", b.Voters)
+	m.deps.Log.Info("joined the cluster", "node", m.cfg.Server, "raft_id", b.ID, "voters", b.Voters)
 }
 
 // Rejoin records in member.json that this node must abandon its log and rejoin as a new member at

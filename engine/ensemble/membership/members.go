@@ -259,7 +259,7 @@ func (m *Members) Tend(stamp int64, reconfiguring bool) Action {
 		return m.propose(ops, nil)
 	}
 	if next, ok := m.servers.WithoutStatic(m.cfg.Servers); ok && !m.roster.Changed {
-		m.deps.Log.Info("changing the ensemble's configuration", "reason", "removing a static clientPort that an older version published in /zookeeper/config")
+		m.deps.Log.Info("changing the cluster's configuration", "reason", "removing a static clientPort that an older version published in /zookeeper/config")
 		return m.propose(RosterOps(m.roster), []byte(next.Lines()))
 	}
 	if next, ok := m.roster.Forget(stamp - LeaveGrace.Milliseconds()); ok {

@@ -33,7 +33,7 @@ func (m *Members) reconfigured(request []byte, reconfiguring bool) (quorum.Confi
 	case r.Err() != nil:
 		return m.servers, jute.MarshallingError, r.Err()
 	case len(m.cfg.Servers.Servers) == 0:
-		return m.servers, jute.Unimplemented, errors.New("this server is standalone and has no dynamic configuration")
+		return m.servers, jute.Unimplemented, errors.New("this node is standalone and has no dynamic configuration")
 	case len(m.roster.Members) == 0 || m.changes.proposing || reconfiguring:
 		return m.servers, jute.ReconfigInProgress, errors.New("another membership change is in progress")
 	}

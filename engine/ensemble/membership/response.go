@@ -173,6 +173,6 @@ func (m *Members) replaceDisk(q *Request) Action {
 		}
 		return m.proposeRoster(next, fmt.Sprintf("node %d came online", q.Server))
 	}
-	m.deps.Log.Warn("a node returned with an empty data directory; assigning it a new raft id", "server", q.Server)
+	m.deps.Log.Warn("a node returned with an empty data directory; assigning it a new raft id", "node", q.Server)
 	return m.proposeRoster(m.roster.Replace(q.Server, q.Disk), fmt.Sprintf("node %d returned with a different disk", q.Server))
 }

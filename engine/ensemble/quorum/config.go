@@ -78,7 +78,7 @@ func parseLine(key, value string) (Server, error) {
 
 func (c *Config) add(s Server) error {
 	if len(c.Servers) >= ServersMax {
-		return fmt.Errorf("an ensemble can have at most %d servers", ServersMax)
+		return fmt.Errorf("a cluster can have at most %d nodes", ServersMax)
 	}
 	for i := range c.Servers {
 		o := &c.Servers[i]
@@ -125,9 +125,9 @@ func (c Config) Differs(o Config) string {
 		s.ClientAddress, t.ClientAddress = "", ""
 		switch {
 		case !ok:
-			return fmt.Sprintf("server.%d is not in the ensemble's configuration", s.ID)
+			return fmt.Sprintf("server.%d is not in the cluster's configuration", s.ID)
 		case s.Text() != t.Text():
-			return fmt.Sprintf("server.%d is %s in the ensemble's configuration, but %s locally", s.ID, t.Text(), s.Text())
+			return fmt.Sprintf("server.%d is %s in the cluster's configuration, but %s locally", s.ID, t.Text(), s.Text())
 		}
 	}
 	for _, t := range o.Servers {

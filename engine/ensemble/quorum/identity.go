@@ -41,7 +41,7 @@ const wasMax = 16
 func ParseIdentity(data []byte) (Identity, error) {
 	var i Identity
 	if err := json.Unmarshal(data, &i); err != nil {
-		return i, fmt.Errorf("parse the ensemble identity in %s: %w", PathIdentity, err)
+		return i, fmt.Errorf("parse the cluster's identity in %s: %w", PathIdentity, err)
 	}
 	return i, nil
 }

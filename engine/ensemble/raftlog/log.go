@@ -166,12 +166,12 @@ func Open(cfg Config, deps Deps, restore func(SnapshotMeta, io.Reader) error) (*
 	l.fsyncTime = l.deps.Observer.Metrics.Summary("fsynctime")
 	for _, dir := range []string{l.walDir, l.snapDir} {
 		if err := deps.FS.MkdirAll(dir); err != nil {
-			return nil, nil, fmt.Errorf("create the ensemble's directory: %w", err)
+			return nil, nil, fmt.Errorf("create the raft log's directory: %w", err)
 		}
 	}
 	var err error
 	if l.lock, err = deps.FS.Lock(path.Join(cfg.Dir, "lock")); err != nil {
-		return nil, nil, fmt.Errorf("lock the ensemble's directory %s: %w", cfg.Dir, err)
+		return nil, nil, fmt.Errorf("lock the raft log's directory %s: %w", cfg.Dir, err)
 	}
 	r, err := l.recover(restore)
 	if err != nil {

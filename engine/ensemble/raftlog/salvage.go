@@ -157,7 +157,7 @@ func (s *Salvage) Commit(source string) (reports []damage.Report, err error) {
 	l, fs := s.log, s.log.deps.FS
 	lock, err := fs.Lock(path.Join(l.cfg.Dir, "lock"))
 	if err != nil {
-		return nil, fmt.Errorf("lock the ensemble's directory %s: %w", l.cfg.Dir, err)
+		return nil, fmt.Errorf("lock the raft log's directory %s: %w", l.cfg.Dir, err)
 	}
 	defer func() { err = errors.Join(err, lock.Close()) }()
 	var records frames

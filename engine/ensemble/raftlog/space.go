@@ -167,7 +167,7 @@ func (l *Log) dropOlderSnapshot() bool {
 	l.good = append([]SnapshotID(nil), l.good[1:]...)
 	l.drop = max(l.drop, l.good[0].Index)
 	l.pendingMu.Unlock()
-	l.deps.Observer.Log.Warn("no space left on the device; deleting the older of the ensemble's two snapshots", "directory", l.cfg.Dir, "index", old.Index)
+	l.deps.Observer.Log.Warn("no space left on the device; deleting the older of the two snapshots of the znodes", "directory", l.cfg.Dir, "index", old.Index)
 	return l.deps.FS.Remove(path.Join(l.snapDir, snapshotName(old.Index))) == nil
 }
 

@@ -103,7 +103,7 @@ func (c *conn) connect(q *jute.ConnectRequest) (bool, error) {
 		if recent, ok := c.catchUp(); ok {
 			zxid = recent
 			if q.LastZxidSeen > zxid {
-				return false, errors.Join(fmt.Errorf("session %s belongs to an earlier ensemble whose data was replaced: the client has seen zxid 0x%x, but the latest is 0x%x",
+				return false, errors.Join(fmt.Errorf("session %s belongs to an earlier cluster whose data was replaced: the client has seen zxid 0x%x, but the latest is 0x%x",
 					sessionName(q.SessionID), uint64(q.LastZxidSeen), uint64(zxid)), c.rejectSession())
 			}
 		}
@@ -156,7 +156,7 @@ func (c *conn) catchUp() (zxid int64, ok bool) {
 
 // errWantsWrites is the reason for closing a connection if this server is in read-only mode and the
 // client does not accept a read-only server.
-var errWantsWrites = errors.New("refusing session request for not-read-only client: this server has no quorum")
+var errWantsWrites = errors.New("refusing session request for not-read-only client: this node has no quorum")
 
 // open asks the ensemble to create or resume a session, and waits for the result.
 func (c *conn) open(q *jute.ConnectRequest) error {

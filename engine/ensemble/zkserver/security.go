@@ -85,7 +85,7 @@ func NewListener(cfg listen.Config, bounds limits.ZooKeeper, o *observe.Observer
 func NewSecureListener(cfg listen.Config, bounds limits.ZooKeeper, o *observe.Observer, server func() *Server) *listen.Listener {
 	return newListener(cfg, bounds, o, server, func(*Server) policy.Port { return SecurePort }, func(ctx context.Context, s *Server, c net.Conn) (net.Conn, error) {
 		if s.deps.TLS == nil {
-			return nil, errors.New("TLS is not configured: this server has no certificate")
+			return nil, errors.New("TLS is not configured: this node has no certificate")
 		}
 		return admission.Handshake(ctx, c, s.tls)
 	})

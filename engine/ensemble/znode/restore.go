@@ -202,7 +202,7 @@ func (s *restorer) session(d *decoder) {
 	v := &session{id: d.varint(), timeoutMs: d.int32(), serverID: d.uvarint(), incarnation: d.uvarint()}
 	_, nodeTwice := s.t.registrations[v.serverID]
 	if d.err != nil || s.t.sessions[v.id] != nil || v.incarnation != 0 && nodeTwice {
-		d.fail("duplicate session %#x of server %d", v.id, v.serverID)
+		d.fail("duplicate session %#x of node %d", v.id, v.serverID)
 		return
 	}
 	s.t.openSession(v)

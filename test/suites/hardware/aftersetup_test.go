@@ -27,7 +27,7 @@ func TestAfterSetup(t *testing.T) {
 	survivor.on()
 	survivor.await("enter the recovery key at")
 	o.browse(task{"name": "unlock", "url": url + "/", "secret": setting(o.read("cairn-recovery.toml"), "secret")})()
-	survivor.await("ensemble opened")
+	survivor.await("opened the znodes")
 	o.browse(task{"name": "recover", "url": url})()
 	wantRecords := func(v *vm) { o.admin(v).awaitOutput("^"+records, "consume", "orders", "--from", "start", "--to-end") }
 	wantRecords(survivor)

@@ -30,8 +30,8 @@ func TestReleaseBelowTheFloor(t *testing.T) {
 	a := all[0].adminWith("cairn-5dc0186c", s.settings)
 	all[0].use("-keep", "before")
 	count := func(text string) int { return all[0].reported(text) + all[1].reported(text) }
-	const opened = `msg="ensemble opened"`
-	openedBefore := count(opened)
+	opened := func() int { return count(`msg="ensemble opened"`) + count(`msg="opened the znodes"`) } // by either release
+	openedBefore := opened()
 
 	_, err := a.try("cluster", "update", file)
 	wantText(t, fmt.Sprint(err), "rolled back to version 5dc0186c", "update every machine to release b0ad1b00 first")
@@ -41,7 +41,7 @@ func TestReleaseBelowTheFloor(t *testing.T) {
 		wantText(t, a.at(v).run("machine", "status"), "version 5dc0186c")
 	}
 	all[1].use("-keep", "after")
-	if trials, opens := count(onTrial), count(opened)-openedBefore; trials != 1 || opens != 1 {
+	if trials, opens := count(onTrial), opened()-openedBefore; trials != 1 || opens != 1 {
 		t.Errorf("%d trials and %d opened ensembles; want one trial, and one ensemble after its rollback", trials, opens)
 	}
 }

@@ -73,9 +73,9 @@ func TestAFullRaftLogMovesTheRoles(t *testing.T) {
 	harness.Eventually(t, "a full raft log", func() error {
 		_, err := s.zk.Set("/n0", make([]byte, 500<<10), -1)
 		log, _ := os.ReadFile(full.Log)
-		return errors.Join(err, harness.Expect(strings.Contains(string(log), "has fallen behind the ensemble"), "it has space"))
+		return errors.Join(err, harness.Expect(strings.Contains(string(log), "has fallen behind the cluster"), "it has space"))
 	})
-	awaitLogged(t, full, "(?s)has fallen behind the ensemble.*a connector has stopped")
+	awaitLogged(t, full, "(?s)has fallen behind the cluster.*a connector has stopped")
 	s.awaitProgress()
 	stop()
 	filler.Wait()

@@ -102,7 +102,7 @@ func (p Membership) Ensemble() (*Ensemble, error) {
 		}
 	}
 	if _, ok := c.Server(int64(p.Node)); !ok {
-		return nil, fmt.Errorf("node %d is missing from the server list", p.Node)
+		return nil, fmt.Errorf("node %d is missing from the list of nodes", p.Node)
 	}
 	return e, nil
 }

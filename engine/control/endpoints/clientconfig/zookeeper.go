@@ -16,7 +16,7 @@ type zookeeperSettings struct {
 func (z zookeeperSettings) remarks(comment string) string {
 	text := ""
 	if z.TLS && z.OwnKeys {
-		text += comment + " " + caFile + ": the certificate of the CA that signed the servers' certificates.\n"
+		text += comment + " " + caFile + ": the certificate of the CA that signed the nodes' certificates.\n"
 	} else if z.TLS {
 		text += comment + " " + caFile + ": the cluster's CA certificate, from `cairn cluster ca`.\n"
 	}

@@ -88,7 +88,7 @@ func (a *Admin) servePrivileged(w http.ResponseWriter, r *http.Request, c *privi
 		refuse(http.StatusMethodNotAllowed, "%s must be requested with %s", c.name, c.method)
 		return
 	case a.cfg.Dumper == nil || c.run == nil:
-		refuse(http.StatusForbidden, "%s is not supported by this server", c.name)
+		refuse(http.StatusForbidden, "%s is not supported by this node", c.name)
 		return
 	}
 	switch stats := a.source.Stats(); {
@@ -96,7 +96,7 @@ func (a *Admin) servePrivileged(w http.ResponseWriter, r *http.Request, c *privi
 		refuse(http.StatusOK, "%s", notServing)
 		return
 	case stats.ReadOnly:
-		refuse(http.StatusServiceUnavailable, "this server is read-only: it has no quorum, and may be missing the latest writes")
+		refuse(http.StatusServiceUnavailable, "this node is read-only: it has no quorum, and may be missing the latest writes")
 		return
 	}
 	if status, reason := a.authorize(r); status != 0 {

@@ -90,7 +90,7 @@ func TestSnapshotAndRestore(t *testing.T) {
 		{"GET", "restore", owner, 405, "restore must be requested with POST"},
 		{"GET", "snapshot", "", 401, "Auth info is missing for the command"},
 		{"POST", "restore", "digest other:x", 403, "Not authorized"},
-		{"POST", "shed", owner, 403, "shed_connections is not supported by this server"},
+		{"POST", "shed", owner, 403, "shed_connections is not supported by this node"},
 	} {
 		if code, m, _ := call(x.method, x.path, x.auth, "never"); code != x.code || m["error"] != x.reason {
 			t.Errorf("%s %s: %d %v, want %d %s", x.method, x.path, code, m, x.code, x.reason)

@@ -28,13 +28,13 @@ type ignored struct {
 }
 
 const (
-	ownPeers   = "cairn uses its own protocol between servers, which connect to each other directly on the first port of each server.N line"
-	ownTimes   = "cairn detects unreachable and lagging servers automatically, so this timeout is not needed"
+	ownPeers   = "cairn uses its own protocol between nodes, which connect to each other directly on the first port of each server.N line"
+	ownTimes   = "cairn detects unreachable and lagging nodes automatically, so this timeout is not needed"
 	ownPurge   = "old snapshots and logs are always deleted automatically by cairn"
 	noJVM      = "cairn does not run on a JVM"
 	noHTTPS    = "cairn's AdminServer supports only plain HTTP"
 	oneDir     = "cairn keeps its transaction log with its snapshots: all data is stored under dataDir"
-	ownTLS     = "servers use TLS 1.3 with keys that cairn generates, instead of ZooKeeper's quorum TLS and SASL; to enable this encryption between servers, remove this setting, start the servers, create an admin, and run cairn security enable"
+	ownTLS     = "nodes on the network use TLS 1.3 with keys that cairn generates, instead of ZooKeeper's quorum TLS and SASL; to admit only known keys, remove this setting, start the nodes, create an admin, and run cairn security enable"
 	noRevoked  = "certificate revocation is not checked; to lock out a client, remove its CA from the trust store or delete its user"
 	noKerberos = "Kerberos is not supported: clients authenticate with DIGEST-MD5 or a certificate"
 	noOracle   = "oracle quorums are not supported: a quorum is always a majority of the voters"
@@ -49,7 +49,7 @@ var ignoredKeys = map[string]ignored{
 	"initLimit":                               {why: ownTimes},
 	"syncLimit":                               {why: ownTimes},
 	"electionAlg":                             {why: "cairn always elects its leader with Raft", same: "3"},
-	"peerType":                                {why: "the role in a server's server.N line determines whether it is a voter (participant) or an observer", same: "*"},
+	"peerType":                                {why: "the role in a node's server.N line determines whether it is a voter (participant) or an observer", same: "*"},
 	"autopurge.snapRetainCount":               {why: ownPurge},
 	"autopurge.purgeInterval":                 {why: ownPurge},
 	"observerMasterPort":                      {why: ownPeers},
@@ -86,9 +86,9 @@ var ignoredKeys = map[string]ignored{
 	"admin.portUnification":                   {why: noHTTPS, same: "false"},
 	"admin.idleTimeout":                       {why: "idle connections to the AdminServer are closed after two minutes"},
 	"emulate353TTLNodes":                      {why: "TTL znodes always use the format of ZooKeeper 3.5.4 and later", same: "false"},
-	"request_throttle_stall_time":             {why: "a throttled request resumes as soon as the server has capacity, instead of after a fixed delay"},
+	"request_throttle_stall_time":             {why: "a throttled request resumes as soon as the node has capacity, instead of after a fixed delay"},
 	"request_stale_connection_check":          {why: "a throttled request is always dropped if its connection has closed", same: "true"},
-	"request_throttler.shutdownTimeout":       {why: "a stopping server closes its connections immediately, without waiting for throttled requests"},
+	"request_throttler.shutdownTimeout":       {why: "a stopping node closes its connections immediately, without waiting for throttled requests"},
 	"log.":                                    {why: "cairn always writes its log messages to standard error"},
 	"root.logger":                             {why: "cairn always writes its log messages to standard error"},
 	"console.threshold":                       {why: "cairn always writes its log messages to standard error"},

@@ -110,11 +110,11 @@ func (l *loader) fromProperties() {
 	// ZooKeeper reads readonlymode.enabled only as a -D flag. cairn also accepts it in zoo.cfg.
 	c.ReadOnlyMode = p.Bool("readonlymode.enabled", false) || p.Bool(prop("readonlymode.enabled"), false)
 	if c.LocalSessions && c.Standalone() {
-		l.warn("localSessionsEnabled has no effect: a standalone server does not replicate sessions")
+		l.warn("localSessionsEnabled has no effect: a standalone node does not replicate sessions")
 		c.LocalSessions = false
 	}
 	if c.ReadOnlyMode && c.Standalone() {
-		l.warn("readonlymode.enabled has no effect: a standalone server cannot lose its quorum")
+		l.warn("readonlymode.enabled has no effect: a standalone node cannot lose its quorum")
 	}
 	c.FourLetterWords = fourLetterWords(p.String(prop("4lw.commands.whitelist"), ""), c.ReadOnlyMode)
 	c.SuperDigest = p.String(prop("DigestAuthenticationProvider.superDigest"), "")

@@ -304,7 +304,7 @@ func (l *loader) readMyID() error {
 	id, err := strconv.ParseInt(strings.TrimSpace(line), 10, 64)
 	if err != nil {
 		if line == "" {
-			return fmt.Errorf("%s is empty: it must contain this server's id, the N of its server.N line", name)
+			return fmt.Errorf("%s is empty: it must contain this node's ID, the N of its server.N line", name)
 		}
 		return fmt.Errorf("serverid %.40s is not a number: %s begins with %.40q", line, name, text)
 	}

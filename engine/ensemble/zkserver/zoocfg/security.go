@@ -89,7 +89,7 @@ func (l *loader) security() {
 	}
 	for i := range c.Ignored {
 		if u := &c.Ignored[i]; len(c.Servers) == 0 && (u.Name == "sslQuorum" || u.Name == "quorum.auth.enableSasl") {
-			u.Why, u.Fatal = "this is a standalone server", false
+			u.Why, u.Fatal = "this is a standalone node", false
 		}
 	}
 	s.AllowFailed, s.Audit = on("allowSaslFailedClients"), on("audit.enable")

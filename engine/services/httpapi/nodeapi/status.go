@@ -32,7 +32,7 @@ func (n *routes) describeCluster(ctx context.Context, _ *struct{}) (v1.ClusterSt
 	go func() { summaries <- n.Health.Conditions(ctx) }()
 	c, err := n.Cluster.AwaitStatus(ctx)
 	if err != nil {
-		c = ensemble.Cluster{Problem: "the ensemble does not respond: " + err.Error(), Members: []ensemble.ClusterMember{{Server: uint64(n.id), Alive: true, Behind: -1}}}
+		c = ensemble.Cluster{Problem: "the node does not respond: " + err.Error(), Members: []ensemble.ClusterMember{{Server: uint64(n.id), Alive: true, Behind: -1}}}
 	}
 	s := v1.ClusterStatus{
 		ID: n.KafkaClusterID(), Node: n.id, Version: n.version, Kafka: n.Broker != nil, ZooKeeper: n.ZooKeeper != nil,
