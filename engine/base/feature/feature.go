@@ -40,6 +40,10 @@ var (
 	KeysByAddress = define("keys-by-address")
 	// SessionKeys means that a node derives session passwords from the keys in znode.PathSessionKeys.
 	SessionKeys = define("session-keys")
+	// EncryptedModels means that a node knows order.Blob.Key.
+	EncryptedModels = define("encrypted-models")
+	// BackupCosigning means that a node can sign a scheduled backup with several keys.
+	BackupCosigning = define("backup-cosigning")
 )
 
 var floorNames = []string{

@@ -25,6 +25,8 @@ type Setting struct {
 	Required     bool
 	// Secret means that the value is stored apart, and masked in responses, errors and logs.
 	Secret bool
+	// NeverSent means that a secret stays in the cluster, so it survives a change of the destination.
+	NeverSent bool
 	// FileOnly means that only cairn.toml may set the value. Every path of a file or a program needs it.
 	FileOnly bool
 	// Destination means that the value decides who receives the secrets. A request that changes it

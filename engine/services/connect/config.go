@@ -31,7 +31,7 @@ func (r *Runtime) Validate(config map[string]string) (*task.Type, error) {
 func (r *Runtime) Masked(config map[string]string) map[string]string {
 	settings := task.CommonSettings()
 	if typ := r.typeOf(strings.TrimSpace(config[task.TypeSetting])); typ != nil {
-		settings = typ.AllSettings()
+		settings, config = typ.AllSettings(), typ.Normalized(config)
 	}
 	masked, _ := splitSecrets(settings, config)
 	return masked
@@ -76,6 +76,7 @@ func resolve(types []*task.Type, name string, config map[string]string, old *con
 	if err := unmask(typ, values, old); err != nil {
 		return typ, nil, errors.Join(append(errs, err)...)
 	}
+	values = typ.Normalized(values)
 	parsed, err := typ.Parse(values, fromFile)
 	for _, e := range settings.SettingErrors(err) {
 		e.Message = shorten(parsed.Redact(settings.Redact(typ.AllSettings(), values, e.Message)))
@@ -121,12 +122,13 @@ func unmask(typ *task.Type, values map[string]string, old *connector) error {
 	known := typ.AllSettings()
 	var errs []error
 	for _, key := range slices.Sorted(maps.Keys(values)) {
-		if s := settings.Find(known, key); s == nil || !s.Secret || strings.TrimSpace(values[key]) != settings.Mask {
+		s := settings.Find(known, key)
+		if s == nil || !s.Secret || strings.TrimSpace(values[key]) != settings.Mask {
 			continue
 		}
 		if old == nil || old.secrets[key] == "" {
 			errs = append(errs, settings.Invalid(key, "%s stands for a stored secret, but there is none: send the secret itself", settings.Mask))
-		} else if changed := changedDestination(known, old.values(), values); changed != "" {
+		} else if changed := changedDestination(known, old.values(), typ.Normalized(values)); changed != "" && !s.NeverSent {
 			errs = append(errs, settings.Invalid(key, "send this secret again, because %s has changed", changed))
 		} else {
 			values[key] = old.secrets[key]

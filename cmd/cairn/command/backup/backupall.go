@@ -39,10 +39,12 @@ func addFullBackupFlags(c *cobra.Command) {
 
 func backupKeygenCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "keygen FILE", Short: "Create a key pair for encrypting full backups", Args: cobra.ExactArgs(1),
-		Long: "Write a new age private key to FILE, and print the public key. Pass the public key to\n" +
-			"`cairn backup --recipient`, and FILE to `cairn restore --identity`. Keep FILE away from the\n" +
-			"cluster's machines: they need only the public key.",
+		Use: "keygen FILE", Short: "Create the keys for encrypting and signing backups", Args: cobra.ExactArgs(1),
+		Long: "Write a new age private key to FILE, and print the public key followed by a secret signing key.\n" +
+			"Pass that line to a backup connector's recipients or to `cairn backup --recipient`. It cannot\n" +
+			"decrypt a backup, but it can sign one, so do not publish it.\n\n" +
+			"FILE is all that `cairn restore --identity` needs to decrypt a backup and check its signature.\n" +
+			"Keep the whole file, away from the cluster's machines.",
 		Example: "  cairn backup keygen backup.key > backup.pub",
 		RunE: func(c *cobra.Command, args []string) error {
 			public, err := backupfile.GenerateKey(args[0])
@@ -51,6 +53,9 @@ func backupKeygenCommand() *cobra.Command {
 			}
 			out := cli.NewPrinter(c)
 			out.Line(public)
+			if terminal.Is(c.InOrStdin()) { // a script may capture standard error with the key
+				cli.Note(c, "keep %s away from the site: a restore needs it; do not publish the printed key, because it signs the backups", args[0])
+			}
 			return cli.PrintJSON(out, map[string]any{"file": args[0], "recipient": public})
 		},
 	}

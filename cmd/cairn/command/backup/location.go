@@ -46,7 +46,21 @@ const locationHelp = "LOCATION is the directory or the URL of a backup connector
 
 func addRepositoryFlags(c *cobra.Command) {
 	c.Flags().String("series", "", "use only the series of scheduled backups with this name (see cairn backup list)")
-	c.Flags().Var(new(fileNames), "signing-key-file", "accept only scheduled backups that were signed with the signing.key in this file; can be repeated")
+	c.Flags().Var(new(fileNames), "signing-key-file", "accept only scheduled backups that were signed with a key in this file, which has a signing.key or is from cairn backup keygen; can be repeated")
+}
+
+func addUnsignedFlag(c *cobra.Command) {
+	c.Flags().Bool("allow-unsigned", false, "accept scheduled backups without checking their signatures, even though they may be forged")
+}
+
+// requireSignatures makes a repository accept only the runs that the identities' signing keys have
+// signed, unless a flag chooses otherwise.
+func requireSignatures(c *cobra.Command, r *series.Repository, keys backupfile.Keys) {
+	if allow, _ := c.Flags().GetBool("allow-unsigned"); allow {
+		r.SigningKey, r.MoreSigningKeys = "", nil
+	} else if r.SigningKey == "" && len(keys.Signing) > 0 {
+		r.SigningKey, r.MoreSigningKeys = keys.Signing[0], keys.Signing[1:]
+	}
 }
 
 // repositoryOf returns the scheduled backups at a location.

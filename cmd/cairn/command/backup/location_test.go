@@ -4,7 +4,12 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
+
+	"github.com/spf13/cobra"
+
+	"cairn/cmd/cairn/command/backup/backupfile"
 )
 
 func TestSigningKeyFiles(t *testing.T) {
@@ -17,6 +22,33 @@ func TestSigningKeyFiles(t *testing.T) {
 	r, err := repositoryOf(c, dir)
 	if err != nil || r.SigningKey == "" || !slices.Equal(r.MoreSigningKeys, []string{"first", "the-second-key-0123456789", "third"}) {
 		t.Errorf("got %+v (%v)", r, err)
+	}
+}
+
+func TestTheKeyFileAloneRequiresSignatures(t *testing.T) {
+	dir := t.TempDir()
+	current, earlier := filepath.Join(dir, "current"), filepath.Join(dir, "earlier")
+	printed, _ := backupfile.GenerateKey(current)
+	generated := printed[strings.Index(printed, "+"):]
+	text, _ := os.ReadFile(current)
+	os.WriteFile(earlier, []byte(strings.Replace(string(text), generated, "", 1)), 0o600)
+	for _, test := range []struct {
+		flags []string
+		want  string
+	}{
+		{[]string{"--identity", current}, generated},
+		{[]string{"--identity", earlier, "--identity", current}, generated},
+		{[]string{"--identity", earlier, "--signing-key-file", current}, generated},
+		{[]string{"--identity", earlier}, ""},
+		{[]string{"--identity", current, "--allow-unsigned"}, ""},
+	} {
+		c := &cobra.Command{}
+		addRunFlags(c)
+		c.Flags().StringArray("identity", nil, "")
+		c.ParseFlags(test.flags)
+		if s, err := openRuns(c, dir); err != nil || s.repository.SigningKey != test.want {
+			t.Errorf("%v: got %+v, %v", test.flags, s, err)
+		}
 	}
 }
 

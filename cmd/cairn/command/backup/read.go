@@ -23,7 +23,7 @@ import (
 
 // seriesFlags apply only to reading scheduled backups, and readFlags to reading any backup.
 var (
-	seriesFlags = []string{"run", "at", "series", "signing-key-file", "skip-damaged"}
+	seriesFlags = []string{"run", "at", "series", "signing-key-file", "allow-unsigned", "skip-damaged"}
 	readFlags   = append([]string{"identity", "passphrase-file", "skip-gaps"}, seriesFlags...)
 )
 
@@ -41,6 +41,7 @@ func (Reader) AddFlags(c *cobra.Command) {
 	f.Bool("skip-gaps", false, "with --backup: list the offsets that the backup lacks and read the rest, instead of failing")
 	f.Bool("skip-damaged", false, "with --backup: list the missing, altered or archived objects and read the rest, instead of failing")
 	addRepositoryFlags(c)
+	addUnsignedFlag(c)
 }
 
 // Open implements cli.Backups.

@@ -37,6 +37,7 @@ func openRuns(c *cobra.Command, location string) (_ *runSource, err error) {
 	if s.keys, err = keysOf(c, location, envelope.PublicKey); err != nil {
 		return nil, err
 	}
+	requireSignatures(c, s.repository, s.keys)
 	s.at, err = timeOf(c, "at")
 	return s, err
 }
@@ -57,6 +58,8 @@ func (s *runSource) selectRun(ctx context.Context, topic string, period series.P
 	}
 	if run.Signed && r.SigningKey == "" {
 		cli.Note(s.c, "this backup is signed; pass --signing-key-file to check the signature")
+	} else if r.SigningKey == "" {
+		cli.Note(s.c, "this backup is not signed, so a forgery cannot be detected")
 	}
 	if run.Behind > 0 {
 		cli.Note(s.c, "%s had no leader during this run, which therefore lacks the newest records there", cli.Count(run.Behind, "partition"))

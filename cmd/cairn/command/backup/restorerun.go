@@ -15,7 +15,7 @@ import (
 )
 
 // runFlags apply only to scheduled backups.
-var runFlags = []string{"run", "at", "series", "signing-key-file", "skip-damaged", "since", "until"}
+var runFlags = []string{"run", "at", "series", "signing-key-file", "allow-unsigned", "skip-damaged", "since", "until"}
 
 func addRunFlags(c *cobra.Command) {
 	f := c.Flags()
@@ -26,6 +26,7 @@ func addRunFlags(c *cobra.Command) {
 	f.String("until", "", "with --from and --topic: restore the records of all runs before this time")
 	f.Bool("skip-damaged", false, "with --from: restore everything except what is in missing, altered or archived objects")
 	addRepositoryFlags(c)
+	addUnsignedFlag(c)
 }
 
 // checkRunFlags checks the flags that select a run or a topic. An empty value must not turn the

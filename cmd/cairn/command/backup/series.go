@@ -85,7 +85,7 @@ func verifyCommand() *cobra.Command {
 		Example: "  cairn backup verify /mnt/usb/cairn\n  cairn backup verify https://s3.example.com/backups/shop7 --quick",
 	}
 	quick := c.Flags().Bool("quick", false, "check only that the objects with the records exist and are not archived, without downloading them")
-	c.Flags().StringArray("identity", nil, "show the names of damaged topics, with the age private key in this file; can be repeated")
+	c.Flags().StringArray("identity", nil, "check the signatures and show the names of damaged topics, with the age private key in this file; can be repeated")
 	c.Flags().Bool("quiet", false, "do not show progress")
 	return onRepository(c, reportingOtherKeys(func(r *series.Repository, out cli.Printer) error {
 		return verify(c, r, out, *quick)
@@ -98,6 +98,7 @@ func verify(c *cobra.Command, r *series.Repository, out cli.Printer, quick bool)
 		if keys, err = keysOf(c, "the backup", envelope.PublicKey); err != nil {
 			return err
 		}
+		requireSignatures(c, r, keys)
 	}
 	meter := cli.NewProgressMeter(c, "Verifying")
 	v, err := r.Verify(c.Context(), quick, meter.Update)

@@ -41,6 +41,9 @@ const (
 	// access key lacks the permission to read or list, this is a note for a day. It is bad if the
 	// target does not list the run, or if the check fails twice. Grade: note or bad.
 	codeUnconfirmed task.Code = "backup-unconfirmed"
+	// The runs are not signed, because the connector has a public key without a signing key. A
+	// restore cannot detect a forged run. Grade: note.
+	codeUnsigned task.Code = "backup-unsigned"
 	// Old runs could not be deleted from the backup directory. Grade: bad.
 	codePruneFailed task.Code = "backup-prune-failed"
 )
@@ -103,6 +106,7 @@ type status struct {
 	history
 	target   string
 	interval time.Duration
+	unsigned bool
 
 	running  bool
 	uploaded int64 // by the current attempt
@@ -184,6 +188,10 @@ func (s *status) report(now time.Time, m month) task.Report {
 		summary += "; the current run has uploaded " + plural.Count(s.uploaded, "byte")
 	}
 	findings := slices.Concat(s.findings(now), s.Doubts.findings(s.target, now), m.findings())
+	if s.unsigned {
+		findings = append(findings, task.Finding{Code: codeUnsigned, Text: "the runs are not signed, so a restore cannot detect a forged one; " +
+			"set recipients to the whole output of `cairn backup keygen`, or set signing.key"})
+	}
 	return task.Report{Summary: summary, Details: details, Findings: findings}
 }
 

@@ -15,6 +15,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -179,10 +180,10 @@ func (x *index) validate() error {
 }
 
 // encode returns compressed JSON.
-func encode(v any) ([]byte, error) { return encodeSigned(v, "") }
+func encode(v any) ([]byte, error) { return encodeSigned(v) }
 
-// encodeSigned is like encode. Unless the key is empty, the gzip header has the JSON's signature.
-func encodeSigned(v any, signingKey string) ([]byte, error) {
+// encodeSigned is like encode. The gzip header has a signature of the JSON for each key.
+func encodeSigned(v any, signingKeys ...string) ([]byte, error) {
 	text, err := json.Marshal(v)
 	if err != nil {
 		return nil, err
@@ -192,8 +193,8 @@ func encodeSigned(v any, signingKey string) ([]byte, error) {
 	}
 	var b bytes.Buffer
 	w := gzip.NewWriter(&b)
-	if signingKey != "" {
-		w.Extra = append([]byte(signatureField), signature(signingKey, text)...)
+	for _, key := range signingKeys {
+		w.Extra = slices.Concat(w.Extra, []byte(signatureField), signature(key, text))
 	}
 	_, err = w.Write(text)
 	err = errors.Join(err, w.Close())
@@ -203,12 +204,17 @@ func encodeSigned(v any, signingKey string) ([]byte, error) {
 // isSigned reports whether encodeSigned has written the data with this key.
 func isSigned(data []byte, signingKey string) bool {
 	r, err := gzip.NewReader(bytes.NewReader(data))
-	if err != nil {
+	if err != nil || len(r.Extra) == 0 {
 		return false
 	}
-	mac, found := bytes.CutPrefix(r.Extra, []byte(signatureField))
 	text, err := io.ReadAll(io.LimitReader(r, documentBytesMax))
-	return found && err == nil && hmac.Equal(mac, signature(signingKey, text))
+	want := append([]byte(signatureField), signature(signingKey, text)...)
+	for field := range slices.Chunk(r.Extra, len(want)) {
+		if hmac.Equal(field, want) {
+			return err == nil
+		}
+	}
+	return false
 }
 
 func decode(data []byte, into any) error {
@@ -229,9 +235,13 @@ func signature(key string, body []byte) []byte {
 	return mac.Sum(nil)
 }
 
-func encodeManifest(m *manifest, signingKey string) ([]byte, error) {
-	body, err := encode(m)
-	signed := append(signature(signingKey, body), body...)
+// encodeManifest puts the first key's signature before the body, and the others into its header.
+func encodeManifest(m *manifest, signingKeys ...string) ([]byte, error) {
+	if len(signingKeys) == 0 {
+		signingKeys = []string{""}
+	}
+	body, err := encodeSigned(m, signingKeys[1:]...)
+	signed := append(signature(signingKeys[0], body), body...)
 	sum := sha256.Sum256(signed)
 	return bytes.Join([][]byte{[]byte(magic), sum[:], signed}, nil), err
 }
@@ -246,7 +256,7 @@ func decodeManifest(data []byte, signingKeys ...string) (*manifest, error) {
 		return nil, fmt.Errorf("%w: checksum mismatch", ErrAltered)
 	}
 	mac, body := rest[sha256.Size:2*sha256.Size], rest[2*sha256.Size:]
-	if !signedByAny(signingKeys, func(key string) bool { return hmac.Equal(mac, signature(key, body)) }) {
+	if !signedByAny(signingKeys, func(key string) bool { return hmac.Equal(mac, signature(key, body)) || isSigned(body, key) }) {
 		return nil, ErrOtherKey
 	}
 	m := new(manifest)

@@ -1,14 +1,51 @@
 package series
 
 import (
+	"crypto/rand"
 	"errors"
+	"fmt"
+	"regexp"
 	"slices"
+	"strings"
 )
 
 // ErrOtherKey means that a manifest has a valid checksum, but none of the given keys has signed it.
 // That is not damage, so that no command skips or deletes such a run.
-var ErrOtherKey = errors.New("the run was not signed with this signing key: if signing.key has changed, " +
-	"repeat --signing-key-file with the other key; otherwise the run may be forged")
+var ErrOtherKey = errors.New("the run was not signed with this signing key: it may be forged; " +
+	"if the connector had another key, give that with --signing-key-file; to restore or read the run unchecked, add --allow-unsigned")
+
+// A generated signing key follows the public key that `cairn backup keygen` prints, as in
+// age1…+CAIRN-SECRET-…, and is also in the private key's file. So a connector gets a secret without a
+// further step, and a restore knows from its own file that the runs must be signed. Nothing at the
+// target could tell it that, because a forger controls the target.
+const (
+	generatedKeyMark   = "+CAIRN-SECRET-"
+	generatedKeyLength = 26
+)
+
+// WithNewSigningKey appends a new signing key to a public key.
+func WithNewSigningKey(text string) string {
+	return text + generatedKeyMark + rand.Text()[:generatedKeyLength]
+}
+
+// CutSigningKeys separates the generated signing keys from the rest of a text. Each key keeps its mark,
+// so keys can be appended to another text and cut from it again.
+func CutSigningKeys(text string) (rest string, keys []string) {
+	if !strings.Contains(text, generatedKeyMark) {
+		return text, nil
+	}
+	key := regexp.MustCompile(fmt.Sprintf("%s[A-Z2-7]{%d}", regexp.QuoteMeta(generatedKeyMark), generatedKeyLength))
+	return key.ReplaceAllString(text, ""), key.FindAllString(text, -1)
+}
+
+// SplitSigningKeys returns the keys in a value of signing.key: the user's own, and the generated ones.
+func SplitSigningKeys(value string) []string {
+	own, keys := CutSigningKeys(value)
+	if own = strings.TrimSpace(own); own != "" {
+		return append([]string{own}, keys...)
+	}
+	return keys
+}
 
 // signedByAny reports whether one of the keys has made a signature. Empty keys do not count, and
 // without any key, every signature passes.

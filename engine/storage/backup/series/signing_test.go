@@ -38,3 +38,23 @@ func TestRunsOfAnotherSigningKey(t *testing.T) {
 		}
 	}
 }
+
+func TestEachKeyOfAConnectorVerifiesItsRuns(t *testing.T) {
+	keys := SplitSigningKeys(WithNewSigningKey(WithNewSigningKey("own\n")))
+	if len(keys) != 3 || keys[0] != "own" || keys[1] == keys[2] {
+		t.Fatalf("the keys are %q", keys)
+	}
+	signed := must(encodeManifest(&manifest{Run: Run{Number: 1}}, keys...))
+	unsigned := must(encodeManifest(&manifest{Run: Run{Number: 1, Signed: true}}))
+	for i, key := range keys {
+		if m, err := decodeManifest(signed, key); err != nil || m.Number != 1 {
+			t.Errorf("key %d: %v", i, err)
+		}
+		if _, err := decodeManifest(unsigned, key); !errors.Is(err, ErrOtherKey) {
+			t.Errorf("key %d, without a signature: %v", i, err)
+		}
+	}
+	if _, err := decodeManifest(signed, WithNewSigningKey("")); !errors.Is(err, ErrOtherKey) {
+		t.Errorf("another key: %v", err)
+	}
+}

@@ -16,7 +16,8 @@ import (
 type WriterConfig struct {
 	Store      objects.Store
 	Recipients Recipients
-	// SigningKey, unless empty, authenticates the manifest and through it every other object.
+	// SigningKey, unless empty, authenticates the manifest and through it every other object. It has
+	// the form that SplitSigningKeys reads.
 	SigningKey string
 	// Save makes the state durable. It must fail if another writer has taken over the series.
 	Save func(*State) error
@@ -201,7 +202,7 @@ func (w *Writer) Commit() (Run, error) {
 	if err := w.cfg.Save(s); err != nil {
 		return Run{}, err
 	}
-	data, err := encodeManifest(m, w.cfg.SigningKey)
+	data, err := encodeManifest(m, SplitSigningKeys(w.cfg.SigningKey)...)
 	if err != nil {
 		return Run{}, err
 	}
@@ -224,7 +225,7 @@ func (w *Writer) putIndex() error {
 		}
 		w.links[key] = l
 	}
-	data, err := encodeSigned(index{Packs: packs, Links: w.links, Layouts: w.layouts}, w.cfg.SigningKey)
+	data, err := encodeSigned(index{Packs: packs, Links: w.links, Layouts: w.layouts}, SplitSigningKeys(w.cfg.SigningKey)...)
 	if err != nil {
 		return err
 	}

@@ -16,6 +16,7 @@ import (
 	"filippo.io/age"
 
 	"cairn/engine/storage/backup/envelope"
+	"cairn/engine/storage/backup/series"
 	"cairn/platform/plaintext"
 )
 
@@ -27,6 +28,7 @@ func WithRecipients(keys, files []string) (envelope.Encryption, error) {
 		if strings.Contains(text, "AGE-SECRET-KEY-") {
 			return fmt.Errorf("%s holds a private key: give the public key, which starts with age1", source)
 		}
+		text, _ = series.CutSigningKeys(text) // only scheduled backups are signed
 		list, err := age.ParseRecipients(strings.NewReader(text))
 		if err != nil {
 			return fmt.Errorf("%s is not a valid age public key, or a list with one such key per line; a public key starts with age1", source)
@@ -55,7 +57,11 @@ func WithRecipients(keys, files []string) (envelope.Encryption, error) {
 }
 
 // Keys holds the secrets that may decrypt a backup. The zero value can read only an unencrypted one.
-type Keys struct{ envelope.Keys }
+type Keys struct {
+	envelope.Keys
+	// Signing has the signing keys in the identity files.
+	Signing []string
+}
 
 // AddPassphrase adds a passphrase.
 func (k *Keys) AddPassphrase(passphrase string) error {
@@ -68,9 +74,12 @@ func (k *Keys) AddFile(name string) error {
 	if err != nil {
 		return err
 	}
-	if err := k.AddIdentities(strings.Join(lines, "\n")); err != nil {
+	text := strings.Join(lines, "\n")
+	if err := k.AddIdentities(text); err != nil {
 		return fmt.Errorf("%s %w", name, err)
 	}
+	_, signing := series.CutSigningKeys(text)
+	k.Signing = append(k.Signing, signing...)
 	return nil
 }
 
@@ -105,7 +114,7 @@ func readLines(name string) ([]string, error) {
 }
 
 // GenerateKey writes a new private key to a file that must not exist, in the format of age-keygen. It
-// returns the public key.
+// returns the public key with a new signing key, which the file has in a comment.
 func GenerateKey(name string) (public string, err error) {
 	identity, err := age.GenerateX25519Identity()
 	if err != nil {
@@ -115,8 +124,8 @@ func GenerateKey(name string) (public string, err error) {
 	if err != nil {
 		return "", err
 	}
-	public = identity.Recipient().String()
-	_, err = io.WriteString(f, "# public key: "+public+"\n"+identity.String()+"\n")
+	public = series.WithNewSigningKey(identity.Recipient().String())
+	_, err = io.WriteString(f, "# public key and signing key (keep this line): "+public+"\n"+identity.String()+"\n")
 	if err = errors.Join(err, f.Sync(), f.Close(), syncDirOf(name)); err != nil {
 		return "", errors.Join(err, os.Remove(name))
 	}
