@@ -18,9 +18,10 @@ type FleetReport struct {
 	Problems         []FleetProblem `json:"problems,omitempty"`
 	Notes            []string       `json:"notes,omitempty" doc:"The codes of the findings that are notes."`
 	Trust            []FleetTrust   `json:"trust,omitempty" doc:"For the site's reports, and for its links that differ. Earlier releases omit it."`
+	TrustPartial     bool           `json:"trust_partial,omitempty" doc:"The site may have trust stores or client certificates that trust omits. Unless v is at least 3, that may be so without this field."`
 	OrderSerial      *Int64         `json:"order_serial,omitempty" doc:"The highest serial of the orders that the site has received. Absent if it accepts no orders."`
 	Orders           []FleetOrder   `json:"orders,omitempty" doc:"The last order of each kind that changes the site, and the orders that it has rejected."`
-	OrderVersion     int32          `json:"v,omitempty" doc:"2 if all nodes accept the kinds link and acknowledge."`
+	OrderVersion     int32          `json:"v,omitempty" doc:"2 if all nodes accept the kinds link and acknowledge, and 3 if they also accept encrypted models and report trust_partial."`
 	SilenceSeconds   int32          `json:"silence_s,omitempty" doc:"How long the site may be silent without a finding."`
 }
 

@@ -26,6 +26,10 @@ const (
 	causeBytesMax = 600
 )
 
+// VersionTrustPartial is the api.FleetReport.OrderVersion from which a site sets TrustPartial. A field
+// that confirmed complete trust would cost every idle site 0.4 MB a month.
+const VersionTrustPartial = 3
+
 // DriftCode is that of the finding with which a site says that it no longer matches its file.
 const DriftCode = "site-file-drift"
 
@@ -107,11 +111,18 @@ func bounded(r api.FleetReport) api.FleetReport {
 	r.Orders = mapFirst(r.Orders, ordersMax, func(o api.FleetOrder) api.FleetOrder {
 		return api.FleetOrder{Kind: code(o.Kind), Serial: o.Serial, ID: short(o.ID), State: code(o.State), Cause: line(o.Cause, causeBytesMax)}
 	})
-	r.Trust = mapFirst(r.Trust, trustsMax, func(t api.FleetTrust) api.FleetTrust {
+	trust := mapFirst(r.Trust, trustsMax, func(t api.FleetTrust) api.FleetTrust {
 		last := t.CAs[max(len(t.CAs)-casMax, 0):] // a new CA is usually appended
 		return api.FleetTrust{CAs: mapFirst(last, casMax, caName), ClientCA: caName(t.ClientCA)}
 	})
+	r.TrustPartial = r.TrustPartial || !slices.EqualFunc(trust, r.Trust, SameTrust)
+	r.Trust = trust
 	return r
+}
+
+// SameTrust reports whether two connections depend on the same CAs.
+func SameTrust(a, b api.FleetTrust) bool {
+	return slices.Equal(a.CAs, b.CAs) && a.ClientCA == b.ClientCA
 }
 
 // caName returns "" for a name that no cluster's CA has. JSON escapes no character of the others.

@@ -46,10 +46,25 @@ func TestLargestReportWithoutFindingsFits(t *testing.T) {
 		ClusterID: text, Sender: text, Versions: slices.Repeat([]string{text}, versionsMax),
 		Node: most, IntervalSeconds: most, Nodes: most, NodesOnline: most, DiskUsedPercent: most, ProblemCount: most,
 		BacklogRecords: 1<<63 - 1, BacklogBytes: 1<<63 - 1, BackupAgeSeconds: new(api.Int64(1 << 40)),
-		Trust: slices.Repeat([]api.FleetTrust{{CAs: slices.Repeat([]string{name}, casMax), ClientCA: name}}, trustsMax),
+		Trust: slices.Repeat([]api.FleetTrust{{CAs: slices.Repeat([]string{name}, casMax), ClientCA: name}}, trustsMax), TrustPartial: true,
 	})
 	if len(data) > ReportBytesMax || strings.Count(string(data), name) != trustsMax*(casMax+1) {
 		t.Fatalf("the report is %s", data)
+	}
+}
+
+func TestShortenedTrustIsIncomplete(t *testing.T) {
+	one := api.FleetTrust{CAs: []string{"cairn a"}}
+	for name, trust := range map[string][]api.FleetTrust{
+		"fits":         slices.Repeat([]api.FleetTrust{one}, trustsMax),
+		"many stores":  slices.Repeat([]api.FleetTrust{one}, trustsMax+1),
+		"many CAs":     {{CAs: slices.Repeat(one.CAs, casMax+1)}},
+		"invalid name": {{ClientCA: "cairn <"}},
+	} {
+		got, err := Decode(Encode(api.FleetReport{IntervalSeconds: 5, Trust: trust}))
+		if err != nil || got.TrustPartial == (name == "fits") {
+			t.Errorf("%s: got %+v, %v", name, got, err)
+		}
 	}
 }
 

@@ -118,6 +118,7 @@ func TestRotationCutsOffNoSiteUnannounced(t *testing.T) {
 		{Name: "old-login", Trust: []api.FleetTrust{{CAs: both, ClientCA: old.Name()}}},
 		{Name: "new-login", Trust: []api.FleetTrust{{CAs: both, ClientCA: next.Name()}}},
 		{Name: "gone", Unconfirmed: "is silent"},
+		{Name: "file", Trust: []api.FleetTrust{{CAs: both}}, Incomplete: true},
 	}
 	for _, c := range []struct {
 		step    string
@@ -125,11 +126,11 @@ func TestRotationCutsOffNoSiteUnannounced(t *testing.T) {
 		want    string
 		refused bool
 	}{
-		{StepBegin, overlap, "stale old-login gone", false},
-		{StepFinish, overlap, "stale old-login gone", true},
+		{StepBegin, overlap, "stale old-login gone file", false},
+		{StepFinish, overlap, "stale old-login gone file", true},
 		{StepFinish, next, "", false},
-		{StepCancel, overlap, "new-login", true},
-		{StepReplace, old, "ready stale old-login new-login gone", true},
+		{StepCancel, overlap, "new-login file", true},
+		{StepReplace, old, "ready stale old-login new-login gone file", true},
 	} {
 		facts := rotationFacts{ca: c.ca, sites: sites}
 		_, _, err := planRotation(RotationRequest{Step: c.step}, facts)

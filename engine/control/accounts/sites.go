@@ -15,6 +15,8 @@ type Site struct {
 	Name string
 	// Trust is from the site's last report.
 	Trust []api.FleetTrust
+	// Incomplete means that the site may have connections that Trust omits.
+	Incomplete bool
 	// Unconfirmed, if not empty, says why Trust is missing or may be outdated.
 	Unconfirmed string
 }
@@ -36,6 +38,8 @@ func (s Site) obstacle(ca *authority.Authority) string {
 		return "does not trust that CA"
 	case slices.ContainsFunc(s.Trust, func(t api.FleetTrust) bool { return ca.Related(t.ClientCA) && t.ClientCA != ca.Name() }):
 		return "has a client certificate from another CA"
+	case s.Incomplete:
+		return "has not reported all of its trust stores"
 	}
 	return ""
 }

@@ -199,15 +199,8 @@ func (r Remote) ExplainTLS(err error) error {
 // TLSLoss says which protection of its connections a change of settings removes, or returns "". The
 // values are as users have given them.
 func TLSLoss(have, want map[string]string) string {
-	lower := func(values map[string]string, key string) string {
-		return strings.ToLower(strings.TrimSpace(values[key]))
-	}
-	encrypts := func(values map[string]string) bool {
-		address := lower(values, "url")
-		return strings.HasSuffix(lower(values, "security.protocol"), "ssl") || strings.HasPrefix(address, "https:") || strings.HasPrefix(address, "mqtts:")
-	}
 	switch {
-	case encrypts(have) && !encrypts(want):
+	case Encrypts(have) && !Encrypts(want):
 		return "turns off TLS"
 	case lower(have, identifySetting) != "none" && lower(want, identifySetting) == "none":
 		return "stops checking the server's host name"
@@ -215,4 +208,14 @@ func TLSLoss(have, want map[string]string) string {
 		return "accepts clients without a certificate"
 	}
 	return ""
+}
+
+// Encrypts reports whether outbound connections use TLS. The values are as users have given them.
+func Encrypts(values map[string]string) bool {
+	address := lower(values, "url")
+	return strings.HasSuffix(lower(values, "security.protocol"), "ssl") || strings.HasPrefix(address, "https:") || strings.HasPrefix(address, "mqtts:")
+}
+
+func lower(values map[string]string, key string) string {
+	return strings.ToLower(strings.TrimSpace(values[key]))
 }

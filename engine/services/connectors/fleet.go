@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"cairn/engine/api"
+	"cairn/engine/api/fleet"
 	"cairn/engine/servicekit/remotekafka"
 	"cairn/engine/servicekit/service"
 	"cairn/engine/services/connect"
@@ -15,16 +16,18 @@ import (
 // links trust.
 func fleetFigures(runtime *connect.Runtime) service.FleetFigures {
 	return func(ctx context.Context, r *api.FleetReport) {
-		if statuses, err := runtime.Statuses(ctx); err == nil {
-			addConnectors(r, statuses)
+		statuses, err := runtime.Statuses(ctx)
+		if err != nil {
+			r.TrustPartial = true
 		}
+		addConnectors(r, statuses)
 	}
 }
 
 func addConnectors(r *api.FleetReport, statuses []connect.Status) {
 	for _, s := range statuses {
-		if s.Config["bootstrap.servers"] != "" {
-			addTrust(r, remotekafka.TrustOf(s.Config))
+		if s.Config["bootstrap.servers"] != "" || s.Config["url"] != "" { // the centre also serves MQTT and HTTP
+			addTrust(r, &s.Info)
 		}
 		for _, t := range s.Tasks {
 			if s.Type == "backup" {
@@ -37,8 +40,10 @@ func addConnectors(r *api.FleetReport, statuses []connect.Status) {
 	}
 }
 
-func addTrust(r *api.FleetReport, t api.FleetTrust) {
-	same := func(other api.FleetTrust) bool { return slices.Equal(t.CAs, other.CAs) && t.ClientCA == other.ClientCA }
+func addTrust(r *api.FleetReport, c *connect.Info) {
+	t, complete := remotekafka.TrustOf(c.Config)
+	r.TrustPartial = r.TrustPartial || !complete
+	same := func(other api.FleetTrust) bool { return fleet.SameTrust(t, other) }
 	if !same(api.FleetTrust{}) && !slices.ContainsFunc(r.Trust, same) {
 		r.Trust = append(r.Trust, t)
 	}

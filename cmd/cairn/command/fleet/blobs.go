@@ -15,7 +15,7 @@ import (
 // upload sets a blob's offset. It writes the content to the centre unless an earlier upload is still
 // there.
 func (o *owner) upload(ctx context.Context, b *order.Blob, content io.Reader, again bool) error {
-	if span, known := o.dir.Blob(b.SHA256); known && !again && o.at.hasBlob(ctx, b, span) {
+	if span, known := o.dir.Blob(b.Name()); known && !again && o.at.hasBlob(ctx, b, span) {
 		b.Offset = span.First
 		return nil
 	}
@@ -30,6 +30,7 @@ func (o *owner) upload(ctx context.Context, b *order.Blob, content io.Reader, ag
 		r := &kgo.Record{Topic: order.BlobTopic, Key: []byte(b.ChunkKey(position)), Value: make([]byte, min(order.ChunkBytes, b.Bytes-position))}
 		_, err := io.ReadFull(content, r.Value)
 		if err == nil {
+			r.Value = b.Crypt(position, r.Value)
 			err = o.at.kafka.ProduceSync(ctx, r).FirstErr() // a batch for each chunk, because sites fetch whole batches
 		}
 		if err != nil {
@@ -40,7 +41,7 @@ func (o *owner) upload(ctx context.Context, b *order.Blob, content io.Reader, ag
 			b.Offset = r.Offset
 		}
 	}
-	return o.dir.SetBlob(ctx, b.SHA256, fleetdir.Span{First: b.Offset, Last: last})
+	return o.dir.SetBlob(ctx, b.Name(), fleetdir.Span{First: b.Offset, Last: last})
 }
 
 // hasBlob returns false in doubt. Retention deletes a blob's start first, and a restore loses its end.

@@ -16,6 +16,7 @@ import (
 	"cairn/engine/api"
 	"cairn/engine/api/fleet/order"
 	"cairn/engine/format/sitefile"
+	"cairn/engine/storage/backup/series"
 	"cairn/platform/lazy"
 )
 
@@ -30,7 +31,7 @@ func pushCommand() *cobra.Command {
 	}
 	r, source := &rollout{kind: order.Apply}, &siteSource{}
 	r.addFlags(c)
-	source.AddVariables(c)
+	source.addFlags(c)
 	losses := c.Flags().StringArray("allow-loss", nil, "allow irreversible changes of a resource, such as topic/orders, or the lockout of user/NAME (repeatable)")
 	restore := c.Flags().Bool("restore-access", false, "if the file locks a user out, restore that user's old password and rights; do not use this if the password has leaked")
 	trial := c.Flags().Duration("trial", 5*time.Minute, "how long a site must be healthy before it keeps the file; if it has not achieved that within three times this period, it reverts")
@@ -48,6 +49,9 @@ func pushCommand() *cobra.Command {
 			}
 			_, body, err := source.bodyFor(ctx, o, args[0], t.Name)
 			if err == nil {
+				err = t.checkModels(body)
+			}
+			if err == nil {
 				body.Site.AllowLoss, body.TrialSeconds = slices.Sorted(slices.Values(*losses)), int32(*trial/time.Second)
 				body.RestoreAccess = *restore
 			}
@@ -61,8 +65,14 @@ func pushCommand() *cobra.Command {
 type siteSource struct {
 	siteops.Loader
 	again   bool                  // upload even the models that the centre has
+	plain   bool                  // do not encrypt the models
 	models  map[string]order.Blob // by SHA-256
 	secrets map[string][]string   // the sites that have each value
+}
+
+func (s *siteSource) addFlags(c *cobra.Command) {
+	s.AddVariables(c)
+	c.Flags().BoolVar(&s.plain, "unencrypted-models", false, "upload the models unencrypted, for sites of release 6; the centre and all sites can then read them")
 }
 
 func (s *siteSource) bodyFor(ctx context.Context, o *owner, file, site string) (*sitefile.File, *order.Body, error) {
@@ -85,6 +95,9 @@ func (s *siteSource) bodyFor(ctx context.Context, o *owner, file, site string) (
 	for _, sum := range slices.Sorted(maps.Keys(models)) {
 		if _, uploaded := s.models[sum]; !uploaded {
 			b := order.Blob{SHA256: sum, Bytes: int64(len(models[sum]))}
+			if !s.plain {
+				b.Key = o.signer.BlobKey(sum)
+			}
 			if err := o.upload(ctx, &b, bytes.NewReader(models[sum]), s.again); err != nil {
 				return nil, nil, err
 			}
@@ -102,7 +115,9 @@ func (s *siteSource) warnOfSharedSecrets(c *cobra.Command, tables []api.SiteTabl
 	for _, t := range tables {
 		for _, key := range slices.Sorted(maps.Keys(t.Values)) {
 			value := t.Values[key]
-			if value == "" || value == api.HiddenSecret || !secretKey().MatchString(key) || slices.Contains(s.secrets[value], site) {
+			_, signingKeys := series.CutSigningKeys(value) // among a backup's recipients
+			secret := secretKey().MatchString(key) || signingKeys != nil
+			if value == "" || value == api.HiddenSecret || !secret || slices.Contains(s.secrets[value], site) {
 				continue
 			}
 			s.secrets[value] = append(s.secrets[value], site)

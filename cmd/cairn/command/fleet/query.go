@@ -52,7 +52,7 @@ func diffCommand() *cobra.Command {
 		Example: "  cairn fleet diff site.toml shop7",
 	}
 	q, source := newQuery(c, order.Diff), &siteSource{}
-	source.AddVariables(c)
+	source.addFlags(c)
 	return asOwner(c, func(ctx context.Context, o *owner, args []string) error {
 		if err := checkNames(c, args[1:]); err != nil {
 			return err
@@ -111,7 +111,7 @@ func (q query) send(ctx context.Context, o *owner, site string, body *order.Body
 		return err
 	}
 	t, topic := targets[0], order.ReplyPrefix+site
-	if err := t.check(); err != nil {
+	if err := cmp.Or(t.check(), failed("site "+site, t.checkModels(body))); err != nil {
 		return err
 	}
 	switch {

@@ -73,6 +73,16 @@ func (t *target) knowsAllOrders() bool {
 	return t.health.Report != nil && t.health.Report.OrderVersion >= order.Version
 }
 
+// checkModels refuses models that the site cannot decrypt. The command does not fall back to
+// unencrypted models, because the centre can forge the site's report.
+func (t *target) checkModels(body *order.Body) error {
+	encrypted := slices.ContainsFunc(body.Blobs, func(b order.Blob) bool { return b.Key != "" })
+	if r := t.health.Report; encrypted && r != nil && r.OrderVersion < order.VersionEncryptedModels {
+		return errors.New("encrypted models need a later release on all of its nodes: update the site, or add --unencrypted-models, with which the centre and all sites can read them")
+	}
+	return nil
+}
+
 // claimedSerial returns the highest serial in the site's report and among its orders at the centre.
 func (t *target) claimedSerial() (serial int64) {
 	if r := t.health.Report; r != nil && r.OrderSerial != nil {

@@ -45,12 +45,12 @@ func (s *Signer) In(keys []string) bool {
 	return err == nil
 }
 
-// ID identifies what an order asks of a cluster, wherever its blobs are. It is keyed, because the
-// centre could test guessed passwords against a plain hash.
+// ID identifies what an order asks of a cluster, however its blobs are stored. It is keyed, because
+// the centre could test guessed passwords against a plain hash.
 func (s *Signer) ID(clusterID string, body Body) string {
 	body.Blobs = slices.Clone(body.Blobs)
 	for i := range body.Blobs {
-		body.Blobs[i].Offset = 0
+		body.Blobs[i].Offset, body.Blobs[i].Key = 0, ""
 	}
 	mac := hmac.New(sha256.New, []byte(s.secret))
 	mac.Write(encode([]any{clusterID, body}))

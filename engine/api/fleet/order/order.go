@@ -46,6 +46,9 @@ const (
 // Body.RestoreAccess.
 const Version = 2
 
+// VersionEncryptedModels is the value with which a site also accepts Blob.Key.
+const VersionEncryptedModels = 3
+
 // Kinds returns the kinds of orders.
 func Kinds() []string { return []string{Apply, Update, Rotate, Diff, Diagnose, Link, Acknowledge} }
 

@@ -1,9 +1,6 @@
 package order
 
-import (
-	"fmt"
-	"strconv"
-)
+import "strconv"
 
 // The topics at the centre. A site's name follows each prefix. Only partition 0 is used, without
 // compression.
@@ -15,23 +12,6 @@ const (
 	// an owner's ACL for TopicPrefix covers it.
 	SitesTopic = TopicPrefix + "_sites"
 )
-
-// ChunkBytes is the size of a blob's records, and so the most that an interruption wastes.
-const ChunkBytes = 128 << 10
-
-// Blob locates a model or an update in BlobTopic. Blobs are not encrypted, because sites share them.
-type Blob struct {
-	SHA256 string `json:"sha256"`
-	Bytes  int64  `json:"bytes"`
-	// Offset is that of the first chunk. The others follow in order, possibly with other records
-	// between them.
-	Offset int64 `json:"offset"`
-	// BytesPerSecond limits the download, unless it is zero.
-	BytesPerSecond int64 `json:"bytes_per_second,omitempty"`
-}
-
-// ChunkKey returns the key of the record that begins at a position of the blob.
-func (b Blob) ChunkKey(position int64) string { return fmt.Sprint(b.SHA256, "/", position) }
 
 // TopicSettings returns the settings of a site's topic of orders. A site reads all of it after a
 // restart, so its segments are small.

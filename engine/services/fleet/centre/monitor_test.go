@@ -197,9 +197,11 @@ func TestTrustOfSites(t *testing.T) {
 	old, _ := authority.New("cairn a")
 	next, _ := old.Successor()
 	site := func(name, state string, stores ...map[string]string) api.FleetSite {
-		s := api.FleetSite{Name: name, State: state, Report: &api.FleetReport{Quorum: true}}
+		s := api.FleetSite{Name: name, State: state, Report: &api.FleetReport{Quorum: true, OrderVersion: fleet.VersionTrustPartial}}
 		for _, values := range stores {
-			s.Report.Trust = append(s.Report.Trust, remotekafka.TrustOf(values))
+			trust, complete := remotekafka.TrustOf(values)
+			s.Report.Trust = append(s.Report.Trust, trust)
+			s.Report.TrustPartial = s.Report.TrustPartial || !complete
 		}
 		return s
 	}
@@ -212,6 +214,14 @@ func TestTrustOfSites(t *testing.T) {
 		site("ready", fleet.Bad, trusting(overlap)), site("plaintext", fleet.OK, nil), site("elsewhere", fleet.OK, trusting(foreign)),
 		site("stale", fleet.OK, trusting(old)), site("uplink", fleet.OK, trusting(overlap), trusting(old)),
 		site("older", fleet.OK), site("gone", fleet.Silent, trusting(overlap)), {Name: "new", State: fleet.NeverSeen},
+	}
+	file := site("file", fleet.OK, trusting(overlap), map[string]string{"ssl.truststore.location": "/ca.pem"})
+	previous := site("previous", fleet.OK, trusting(overlap))
+	previous.Report.OrderVersion--
+	for _, s := range []api.FleetSite{file, previous} {
+		if found := diagnoseTrust([]api.FleetSite{s}, overlap); len(found) != 1 || !strings.Contains(found[0].Text, "has not reported all") {
+			t.Errorf("site %s gives %v", s.Name, found)
+		}
 	}
 	for ca, want := range map[*authority.Authority]string{
 		old:  "",

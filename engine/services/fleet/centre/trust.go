@@ -45,6 +45,7 @@ func trustOf(site api.FleetSite) accounts.Site {
 	s := accounts.Site{Name: site.Name}
 	if site.Report != nil {
 		s.Trust = site.Report.Trust
+		s.Incomplete = site.Report.TrustPartial || site.Report.OrderVersion < fleet.VersionTrustPartial
 	}
 	switch {
 	case site.State == fleet.NeverSeen:

@@ -124,8 +124,9 @@ func (c *Client) Download(ctx context.Context, b order.Blob, position int64, w i
 		if string(r.key) != b.ChunkKey(position) || int64(len(r.value)) != min(order.ChunkBytes, b.Bytes-position) {
 			return nil
 		}
-		position, skipped = position+int64(len(r.value)), 0
-		_, err := w.Write(r.value)
+		chunk := b.Crypt(position, r.value)
+		position, skipped = position+int64(len(chunk)), 0
+		_, err := w.Write(chunk)
 		return err
 	}
 	err := c.with(ctx, order.BlobTopic, func(t *kafkaclient.Topic) error {

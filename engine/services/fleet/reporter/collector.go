@@ -11,6 +11,7 @@ import (
 	"cairn/engine/servicekit/diagnoses"
 	"cairn/engine/servicekit/host"
 	"cairn/engine/servicekit/offer"
+	"cairn/engine/servicekit/remotekafka"
 	"cairn/engine/servicekit/service"
 )
 
@@ -24,14 +25,18 @@ const (
 
 // collect returns a report without the fields that describe its sender. It omits what it cannot learn
 // in time; the findings then name the cause.
-func collect(ctx context.Context, env *service.Env, trust api.FleetTrust) api.FleetReport {
+func collect(ctx context.Context, env *service.Env, link map[string]string) api.FleetReport {
 	own := env.Diagnoses.Diagnose()
 	ctx, cancel := context.WithTimeout(ctx, collectTimeout)
 	defer cancel()
-	report := api.FleetReport{ClusterID: env.KafkaClusterID(), Nodes: int32(len(own.Facts.Cluster.Members)), Trust: []api.FleetTrust{trust}}
+	report := api.FleetReport{ClusterID: env.KafkaClusterID(), Nodes: int32(len(own.Facts.Cluster.Members))}
+	trust, complete := remotekafka.TrustOf(link)
+	report.Trust = []api.FleetTrust{trust}
+	report.TrustPartial = true // without the connectors
 	online := make(chan []host.Response[diagnoses.Summary], 1)
 	go func() { online <- env.Diagnoses.All(ctx, own) }()
 	if own.Facts.Unready == nil && !own.Facts.Partial {
+		report.TrustPartial = !complete
 		for _, add := range offer.All[service.FleetFigures](env.Offers) {
 			add(ctx, &report)
 		}

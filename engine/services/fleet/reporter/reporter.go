@@ -20,9 +20,9 @@ import (
 	"cairn/engine/api/fleet"
 	"cairn/engine/api/fleet/order"
 	"cairn/engine/base/backoff"
+	"cairn/engine/base/feature"
 	"cairn/engine/ensemble"
 	"cairn/engine/servicekit/host"
-	"cairn/engine/servicekit/remotekafka"
 	"cairn/engine/servicekit/service"
 	"cairn/engine/servicekit/settings"
 	"cairn/engine/servicekit/table"
@@ -190,7 +190,7 @@ func roleOf(s *ensemble.Status) role {
 func (r *Reporter) report(ctx context.Context, s *session, config settings.Config, term uint64, quorum bool) []byte {
 	states, serial := r.orders.Describe()              // first, so that no finding is older than an order's state
 	restarting := r.env.Shutdowns.Within(restartGrace) // nodes may return or stop during the collection
-	report := collect(ctx, r.env, remotekafka.TrustOf(s.values))
+	report := collect(ctx, r.env, s.values)
 	demoteRestarts(&report, append(restarting, r.env.Shutdowns.Within(restartGrace)...))
 	report.Node, report.Quorum, report.IntervalSeconds = r.node, quorum, int32(config.Duration("interval")/time.Second)
 	report.SilenceSeconds = int32(config.Duration(fleet.SilenceSetting) / time.Second)
@@ -198,6 +198,9 @@ func (r *Reporter) report(ctx context.Context, s *session, config settings.Confi
 	if config.Has(order.KeysSetting) {
 		report.ClusterID, report.Orders, report.OrderSerial = r.orders.ClusterID(), states, new(api.Int64(serial))
 		report.OrderVersion = order.Version
+	}
+	if r.env.Require(feature.EncryptedModels, feature.KnownNodes) == nil {
+		report.OrderVersion = max(order.VersionEncryptedModels, fleet.VersionTrustPartial)
 	}
 	return fleet.Encode(report)
 }
