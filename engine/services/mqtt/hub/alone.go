@@ -19,6 +19,9 @@ type deferral struct {
 	// since is the time of the first deferred record, and until when it must be appended. Both may
 	// be 0.
 	since, until state.Time
+	// lazyDue is when the waiting records that could be deferred must be appended, or 0. It is apart
+	// from commitLog.due, because the node may become alone before then.
+	lazyDue state.Time
 }
 
 // SetAlone sets whether the next commit would make this node the only one that can lead the log.
@@ -26,12 +29,17 @@ func (h *Hub) SetAlone(alone bool) { h.log.alone = alone }
 
 // recordOrDefer is record for a record that may be deferred.
 func (h *Hub) recordOrDefer(r state.Record, delay state.Time) {
-	if !h.log.alone {
+	l := &h.log
+	if !l.alone && delay == atOnce {
 		h.record(r, delay)
 		return
 	}
-	h.state.Apply(h.log.Add(r), r)
-	h.log.since = earliest(h.log.since, h.now)
+	h.state.Apply(l.Add(r), r)
+	if l.alone {
+		l.since = earliest(l.since, h.now)
+	} else {
+		l.lazyDue = earliest(l.lazyDue, h.now+delay)
+	}
 }
 
 // changeOrDefer is change for a record that may be deferred unless it is essential.
@@ -49,8 +57,16 @@ func (l *commitLog) defers() bool { return l.alone && l.since != 0 && l.due == 0
 // endDeferralIfDue returns the next deadline.
 func (h *Hub) endDeferralIfDue() state.Time {
 	l := &h.log
+	switch {
+	case l.alone && l.lazyDue != 0:
+		l.since = earliest(l.since, h.now)
+		l.lazyDue = 0
+	case l.lazyDue.Passed(h.now):
+		l.due = earliest(l.due, l.lazyDue)
+		l.lazyDue = 0
+	}
 	if l.since == 0 {
-		return 0
+		return l.lazyDue
 	}
 	if l.alone && !l.until.Passed(h.now) && int64(l.Waiting()) <= h.cfg.Limits.SessionMemory/4 {
 		return l.until

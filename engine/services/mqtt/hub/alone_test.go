@@ -96,3 +96,25 @@ func TestADeferredReconnectionDoesNotLetTheStoredSessionExpire(t *testing.T) {
 	r.crash(0)
 	r.open(persistent("valve")).expect("CONNACK 0100")
 }
+
+// The other node's connector commits its position while that node shuts down.
+func TestAWaitingRecordIsDeferredOnceTheNodeIsAlone(t *testing.T) {
+	for _, alone := range []bool{false, true} {
+		r := newRig(t)
+		r.hub.OpenFeed("source", []string{"#"}, func(state.Feed, error) {})
+		r.publish(1, state.Message{Topic: "t", QoS: 1})
+		r.pass(time.Minute)
+		r.settle()
+		end := r.log.end
+		if err := r.hub.CommitFeed("source", end); err != nil {
+			t.Fatal(err)
+		}
+		r.settle()
+		r.hub.SetAlone(alone)
+		r.pass(time.Minute)
+		r.settle()
+		if appended := r.log.end > end; appended == alone {
+			t.Errorf("alone: %v, appended: %v", alone, appended)
+		}
+	}
+}

@@ -96,7 +96,7 @@ func (h *Hub) appendIfDue() {
 	if l.appending != nil || l.defers() || (!l.due.Passed(h.now) && l.Waiting() < uncommittedBytesMax/4) {
 		return
 	}
-	l.since, l.until = 0, 0
+	l.deferral = deferral{alone: l.alone}
 	// Heads wait for a second even if there are appends, or each delivery would cost a record.
 	if l.headsDue.Passed(h.now + lazily - soon) {
 		l.addHeads()
