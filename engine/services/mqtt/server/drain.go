@@ -27,3 +27,16 @@ func (s *Server) Drain(ctx context.Context) {
 		backoff.Sleep(ctx, linkLinger)
 	}
 }
+
+// leave has the hub on another node end this node's connections, and waits until that is committed.
+// This node's replica of the log is still in sync then. A later commit would lack it, and so keep it
+// from being elected.
+func (r *route) leave(timeout time.Duration) {
+	ctx, cancel := context.WithTimeout(r.ctx, timeout)
+	defer cancel()
+	in := newInbox()
+	id := r.add(in)
+	defer r.remove(id)
+	r.sendWithin(frame{kind: frameLeaving, id: id}, timeout)
+	_, _ = in.take(ctx) // the node stops in any case
+}

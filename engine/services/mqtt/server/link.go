@@ -137,6 +137,9 @@ func (s *Server) ServeLink(conn net.Conn) {
 		switch f.kind {
 		case frameCall: // the services of the other node bound their calls
 			go func(f frame) { l.write(frame{kind: frameData, id: f.id, data: r.runner.serveEncoded(ctx, f.data)}) }(f)
+		case frameLeaving:
+			closed := frame{kind: frameClose, id: f.id}
+			r.runner.dismiss(from, func() { l.write(closed) })
 		case frameOpen, frameData, frameWritten, frameClose:
 			r.runner.submit(from, f, forever)
 		}

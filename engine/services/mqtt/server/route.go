@@ -26,6 +26,7 @@ const (
 	frameCall                      // to the hub
 	framePause                     // from the hub: n is 1 to stop reading from the client, and 0 to resume
 	frameDraining                  // from the hub: it refuses further publish calls
+	frameLeaving                   // to the hub: the node is stopping; frameClose follows the hub's commit
 )
 
 // frame is one event of a connection or a call. The hub owns the data that it gets, and lends the

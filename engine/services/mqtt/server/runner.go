@@ -226,11 +226,22 @@ func (r *runner) enqueue(ctx context.Context, e event, bytes int, timeout time.D
 
 // lose ends the connections of a node whose link has failed.
 func (r *runner) lose(p *peer) {
+	r.enqueue(r.route.ctx, event{run: func() { r.orphan(p) }}, 0, forever)
+}
+
+// dismiss ends the connections of a node that is stopping, and calls done once that is committed.
+func (r *runner) dismiss(p *peer, done func()) {
 	r.enqueue(r.route.ctx, event{run: func() {
-		for _, id := range slices.Sorted(maps.Keys(p.conns)) {
-			r.hub.Orphan(p.conns[id].conn)
-		}
+		p.deliver = func(frame) {} // the node tells its clients why it closes them
+		r.orphan(p)
+		r.hub.Sync(done)
 	}}, 0, forever)
+}
+
+func (r *runner) orphan(p *peer) {
+	for _, id := range slices.Sorted(maps.Keys(p.conns)) {
+		r.hub.Orphan(p.conns[id].conn)
+	}
 }
 
 // Step implements mailbox.Owner.
