@@ -32,6 +32,10 @@ const (
 // Further requests wait.
 func RecordReadsMax(memory uint64) int { return int(clamp(memory/(64<<20), 1, 8)) }
 
+// HTTPProducersMax is the number of idempotent producers that a node keeps for HTTP requests, summed
+// over all partitions. Their state takes at most 1.5 % of the memory of a node that has all replicas.
+func HTTPProducersMax(memory uint64) int { return int(clamp(memory/(16<<10), 2048, 65_536)) }
+
 // SummaryBytes is the memory that all running summaries of a node share. With 64 MiB, it holds the
 // 25 hours of a long day for 10,000 keys.
 func SummaryBytes(memory uint64) int64 { return int64(min(memory/5*2, 256<<20)) }

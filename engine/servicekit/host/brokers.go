@@ -25,7 +25,7 @@ const (
 
 // directVersions are the requests that Brokers can send without a kgo.Client, in versions that the
 // previous release supports too.
-var directVersions = map[kmsg.Key]int16{kmsg.Metadata: 13, kmsg.Produce: 13}
+var directVersions = map[kmsg.Key]int16{kmsg.Metadata: 13, kmsg.Produce: 13, kmsg.InitProducerID: 4}
 
 // Brokers sends requests as the principal of a lease. It is safe for concurrent use.
 //

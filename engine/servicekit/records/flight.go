@@ -27,6 +27,8 @@ type flight struct {
 	partition int32
 	encoded   []byte
 	count     int // of records
+	// idempotent is set if the batch has a producer id, by which a leader recognizes a retry.
+	idempotent bool
 
 	// stored and err are the result of the last attempt.
 	stored kmsg.ProduceResponseTopicPartition
@@ -35,8 +37,11 @@ type flight struct {
 	uncertain bool
 }
 
-// final reports whether another attempt is unnecessary or useless.
+// final reports whether another attempt is unnecessary, useless, or could store the batch twice.
 func (f *flight) final() bool {
+	if f.uncertain && !f.idempotent {
+		return true
+	}
 	return !retry.Temporary(f.err) || errors.Is(f.err, kerr.CorruptMessage) || refused(f.err)
 }
 

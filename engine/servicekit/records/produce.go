@@ -65,9 +65,9 @@ func OpenToProduce(ctx context.Context, brokers Brokers, name string) (*Topic, e
 // random partition, which keeps them in order. Once a record has failed, later records of its
 // partition are not sent.
 //
-// The producer is not idempotent: a producer id for each HTTP request would flood the brokers with
-// producer state. So a retry after a change of leader can store a record twice.
-func (t *Topic) Produce(ctx context.Context, records []Record, requestBytesMax int) ([]Outcome, error) {
+// A record without an error is stored exactly once. A batch for which producers has no producer is
+// not sent again after an attempt that may have appended it.
+func (t *Topic) Produce(ctx context.Context, producers *Producers, records []Record, requestBytesMax int) ([]Outcome, error) {
 	outcomes := make([]Outcome, len(records))
 	byPartition := map[int32][]int{}
 	byKey, keyless := kgo.StickyKeyPartitioner(nil).ForTopic(t.Name), t.randomPartition()
@@ -87,7 +87,9 @@ func (t *Topic) Produce(ctx context.Context, records []Record, requestBytesMax i
 	for _, p := range slices.Sorted(maps.Keys(byPartition)) {
 		queues = append(queues, &queue{partition: p, indexes: byPartition[p], countMax: len(records)})
 	}
-	t.drain(ctx, &production{records, outcomes, requestBytesMax - requestOverhead}, queues)
+	producers.borrow(ctx, t.log.Metadata, t.ID(), queues)
+	t.drain(ctx, &production{records, outcomes, requestBytesMax - requestOverhead}, slices.Clone(queues))
+	producers.giveBack(queues)
 	return outcomes, nil
 }
 
@@ -123,6 +125,9 @@ type queue struct {
 	partition int32
 	indexes   []int // into the records and the outcomes
 	countMax  int   // of records in a batch
+
+	producer  *producer // nil if none was available
+	restarted bool      // a batch was sent again in a new epoch
 }
 
 // production is one call of Produce.
@@ -134,8 +139,8 @@ type production struct {
 
 // next returns the first batch of a queue. Its error is set if it cannot be sent.
 func (p *production) next(q *queue) *flight {
-	f := &flight{partition: q.partition}
-	f.encoded, f.count, f.err = encode(p.records, q.indexes[:min(q.countMax, len(q.indexes))])
+	f := &flight{partition: q.partition, idempotent: q.producer != nil}
+	f.encoded, f.count, f.err = encode(q.producer.options(), p.records, q.indexes[:min(q.countMax, len(q.indexes))])
 	if f.err == nil && len(f.encoded) > p.bytesMax { // a broker would close the connection without a response
 		f.err = fmt.Errorf("%d bytes exceed the node's limit of %d: %w", len(f.encoded), p.bytesMax, kerr.MessageTooLarge)
 	}
@@ -144,8 +149,8 @@ func (p *production) next(q *queue) *flight {
 
 // settle takes the records of a completed batch from their queue, and sets their outcomes.
 func (p *production) settle(q *queue, f *flight) {
-	if tooLarge := errors.Is(f.err, kerr.MessageTooLarge) || errors.Is(f.err, kerr.RecordListTooLarge); tooLarge && f.count > 1 {
-		q.countMax = f.count / 2 // the topic's max.message.bytes is low
+	q.producer.advance(f)
+	if q.prepareResend(f) {
 		return
 	}
 	for i, index := range q.indexes[:f.count] {
@@ -167,9 +172,26 @@ func (p *production) settle(q *queue, f *flight) {
 	q.indexes = nil
 }
 
+// prepareResend reports whether the records of a failed batch are to be sent in a new batch. A leader
+// would not recognize that as a retry, so the failed batch must certainly not be stored.
+func (q *queue) prepareResend(f *flight) bool {
+	tooLarge := errors.Is(f.err, kerr.MessageTooLarge) || errors.Is(f.err, kerr.RecordListTooLarge)
+	switch {
+	case f.uncertain:
+		return false
+	case tooLarge && f.count > 1:
+		q.countMax = f.count / 2 // the topic's max.message.bytes is low
+		return true
+	case errors.Is(f.err, kerr.OutOfOrderSequenceNumber) && !q.restarted:
+		q.restarted = true // the log has lost the producer's last batch, as after an unclean election
+		return true
+	}
+	return false
+}
+
 // encode builds a batch of the first n records at the given indexes, at least one.
-func encode(records []Record, indexes []int) (encoded []byte, n int, err error) {
-	b := batch.NewBuilder(batch.NewOptions())
+func encode(options batch.Options, records []Record, indexes []int) (encoded []byte, n int, err error) {
+	b := batch.NewBuilder(options)
 	for _, index := range indexes {
 		r := &records[index]
 		if b.Count() > 0 && b.Size()+r.memory() > batchBytes {

@@ -30,12 +30,20 @@ type fakeLeaders struct {
 	requests int
 	largest  int // request, in bytes
 	deleted  bool
+	produced int // records
+	// producers has the last batch of each producer id and partition.
+	producers map[[2]int64]batch.Header
+	pool      *Producers
+	ids       int64 // allocated so far
+	floor     int64
+	idError   *kerr.Error
 	// fault, if not nil, may return an error for a batch, and says whether the batch is appended even so.
 	fault func(partition int32, size int) (_ *kerr.Error, appended bool)
 }
 
 func newFakeLeaders(partitions, brokers int) *fakeLeaders {
-	c := &fakeLeaders{logs: map[int32][]string{}}
+	c := &fakeLeaders{logs: map[int32][]string{}, producers: map[[2]int64]batch.Header{}}
+	c.pool = NewProducers(100, func() int64 { return c.floor })
 	for p := range partitions {
 		c.leaders = append(c.leaders, int32(p%brokers))
 	}
@@ -51,7 +59,16 @@ func (c *fakeLeaders) open(t *testing.T) *Topic {
 	return topic
 }
 
-func (c *fakeLeaders) describe(context.Context, kmsg.Request) (kmsg.Response, error) {
+func (c *fakeLeaders) describe(_ context.Context, req kmsg.Request) (kmsg.Response, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if req.Key() == int16(kmsg.InitProducerID) {
+		if c.idError != nil {
+			return &kmsg.InitProducerIDResponse{ErrorCode: c.idError.Code}, nil
+		}
+		c.ids++
+		return &kmsg.InitProducerIDResponse{ProducerID: c.floor + c.ids}, nil
+	}
 	topic := kmsg.MetadataResponseTopic{TopicID: [16]byte{1}}
 	if c.deleted {
 		topic.ErrorCode = kerr.UnknownTopicOrPartition.Code
@@ -91,6 +108,9 @@ func (c *fakeLeaders) append(broker int32, p kmsg.ProduceRequestTopicPartition) 
 			}
 		}
 	}
+	if !c.admit(p, &r) {
+		return r
+	}
 	for scan := batch.Scan(p.Records); scan.Next(); {
 		records, _ := new(batch.Opener).Records(scan.Header(), scan.Bytes(), 1<<30)
 		_ = batch.Walk(scan.Header(), records, func(r *batch.Record) error {
@@ -101,14 +121,38 @@ func (c *fakeLeaders) append(broker int32, p kmsg.ProduceRequestTopicPartition) 
 	return r
 }
 
+// admit applies the rules of partition.Producers.Check, and reports whether to append the batch.
+func (c *fakeLeaders) admit(p kmsg.ProduceRequestTopicPartition, r *kmsg.ProduceResponseTopicPartition) bool {
+	h, _ := batch.Parse(p.Records)
+	key := [2]int64{h.ProducerID, int64(p.Partition)}
+	last, known := c.producers[key]
+	next := int32(0)
+	if h.ProducerEpoch == last.ProducerEpoch {
+		next = last.LastSequence() + 1
+	}
+	switch {
+	case !h.HasProducerID() || !known:
+	case h.ProducerEpoch == last.ProducerEpoch && h.BaseSequence == last.BaseSequence && h.Count == last.Count:
+		r.BaseOffset = last.BaseOffset
+		return false
+	case h.BaseSequence != next:
+		r.ErrorCode = kerr.OutOfOrderSequenceNumber.Code
+		return false
+	}
+	h.BaseOffset = r.BaseOffset
+	c.producers[key] = h
+	return true
+}
+
 // produce sends distinct records to the partitions in turn, and checks each outcome against the logs.
 func (c *fakeLeaders) produce(t *testing.T, topic *Topic, count, valueBytes, requestBytesMax int) []Outcome {
 	t.Helper()
-	records := make([]Record, count)
+	records, first := make([]Record, count), c.produced
+	c.produced += count
 	for i := range records {
-		records[i] = Record{Partition: int32(i % len(c.leaders)), Value: fmt.Appendf(nil, "%0*d", valueBytes, i)}
+		records[i] = Record{Partition: int32(i % len(c.leaders)), Value: fmt.Appendf(nil, "%0*d", valueBytes, first+i)}
 	}
-	outcomes, err := topic.Produce(t.Context(), records, requestBytesMax)
+	outcomes, err := topic.Produce(t.Context(), c.pool, records, requestBytesMax)
 	if err != nil || c.largest > requestBytesMax {
 		t.Fatalf("the largest request has %d bytes, and the error is %v", c.largest, err)
 	}
@@ -116,6 +160,9 @@ func (c *fakeLeaders) produce(t *testing.T, topic *Topic, count, valueBytes, req
 		log, value := c.logs[records[i].Partition], string(records[i].Value)
 		if o.Err == nil && (o.Uncertain || log[o.Offset] != value) {
 			t.Fatalf("record %d is not at its offset: %+v", i, o)
+		}
+		if at := slices.Index(log, value); at >= 0 && slices.Contains(log[at+1:], value) {
+			t.Fatalf("record %d is stored twice: %+v", i, o)
 		}
 		if o.Err != nil && !o.Uncertain && slices.Contains(log, value) {
 			t.Fatalf("record %d is stored: %+v", i, o)
@@ -201,7 +248,11 @@ func TestOutcomesMatchTheLogsUnderFaults(t *testing.T) {
 					}
 					return nil, true
 				}
-				c.produce(t, c.open(t), 1+random.IntN(200), 3+random.IntN(100), requestOverhead+200+random.IntN(4000))
+				c.pool.countMax = random.IntN(24)
+				requestBytesMax := requestOverhead + 200 + random.IntN(4000)
+				for range 3 {
+					c.produce(t, c.open(t), 1+random.IntN(200), 3+random.IntN(100), requestBytesMax)
+				}
 			})
 		})
 	}

@@ -153,7 +153,7 @@ func (s *shared) produce(ctx context.Context, name string, list []records.Record
 	if err != nil {
 		return Produced{}, explainMissing(err, name)
 	}
-	outcomes, err := topic.Produce(ctx, list, s.requestBytesMax)
+	outcomes, err := topic.Produce(ctx, s.producers, list, s.requestBytesMax)
 	if err != nil {
 		return Produced{}, recordsProblem(err)
 	}

@@ -4,8 +4,8 @@
 // Every handler is a Kafka client that runs as the caller. The brokers authorize and throttle it, so
 // this package decides nothing about access, and must not read a broker's state in any other way.
 // The lag history is served only for what the brokers have just shown to the caller.
-// Its state is that history, and the bounds on concurrent reads and on summaries. Its goroutines
-// end with their request.
+// Its state is that history, a pool of producers, and the bounds on concurrent reads and on
+// summaries. Its goroutines end with their request.
 package kafkaapi
 
 import (
@@ -31,6 +31,8 @@ type shared struct {
 	lag     *lag.Recorder
 	readers *records.Readers
 	schemas records.SchemaRegistry
+	// producers makes the retries of produce requests idempotent.
+	producers *records.Producers
 	// summaries is the memory for the rows of all running summaries.
 	summaries *summary.Memory
 	// requestBytesMax is the size of the largest request that a broker accepts.
@@ -46,6 +48,12 @@ func Entry() service.Entry {
 func open(cfg service.Config, env *service.Env) (service.Service, error) {
 	s := &shared{clock: env.Clock, lag: newLagRecorder(env), schemas: env.Schemas(), readers: records.NewReaders(limits.RecordReadsMax(cfg.Limits.Memory)), requestBytesMax: cfg.Limits.Kafka.FrameBytesMax}
 	s.summaries = summary.NewMemory(limits.SummaryBytes(cfg.Limits.Memory))
+	s.producers = records.NewProducers(limits.HTTPProducersMax(cfg.Limits.Memory), func() int64 {
+		if env.Broker == nil {
+			return 0
+		}
+		return env.Broker.Catalog().ProducerIDFloor()
+	})
 	if cfg.History && env.Broker != nil {
 		s.lag.Start()
 	}
