@@ -60,5 +60,9 @@ func WriteBack(_ File, _, _ int64) error { return nil }
 // DropCache has an effect only on Linux.
 func DropCache(_ File, _, _ int64) {}
 
+func isCached(_ File, _, _ int64) bool { return false }
+
+func deviceReads(File) uint64 { return 0 }
+
 // LockDir is not supported.
 func LockDir(string) (*os.File, error) { return nil, errNeedsLinux }

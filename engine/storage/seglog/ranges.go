@@ -53,6 +53,19 @@ func (r *ranges) add(added interval) {
 	r.list = append(r.list, merged)
 }
 
+// extent returns the smallest interval that includes all others.
+func (r *ranges) extent() (from, to int64) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for i, x := range r.list {
+		if i == 0 || x.from < from {
+			from = x.from
+		}
+		to = max(to, x.to)
+	}
+	return from, to
+}
+
 func (r *ranges) clear() {
 	r.mu.Lock()
 	defer r.mu.Unlock()

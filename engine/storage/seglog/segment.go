@@ -29,6 +29,8 @@ type segmentFiles struct {
 	cut atomic.Int64
 	// verified holds the byte ranges of the .log file that reads have verified recently.
 	verified ranges
+	// residency expires verified and summed when the bytes may have left the page cache.
+	residency vfs.Residency
 	// timed holds the ranges of offsets in which a lookup has found no record that is newer than its
 	// batch's header says. Such files never get other records at the same offsets.
 	timed ranges

@@ -90,7 +90,8 @@ type Reader uint8
 
 const (
 	// Consumer is a read by a consumer. Data that was not appended recently is verified on its
-	// first read, and on the first read after each retention check (Log.Retention).
+	// first read, and again if it may have left the page cache (vfs.Residency) or a retention check
+	// has run (Log.Retention).
 	Consumer Reader = iota
 	// Replica is a read by a follower or a coordinator. Data that was not appended recently is
 	// verified on every such read. So if the reader finds a bad checksum and retries, the log
@@ -125,6 +126,7 @@ func (v View) verifyRead(reader Reader, offset int64, span *Span) (*segment, err
 	s := v.segs[max(segmentFor(v.segs, offset), 0)].latest()
 	end := span.Position + int64(span.Length)
 	if span.Length > 0 { // a full response must not cause a pass over each further partition
+		span.segment.files.residency.Check(span.File, span.Length, verifiedPart{span.segment})
 		for _, read := range [...]*segment{s, span.segment} {
 			if err := v.checkBaseOffsets(read); err != nil {
 				return read, err
@@ -246,18 +248,32 @@ func (v View) Verified(offset, position int64) bool {
 }
 
 // BaseOffsetsVerified reports whether a read has already compared the base offsets of the segment
-// that holds offset with their checksums. No read repeats that before the next retention check.
+// that holds offset with their checksums. No read repeats that while the segment stays cached.
 func (v View) BaseOffsetsVerified(offset int64) bool {
 	return v.segs[max(segmentFor(v.segs, offset), 0)].latest().files.summed.Load()
 }
 
-// forgetVerified makes consumer reads verify older data again. The data may have left the page
-// cache by now, and the copy on the device was never checked.
+// forgetVerified makes consumer reads verify older data again, which finds damage to cached pages.
 func (v View) forgetVerified() {
 	for _, s := range v.segs {
-		s.files.verified.clear()
-		s.files.summed.Store(false)
+		verifiedPart{s}.Forget()
 	}
+}
+
+// verifiedPart is what reads have verified in a segment's .log file. It implements vfs.Verified.
+type verifiedPart struct{ s *segment }
+
+func (p verifiedPart) Extent() (from, to int64) {
+	from, to = p.s.files.verified.extent()
+	if p.s.files.summed.Load() {
+		return 0, max(to, p.s.size)
+	}
+	return from, to
+}
+
+func (p verifiedPart) Forget() {
+	p.s.files.verified.clear()
+	p.s.files.summed.Store(false)
 }
 
 // corrupt reports corruption in one of the log's files to DirConfig.OnCorrupt, and returns the

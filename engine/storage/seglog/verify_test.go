@@ -3,7 +3,10 @@ package seglog
 import (
 	"errors"
 	"math"
+	"os"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"cairn/platform/vfs"
 )
@@ -17,9 +20,15 @@ type agedLog struct {
 }
 
 func newAgedLog(t *testing.T) agedLog {
+	mem := vfs.NewMem()
+	a := fillAgedLog(t, mustRig(t, mem))
+	a.mem = mem
+	return a
+}
+
+func fillAgedLog(t *testing.T, r *rig) agedLog {
 	const batches = 8
-	a := agedLog{t: t, mem: vfs.NewMem()}
-	r := mustRig(t, a.mem)
+	a := agedLog{t: t}
 	r.cfg.SegmentBytes = 1 << 20
 	a.Log = r.create()
 	for i := range int64(batches) {
@@ -70,6 +79,31 @@ func TestConsumerVerifiesEachBatchOnce(t *testing.T) {
 	if _, err := a.read(Consumer, 2, 3*a.size); !errors.Is(err, ErrCorrupt) {
 		t.Errorf("after a retention check: %v", err)
 	}
+}
+
+// The write stands for a disk that returns other bytes after the kernel has evicted the page.
+func TestConsumerVerifiesAgainWhatMayComeFromTheDisk(t *testing.T) {
+	path := t.TempDir()
+	synctest.Test(t, func(t *testing.T) {
+		r, err := newRig(t, vfs.OS(), 1, func(c *DirConfig, _ *Deps, _ *rig) { c.Path = path })
+		if err != nil {
+			t.Fatal(err)
+		}
+		a := fillAgedLog(t, r)
+		a.mustRead(0, 3*a.size, 3*a.size)
+		f, err := os.OpenFile(a.View().segs[0].files.logName, os.O_WRONLY, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, err = f.WriteAt([]byte("damage"), int64(a.size+100))
+		if err := errors.Join(err, f.Close()); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Second)
+		if n, err := a.read(Consumer, 1, a.size); !errors.Is(err, ErrCorrupt) {
+			t.Errorf("got %d bytes (%v)", n, err)
+		}
+	})
 }
 
 func TestContinuedVerificationStopsBeforeCorruption(t *testing.T) {
