@@ -9,7 +9,7 @@ import (
 	"cairn/engine/kafka/batch"
 )
 
-// A compressed batch with a current timestamp is appended without a check of its records (see
+// With cairn.validate.compressed=false, most compressed batches are appended without a check (see
 // trustsHeader). The period index needs their timestamps, so a server still decompresses such batches
 // at a low rate. That covers the load of a typical site, and costs a busy server next to nothing.
 const (

@@ -24,10 +24,14 @@ var (
 // zstdVersion is the first Produce version whose clients know zstd (KIP-110).
 const zstdVersion = 7
 
+// A batch may expand to surveyBytes, which the nodes with the most memory decompress in one piece, or
+// to batch.SurveyRatio times its size if that is more. That bounds the CPU time of a small request.
+const surveyBytes = 128 << 20
+
 // checkProduced performs the checks on one partition's Produce data that need no partition state
 // (ProduceRequest.validateRecords, LogValidator). The data must be exactly one complete v2 batch
-// with a valid size, CRC, header and records. The records of a compressed batch are checked only if
-// a wrong header could do harm (see trustsHeader). A wrong max timestamp in the header is corrected
+// with a valid size, CRC, header and records. A topic can turn off the check of most compressed
+// records (see trustsHeader). A wrong max timestamp in the header is corrected
 // in place. The result reports whether the batch is transactional. If the records were read, their
 // timestamps are added to times.
 func (s *Server) checkProduced(b []byte, t *catalog.Topic, version int16, now clock.Now, times *batch.Times) (transactional bool, err error) {
@@ -64,9 +68,9 @@ func (s *Server) checkProduced(b []byte, t *catalog.Topic, version int16, now cl
 }
 
 // trustsHeader reports whether a compressed batch can be appended without decompressing and
-// checking its records, because a wrong header could do no harm. That requires all of the
-// following:
+// checking its records. That requires all of the following:
 //
+//   - The topic sets cairn.validate.compressed=false, and so accepts batches that no consumer can read.
 //   - The topic is not compacted, since compaction would drop records without a key.
 //   - The header's max timestamp is at most seglog.TimestampDoubt old. Retention and lookups by
 //     timestamp tolerate an error of that size.
@@ -102,7 +106,7 @@ func (s *Server) checkRecords(h *batch.Header, b []byte, set *settings.Topic, no
 		defer func() { s.openers <- opener }()
 		var err error
 		records, err = opener.Records(h, b, s.limits.OpenBatchBytesMax)
-		if errors.Is(err, batch.ErrTooLarge) && !set.ValidateCompressed {
+		if errors.Is(err, batch.ErrTooLarge) {
 			return s.surveyRecords(h, b, set, now)
 		}
 		if err != nil {
@@ -128,14 +132,13 @@ func (s *Server) checkRecords(h *batch.Header, b []byte, set *settings.Topic, no
 	return nil
 }
 
-// surveyRecords validates a batch that is too large to decompress into memory on this node. The
-// batch must still be checked, because a replica on a node with more memory may compact it.
+// surveyRecords validates a batch that is too large to decompress into memory on this node.
 func (s *Server) surveyRecords(h *batch.Header, b []byte, set *settings.Topic, now clock.Now) error {
 	own := h.OwnTimestamps()
-	sum, err := batch.Survey(&own, b)
+	sum, err := batch.Survey(&own, b, max(surveyBytes, int64(len(b))*batch.SurveyRatio))
 	allowed := timestampsOf(set, now.UnixMilli())
 	switch {
-	case errors.Is(err, batch.ErrTooLarge) && !set.Compact:
+	case errors.Is(err, batch.ErrTooLarge) && !set.Compact && !set.ValidateCompressed:
 		// The batch needs too much memory even to be scanned, so its real max timestamp is unknown.
 		// Stamp it with this node's time, so that retention does not delete it early.
 		correct(h, b, set, now.UnixMilli())

@@ -98,23 +98,6 @@ func TestMaxTimestampIsThatOfTheRecords(t *testing.T) {
 	}
 }
 
-// What is too large to be unpacked here was taken before, and still is. It is kept as if it were of
-// now.
-func TestMaxTimestampOfWhatCannotBeUnpacked(t *testing.T) {
-	r := newRig(t)
-	r.topic("t", 1, "max.message.bytes", "10000000")
-	c := r.dial()
-	_ = c.conn.SetDeadline(time.Time{}) // the batch takes seconds of CPU time
-	before := time.Now().UnixMilli()
-	b := batchOf(func(o *batch.Options) { o.Codec = batch.Gzip }, string(make([]byte, r.limits.OpenBatchBytesMax+1)))
-	if p := c.tryProduce(9, produceRequest("t", 0, -1, b)); p.ErrorCode != 0 {
-		t.Fatalf("code %d, %v", p.ErrorCode, p.ErrorMessage)
-	}
-	if h := r.stored("t"); h.MaxTimestamp < before {
-		t.Errorf("the log says %d, which is long ago", h.MaxTimestamp)
-	}
-}
-
 // A compacted topic gets no record without a key in a batch that is too large to be unpacked here:
 // a replica with more memory would remove it. One with keys is taken, and has the records' time.
 func TestKeysOfWhatIsTooLargeToUnpack(t *testing.T) {

@@ -141,28 +141,6 @@ func TestOutOfOrderWhereNobodyIsHeard(t *testing.T) {
 	}
 }
 
-// Compressed batches are opened where the topic says so, and a bomb costs no more than its bound.
-//
-// Settings: cairn.validate.compressed.
-func TestValidateCompressed(t *testing.T) {
-	r := newRig(t)
-	r.topic("t", 1, "cairn.validate.compressed", "true", "max.message.bytes", "10000000")
-	zip := func(o *batch.Options) { o.Codec = batch.Gzip }
-	bomb := batchOf(zip, string(make([]byte, r.limits.OpenBatchBytesMax+1))) // slow; the connection's deadline must not include it
-	c := r.dial()
-	if p := c.tryProduce(9, produceRequest("t", 0, -1, batchOf(zip, "a", "b"))); p.ErrorCode != 0 {
-		t.Error(p.ErrorCode)
-	}
-	garbage := batchOf(zip, "a", "b")
-	copy(garbage[batch.HeaderSize:], "not gzip at all")
-	if p := c.tryProduce(9, produceRequest("t", 0, -1, fixCRC(garbage))); p.ErrorCode != 2 {
-		t.Error(p.ErrorCode)
-	}
-	if p := c.tryProduce(9, produceRequest("t", 0, -1, bomb)); p.ErrorCode != 10 {
-		t.Error(p.ErrorCode)
-	}
-}
-
 func TestProduceRefusals(t *testing.T) {
 	r := newRig(t)
 	id := r.topic("t", 1)

@@ -115,8 +115,8 @@ func compressRecord(out *boundedBuffer, in *surveyor, l recordLayout, headers []
 	write(append(binary.AppendVarint(nil, length), start...), l.keyAndValueBytes)
 	in.varint(nil) // the old header count
 	write(added, l.headerBytes)
-	// Survey refuses a batch that compresses too well. Each flush adds an empty block.
-	for in.err == nil && int64(out.buffer.Len()-HeaderSize)*surveyRatioMax <= length+binary.MaxVarintLen32 {
+	// A broker may refuse a batch that compresses too well. Each flush adds an empty block.
+	for in.err == nil && int64(out.buffer.Len()-HeaderSize)*SurveyRatio <= length+binary.MaxVarintLen32 {
 		in.err = w.Flush()
 	}
 	if in.err != nil {

@@ -34,7 +34,7 @@ func TestExtractCopiesOneRecord(t *testing.T) {
 			t.Fatal(err)
 		}
 		h, _ := batch.Parse(copied)
-		_, err = batch.Survey(&h, copied)
+		_, err = batch.Survey(&h, copied, int64(len(copied)-batch.HeaderSize)*batch.SurveyRatio)
 		err = errors.Join(err, batch.VerifyCRC(copied), h.CheckProduced(x.BytesMax), s.Walk(&h, copied, 1<<20, func(r *batch.Record, _ int) error {
 			if !reflect.DeepEqual([]any{r.Key, r.Value, r.Headers(), r.Timestamp(&h)}, want) {
 				return errors.New("the copy differs")

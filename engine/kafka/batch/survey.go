@@ -14,14 +14,14 @@ import (
 	"github.com/pierrec/lz4/v4"
 )
 
-// surveyRatioMax is the highest compression ratio that Survey accepts. Real records rarely compress
-// better, and the limit keeps decompression time proportional to the bytes that the client sent.
-const surveyRatioMax = 100
+// SurveyRatio is a compression ratio that brokers of every release accept, whatever the batch's size.
+// Real records rarely compress better.
+const SurveyRatio = 100
 
 // Survey validates the records of a compressed, produced batch like CheckRecords, but streams them
-// instead of holding them in memory. It is for batches that are too large for an Opener. It skips
-// keys, values and headers. Errors: ErrTooLarge, ErrCodec, ErrInvalid.
-func Survey(h *Header, b []byte) (Summary, error) {
+// instead of holding them in memory. It is for batches that are too large for an Opener. It decompresses
+// at most bytesMax bytes. Errors: ErrTooLarge, ErrCodec, ErrInvalid.
+func Survey(h *Header, b []byte, bytesMax int64) (Summary, error) {
 	sum := Summary{MaxTimestamp: math.MinInt64, MinTimestamp: math.MaxInt64, FirstNullKey: -1}
 	compressed := b[HeaderSize:h.Size()]
 	decompressed, closer, err := decompress(h.Attributes.Codec(), compressed)
@@ -29,8 +29,8 @@ func Survey(h *Header, b []byte) (Summary, error) {
 		return sum, fmt.Errorf("%w: %v: %w", ErrCodec, h.Attributes.Codec(), err)
 	}
 	defer closer()
-	bounded := &io.LimitedReader{R: decompressed, N: int64(len(compressed)) * surveyRatioMax}
-	s := surveyor{r: bufio.NewReaderSize(bounded, 64<<10)}
+	bounded := &io.LimitedReader{R: decompressed, N: bytesMax + 1}
+	s := surveyor{r: bufio.NewReaderSize(bounded, 64<<10), bytesMax: bytesMax}
 	for i := range int(h.Count) {
 		r := s.record()
 		if s.err == nil && int(r.OffsetDelta) != i {
@@ -58,7 +58,7 @@ func decompress(codec Codec, compressed []byte) (r io.Reader, closer func(), err
 	case LZ4:
 		r = lz4.NewReader(src)
 	case Zstd:
-		d, err := zstd.NewReader(src, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true), zstd.WithDecoderMaxWindow(zstdWindowMax))
+		d, err := zstd.NewReader(limitZstdWindow(compressed), zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true), zstd.WithDecoderMaxWindow(zstdWindowMax))
 		if err != nil {
 			return nil, nil, err
 		}
@@ -69,17 +69,33 @@ func decompress(codec Codec, compressed []byte) (r io.Reader, closer func(), err
 	return r, func() {}, err
 }
 
+// limitZstdWindow returns a zstd frame that declares a window of at most zstdWindowMax (RFC 8878,
+// 3.1.1.1.2). Streaming encoders declare up to 128 MiB at the highest levels, however small the batch.
+// A frame that does refer to data beyond the smaller window fails to decode.
+func limitZstdWindow(frame []byte) io.Reader {
+	const (
+		magic, singleSegment = "\x28\xb5\x2f\xfd", 0x20
+		// The window descriptors of zstdWindowMax, and of the largest window that libzstd decodes by default.
+		limited, largest = (23 - 10) << 3, (27 - 10) << 3
+	)
+	if len(frame) < 6 || string(frame[:4]) != magic || frame[4]&singleSegment != 0 || frame[5] <= limited || frame[5] > largest {
+		return bytes.NewReader(frame)
+	}
+	return io.MultiReader(bytes.NewReader(append(frame[:5:5], limited)), bytes.NewReader(frame[6:]))
+}
+
 // surveyor reads records from a stream and discards their contents. It stops at the first error.
 type surveyor struct {
-	r   *bufio.Reader
-	err error
+	r        *bufio.Reader
+	bytesMax int64 // only for messages
+	err      error
 }
 
 // explain classifies s.err as malformed records, a codec failure, or an exceeded size limit.
 func (s *surveyor) explain(h *Header, bounded *io.LimitedReader, record int) error {
 	switch {
 	case bounded.N <= 0:
-		return fmt.Errorf("%w: decompresses to more than %d times its size", ErrTooLarge, surveyRatioMax)
+		return fmt.Errorf("%w: decompresses to more than %d bytes", ErrTooLarge, s.bytesMax)
 	case errors.Is(s.err, ErrTooLarge):
 		return s.err
 	case zstdTooLarge(s.err):
@@ -102,15 +118,42 @@ func (s *surveyor) record() (r Record) {
 	s.discard(&left, 1) // the attributes
 	r.TimestampDelta = s.varint(&left)
 	delta := s.varint(&left)
-	key := s.varint(&left)
-	if s.err == nil && (delta < 0 || delta > math.MaxInt32 || key < -1) {
-		s.err = fmt.Errorf("%w: invalid offset delta %d or key length %d", ErrInvalid, delta, key)
+	if s.err == nil && (delta < 0 || delta > math.MaxInt32) {
+		s.err = fmt.Errorf("%w: invalid offset delta %d", ErrInvalid, delta)
 	}
-	if r.OffsetDelta = int32(delta); key >= 0 {
+	r.OffsetDelta = int32(delta)
+	if s.field(&left) {
 		r.Key = []byte{}
 	}
-	s.discard(&left, left)
+	s.field(&left) // the value
+	s.headers(&left)
+	if s.err == nil && left != 0 {
+		s.err = fmt.Errorf("%w: the record's length differs from its fields' by %d", ErrInvalid, left)
+	}
 	return r
+}
+
+func (s *surveyor) headers(left *int64) {
+	count := s.varint(left)
+	if s.err == nil && (count < 0 || count > *left/2) {
+		s.err = fmt.Errorf("%w: invalid header count %d", ErrInvalid, count)
+	}
+	for ; count > 0 && s.err == nil; count-- {
+		if !s.field(left) && s.err == nil {
+			s.err = fmt.Errorf("%w: null header key", ErrInvalid)
+		}
+		s.field(left)
+	}
+}
+
+// field discards a field that has a length prefix. It returns false if the field is null.
+func (s *surveyor) field(left *int64) bool {
+	n := s.varint(left)
+	if n == -1 {
+		return false
+	}
+	s.discard(left, n)
+	return true
 }
 
 func (s *surveyor) varint(left *int64) int64 {

@@ -43,14 +43,22 @@ func TestSurveyIsCheckRecords(t *testing.T) {
 		if o.Codec == Snappy {
 			whole = repack(&h, whole, records, rapid.SampledFrom([]int{0, 100, 1000}).Draw(t, "blocks of"))
 		}
-		got, err := Survey(&h, whole)
+		got, err := Survey(&h, whole, 1<<20)
 		want.MaxTimestampOffset, got.MaxTimestampOffset = 0, 0
-		if err != nil && !errors.Is(err, ErrTooLarge) || err == nil && got != want {
+		if err != nil || got != want {
 			t.Fatalf("%+v (%v), want %+v", got, err, want)
 		}
 		// Damage is an error or harmless, and never more.
 		whole[rapid.IntRange(HeaderSize, len(whole)-1).Draw(t, "at")] ^= rapid.Byte().Draw(t, "bits")
-		_, _ = Survey(&h, whole)
+		_, _ = Survey(&h, whole, 1<<20)
+		// A survey accepts no damaged record that a walk refuses.
+		records[rapid.IntRange(0, len(records)-1).Draw(t, "in records at")] ^= rapid.Byte().Draw(t, "record bits")
+		h.Attributes = h.Attributes&^7 | Attributes(Snappy)
+		whole = repack(&h, whole, records, 0)
+		_, refused := CheckRecords(&h, records)
+		if _, err := Survey(&h, whole, 1<<20); err == nil && refused != nil {
+			t.Fatalf("the survey has missed: %v", refused)
+		}
 	})
 }
 
@@ -73,19 +81,18 @@ func repack(h *Header, whole, records []byte, size int) []byte {
 	return out
 }
 
-// What unpacks to a hundred times its length is refused before it is unpacked.
 func TestSurveyOfABomb(t *testing.T) {
 	for _, codec := range []Codec{Gzip, LZ4, Zstd} {
 		o := NewOptions()
 		o.Codec = codec
 		b := NewBuilder(o)
-		b.Append(1, nil, make([]byte, 32<<20))
+		b.Append(1, nil, make([]byte, 2<<20))
 		whole, err := b.Build(nil)
 		if err != nil {
 			t.Fatal(err)
 		}
 		h, _ := Parse(whole)
-		if _, err := Survey(&h, whole); !errors.Is(err, ErrTooLarge) {
+		if _, err := Survey(&h, whole, 1<<20); !errors.Is(err, ErrTooLarge) {
 			t.Errorf("%v: %d bytes: %v", codec, len(whole), err)
 		}
 	}

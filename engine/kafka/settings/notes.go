@@ -15,7 +15,7 @@ cairn.full	STRING	refuse	[trim, refuse]
 cairn.key.index	BOOLEAN	false		
 cairn.key.partitioner	STRING	murmur2	[murmur2, any]	
 cairn.trim.unsent	BOOLEAN	true		
-cairn.validate.compressed	BOOLEAN	false		
+cairn.validate.compressed	BOOLEAN	true		
 `
 
 // cairnBrokerTable defines cairn's own broker settings, and settings that tools still look for
@@ -48,7 +48,7 @@ var topicNotes = map[string]note{
 	"cairn.durability":                        {Effective, "Whether records are flushed to disk before they are acknowledged. With flushed, an acknowledged record is on the disk of every in-sync replica. With replicated, an acknowledged record may be only in the page cache, as in Kafka, so a power cut can lose it. Such records are flushed after 30 seconds."},
 	"cairn.full":                              {Effective, "What happens to this topic when records fill 80 % of the disk, or other files leave little space. With refuse, the largest topics refuse new records until there is room again. If refuse is only the default, and not set on the topic, one node may instead delete the oldest records of its own replica, while the other replicas keep them. With trim, every replica deletes its oldest segments before their retention expires (only if cleanup.policy includes delete), and cairn doctor counts them."},
 	"cairn.trim.unsent":                       {Effective, "Whether cairn.full=trim may also delete records that a connector has not sent yet. Such records are deleted last. With false, the topic refuses new records instead."},
-	"cairn.validate.compressed":               {Effective, "Whether the broker decompresses every compressed batch to validate its records. If false, the broker does so only for compacted topics, for topics with a key index, and for batches with producer timestamps whose header has a max timestamp more than 10 seconds in the past. A broker with a synchronized or trusted clock also does so if that timestamp is more than an hour (or message.timestamp.after.max.ms, if lower) in the future, or if the topic sets message.timestamp.before.max.ms."},
+	"cairn.validate.compressed":               {Effective, "Whether the broker decompresses every compressed batch to validate its records, as Kafka does. If false, the broker saves CPU time, but a faulty producer can store a batch at which consumers stop. It then validates only for compacted topics, for topics with a key index, and for batches with producer timestamps whose header has a max timestamp more than 10 seconds in the past. A broker with a synchronized or trusted clock also does so if that timestamp is more than an hour (or message.timestamp.after.max.ms, if lower) in the future, or if the topic sets message.timestamp.before.max.ms."},
 	"cleanup.policy":                          {Effective, "How old records are removed. With delete, old segments are deleted according to retention.ms and retention.bytes. With compact, the topic keeps the latest record of each key and rejects records without a key; retention.ms, retention.bytes and cairn.full=trim then delete nothing. With compact,delete, both policies apply."},
 	"compression.type":                        {Effective, "The codec with which batches are stored. producer keeps the producer's codec. Only a value that the topic itself sets has an effect. A batch that would exceed a size limit with the codec is stored as it was sent."},
 	timestampDifference:                       {Effective, "Kafka 3's default for both message.timestamp.before.max.ms and message.timestamp.after.max.ms."},

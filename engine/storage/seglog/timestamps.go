@@ -10,9 +10,9 @@ import (
 )
 
 // TimestampDoubt is how much newer the records in a compressed batch may be than the max timestamp
-// that the producer put in the batch header. The leader does not detect so small an error: it
-// decompresses a batch to check its timestamps only if the header's timestamp is more than
-// TimestampDoubt in the past.
+// that the producer put in the batch header. With cairn.validate.compressed=false, which was the
+// default until release 6, the leader does not detect so small an error: it decompresses a batch only
+// if the header's timestamp is more than TimestampDoubt in the past.
 const TimestampDoubt = 10 * time.Second
 
 // TimestampOffset is a record's timestamp (ms since 1970), offset and leader epoch.
