@@ -54,3 +54,22 @@ func TestACLs(t *testing.T) {
 		}
 	}
 }
+
+func TestMQTTACLsNeedNoKafkaAuthorizer(t *testing.T) {
+	t.Setenv("CAIRN_DATA", serveNode(t, nil).data)
+	for _, step := range []struct {
+		line    string
+		code    int
+		reports string
+	}{
+		{"acl allow dev all --mqtt p/#", cli.ExitOK, "Created 2 MQTT ACLs."},
+		{"acl list dev", cli.ExitFailed, "p/#"},
+		{"acl remove dev", cli.ExitOK, "Removed 0 ACLs and 2 MQTT ACLs."},
+		{"acl remove dev", cli.ExitFailed, "SECURITY_DISABLED"},
+	} {
+		got := cairn("", strings.Fields(step.line)...)
+		if got.code != step.code || !strings.Contains(got.out+got.errs, step.reports) {
+			t.Errorf("%s: %d\n%s%s\nwant %d, %q", step.line, got.code, got.out, got.errs, step.code, step.reports)
+		}
+	}
+}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cairn/cmd/cairn/cli"
@@ -207,11 +208,10 @@ func aclRemove() *cobra.Command {
 		}
 		defer client.Close()
 		gone, errs := kafkaadmin.DeleteACLs(c.Context(), client, on.filters(principalOf(args[0]), operations))
-		if err := cmp.Or(errs...); err != nil {
-			return fmt.Errorf("remove: %w", explained(err))
-		}
+		failed := cmp.Or(errs...)
+		mqttToo := !*onlyKafka && !on.named() && *on.host == "" // an MQTT ACL has no host
 		removed := cli.Count(gone, "ACL")
-		if !*onlyKafka && !on.named() && *on.host == "" { // an MQTT ACL has no host
+		if mqttToo && (failed == nil || errors.Is(failed, kerr.SecurityDisabled)) { // MQTT needs no authorizer
 			more, err := removeMQTTACLsBesideKafka(c, args[0], operations)
 			if err != nil {
 				return fmt.Errorf("removed %s of Kafka, but the user may still have MQTT ACLs (--all-kafka ignores them): %w", removed, err)
@@ -219,7 +219,11 @@ func aclRemove() *cobra.Command {
 			if more > 0 {
 				removed += " and " + cli.Count(more, "MQTT ACL")
 				gone += more
+				failed = nil
 			}
+		}
+		if failed != nil {
+			return fmt.Errorf("remove: %w", explained(failed))
 		}
 		return cli.NewPrinter(c).Result("Removed "+removed+".", map[string]any{"user": args[0], "removed": gone})
 	}
@@ -255,6 +259,11 @@ func aclList() *cobra.Command {
 		}
 		var rows [][]any
 		for _, f := range found {
+			if errors.Is(f.Err, kerr.SecurityDisabled) { // MQTT needs no authorizer
+				if err := listMQTTACLsBesideKafka(c, args); err != nil {
+					return err
+				}
+			}
 			if f.Err != nil {
 				return fmt.Errorf("list ACLs: %w", kafkaops.Explained(f.Err, f.ErrMessage))
 			}
