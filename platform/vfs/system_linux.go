@@ -83,7 +83,8 @@ func (osFS) Usage(dir string) (Usage, error) {
 	if unit == 0 {
 		unit = uint64(fsStat.Bsize) //nolint:unconvert // int64 or int32 by architecture
 	}
-	return Usage{Total: fsStat.Blocks * unit, Free: fsStat.Bavail * unit, Device: uint64(stat.Dev)}, nil //nolint:unconvert // as above
+	reserved := fsStat.Bfree - min(fsStat.Bavail, fsStat.Bfree)
+	return Usage{Total: fsStat.Blocks * unit, Free: fsStat.Bavail * unit, Reserved: reserved * unit, Device: uint64(stat.Dev)}, nil //nolint:unconvert // as above
 }
 
 func (f *osFile) Preallocate(offset, length int64) error {

@@ -50,6 +50,8 @@ type Info struct {
 // Usage is a device's total size and the space available to an unprivileged user, in bytes.
 type Usage struct {
 	Total, Free uint64
+	// Reserved is the part of Total that is neither used nor Free, such as the blocks for root.
+	Reserved uint64
 	// Device identifies the device. Directories with the same Device share one flush queue.
 	Device uint64
 }

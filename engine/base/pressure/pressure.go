@@ -32,7 +32,7 @@ type Machine struct {
 // Disk describes a device that holds data of the node. Path is a path on that device.
 type Disk struct {
 	Path        string
-	Total, Free uint64        // bytes
+	Total, Free uint64        // bytes, without reserved blocks
 	Flush       time.Duration // recent mean fsync latency
 }
 
@@ -136,7 +136,8 @@ func (d Disk) space() Finding {
 	case used >= FullPercentFailing:
 		return Finding{Failing, fmt.Sprintf("the disk of %s is %d %% full (%d MiB free), and writes fail once it is full: delete topics or other files", d.Path, used, d.Free>>20)}
 	case used >= FullPercentLow:
-		return Finding{Low, fmt.Sprintf("the disk of %s is %d %% full: the largest topics may soon refuse records", d.Path, used)}
+		return Finding{Low, fmt.Sprintf("the disk of %s is %d %% full (%d MiB free): the largest topics refuse records once records alone fill 80 %% of it, "+
+			"or once its free space falls to a margin of up to 1 GiB", d.Path, used, d.Free>>20)}
 	}
 	return Finding{}
 }

@@ -27,7 +27,7 @@ func TestClassify(t *testing.T) {
 		"nothing known":             {Machine{}, Memory, Enough, ""},
 		"no size of the disk":       {Machine{Disks: []Disk{{Path: "/data"}}}, Space, Enough, ""},
 		"disk 79 % full":            {disk(21*gib, 0), Space, Enough, ""},
-		"disk 80 % full":            {disk(20*gib, 0), Space, Low, "the disk of /data is 80 % full: the largest topics may soon refuse records"},
+		"disk 80 % full":            {disk(20*gib, 0), Space, Low, "the disk of /data is 80 % full (20480 MiB free): the largest topics refuse records once"},
 		"disk 94 % full":            {disk(6*gib, 0), Space, Low, "94 % full"},
 		"disk 95 % full":            {disk(5*gib, 0), Space, Failing, "95 % full (5120 MiB free), and writes fail once it is full: delete topics or other files"},
 		"disk quite full":           {disk(0, 0), Space, Failing, "100 % full (0 MiB free)"},

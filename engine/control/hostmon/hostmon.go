@@ -287,9 +287,14 @@ func (m *Monitor) fileSystems() (disks []pressure.Disk) {
 		if i > 0 {
 			flush = m.deps.LogFlushTime(u.Device)
 		}
-		disks = append(disks, pressure.Disk{Path: dir, Total: u.Total, Free: u.Free, Flush: flush})
+		disks = append(disks, diskOf(dir, u, flush))
 	}
 	return disks
+}
+
+// diskOf leaves out the reserved blocks, as df does for its percentage.
+func diskOf(dir string, u vfs.Usage, flush time.Duration) pressure.Disk {
+	return pressure.Disk{Path: dir, Total: u.Total - min(u.Reserved, u.Total), Free: u.Free, Flush: flush}
 }
 
 // findDisks lists the disks that hold the node's directories, and updates m.logDirs.
