@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"net/netip"
+	"strings"
 	"time"
 
 	"cairn/engine/auth"
@@ -19,6 +20,8 @@ const (
 	refusalTimeout = time.Second
 	// The bounds of the limit on connections that have not called Conn.Login yet.
 	unauthenticatedMin, unauthenticatedMax = 64, 1024
+	// clientIDBytesMax is the length of the longest client ID that is listed in full.
+	clientIDBytesMax = 128
 )
 
 // Errors of Conn.Login. ErrCredentials does not reveal whether the user exists.
@@ -43,6 +46,12 @@ type Conn struct {
 	user     *auth.Client // does not change once the connection is in server.admitted
 	// certificate is the ID of the user's certificates, if the client has logged in with one.
 	certificate string
+	clientID    string // does not change once the connection is in server.admitted
+}
+
+// SetClientID sets the ID under which the client is listed. Call it before Login.
+func (c *Conn) SetClientID(id string) {
+	c.clientID = strings.Clone(id[:min(len(id), clientIDBytesMax)])
 }
 
 // Encrypted reports whether the connection uses TLS.

@@ -184,14 +184,26 @@ func (s *Set) Clients() (list []policy.Client) {
 	}
 	if unauthorized := s.unauthorized.Load(); unauthorized != nil {
 		for _, c := range (*unauthorized)() {
-			if i := slices.IndexFunc(list, func(own policy.Client) bool { return own.Identity == c.Identity }); i >= 0 {
-				list[i].MissingACL = c.MissingACL
-			} else {
-				list = append(list, c)
-			}
+			list = addUnauthorized(list, c)
 		}
 	}
 	return list
+}
+
+// addUnauthorized marks the entries of a client that has no ID, or adds the client if there are none.
+func addUnauthorized(list []policy.Client, c policy.Client) []policy.Client {
+	listed := false
+	for i, own := range list {
+		own.ID = ""
+		if own.Identity == c.Identity {
+			list[i].MissingACL = c.MissingACL
+			listed = true
+		}
+	}
+	if listed {
+		return list
+	}
+	return append(list, c)
 }
 
 // ApplyPolicy closes the connections that the current security policy forbids. HTTP listeners

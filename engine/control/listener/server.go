@@ -6,7 +6,9 @@ import (
 	"crypto/x509"
 	"errors"
 	"io"
+	"maps"
 	"net"
+	"slices"
 	"sync"
 	"time"
 
@@ -130,8 +132,31 @@ func (s *server) abortIf(selected func(*Conn) bool) {
 
 func (s *server) clients() []policy.Client {
 	var open []policy.Client
+	ids := map[policy.Identity][]string{}
 	for key := range s.admitted.Range {
-		open = append(open, key.(*Conn).describe())
+		c := key.(*Conn)
+		client := c.describe()
+		open = append(open, client)
+		ids[client.Identity] = append(ids[client.Identity], c.clientID)
 	}
-	return s.recent.List(open, s.now())
+	return splitByID(s.recent.List(open, s.now()), ids)
+}
+
+// splitByID lists connected clients by their IDs. Disconnected clients have none, because many pick a
+// random ID for each connection, and would displace the others from policy.Recent.
+func splitByID(clients []policy.Client, ids map[policy.Identity][]string) (list []policy.Client) {
+	for _, c := range clients {
+		connections := map[string]int{}
+		for _, id := range ids[c.Identity] {
+			connections[id]++
+		}
+		if len(connections) == 0 {
+			list = append(list, c)
+		}
+		for _, id := range slices.Sorted(maps.Keys(connections)) {
+			c.ID, c.Connections = id, connections[id]
+			list = append(list, c)
+		}
+	}
+	return list
 }

@@ -147,6 +147,7 @@ func (g *gateway) login(c *listener.Conn, given server.Credentials) (string, int
 	if (given.Password == "" && c.Certified()) || !g.checksName(c, name) {
 		name = ""
 	}
+	c.SetClientID(given.ClientID)
 	user, err := c.Login(name, given.Password)
 	why, cause := refusedPolicy, ""
 	switch {

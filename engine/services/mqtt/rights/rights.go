@@ -110,7 +110,7 @@ func (a *Authorizer) Unauthorized() (list []policy.Client) {
 		c.missing = slices.Clone(seen.Unauthorized)
 		c.refresh()
 		if len(c.missing) > 0 && c.role != auth.Admin && !c.deleted && !c.openToEveryone() {
-			seen.ID = "" // as in the listeners' lists of clients
+			seen.ID = "" // as for the listeners' disconnected clients
 			seen.MissingACL = fmt.Sprintf("no MQTT ACL allows %s on %q", nameOf(c.missing[0].Operation), c.missing[0].Name)
 			list = append(list, seen)
 		}
