@@ -44,7 +44,7 @@ func printBanner(out io.Writer, cfg *configs.Config, n *node.Node, data string) 
 		b.WriteString(remoteConsoleLine(a, own))
 	} else if a != nil {
 		fmt.Fprintf(&b, "  %-10s http://%s/ui/\n", "Console", localAddress(a))
-		if remote := notice.addresses[policy.HTTP]; remote != "" && remote != localAddress(a) {
+		if remote := notice.addresses[policy.HTTP]; remote != "" && (policy.Listener{Address: remote}).OnNetwork() {
 			fmt.Fprintf(&b, "  %-10s https://%s/ui/ from another computer\n", "", remote)
 		}
 	}

@@ -104,14 +104,24 @@ var protocolNames = map[string]string{
 
 // protocols returns the protocols that have a listener on the network with, or without, a login.
 func (a accessNotice) protocols(login bool) (names []string) {
+	ports := map[string][]string{}
 	for _, l := range a.Listeners {
-		name := protocolNames[l.Protocol]
-		if _, port, _ := net.SplitHostPort(l.Address); !login {
-			name += " on port " + port
+		if !l.OnNetwork() || l.Restricted() != login {
+			continue
 		}
-		if l.OnNetwork() && l.Restricted() == login && !slices.Contains(names, name) {
+		name := protocolNames[l.Protocol]
+		if ports[name] == nil {
 			names = append(names, name)
 		}
+		if _, port, _ := net.SplitHostPort(l.Address); !slices.Contains(ports[name], port) {
+			ports[name] = append(ports[name], port)
+		}
+	}
+	if login {
+		return names
+	}
+	for i, name := range names {
+		names[i] += plural.Choose(len(ports[name]), " on port ", " on ports ") + strings.Join(ports[name], " and ")
 	}
 	return names
 }
