@@ -117,7 +117,7 @@ func (e *networkError) Error() string {
 	if e.cause == ErrPlaintext { //nolint:errorlint // Policy.Check does not wrap it
 		lacks = "TLS and a login"
 	}
-	return fmt.Sprintf("a client on another machine needs %s: `cairn client-config` prints its settings; to allow anonymous clients, set anonymous = %q", lacks, e.protocol)
+	return fmt.Sprintf("a client on another machine needs %s: `cairn client-config --user NAME --for CLIENT` prints its settings; to allow anonymous clients, set anonymous = %q", lacks, e.protocol)
 }
 
 // Live holds the Access that a node currently enforces. It is safe for concurrent use. A nil *Live

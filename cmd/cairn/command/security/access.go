@@ -8,6 +8,7 @@ import (
 
 	"cairn/cmd/cairn/cli"
 	"cairn/engine/api"
+	"cairn/engine/auth"
 )
 
 func securityAccess() *cobra.Command {
@@ -72,7 +73,7 @@ func endAccess(c *cobra.Command, q api.AccessEnding) error {
 	if !got.Applied {
 		if out.JSON || !cli.Confirm(c, "End the access and refuse these clients?") {
 			return errors.Join(cli.PrintJSON(out, got), errors.New("nothing was changed, because clients would be refused: "+
-				"give them users, ACLs and the settings of `cairn client-config`, or use --yes to refuse them"))
+				"give them users, ACLs and the settings of `cairn client-config --user NAME --for CLIENT`, or use --yes to refuse them"))
 		}
 		q.Force = true
 		if err := send(); err != nil {
@@ -80,5 +81,9 @@ func endAccess(c *cobra.Command, q api.AccessEnding) error {
 		}
 	}
 	out.Line("Clients on other machines now need TLS, a login and an ACL. `cairn security status` shows any exceptions.")
+	var admin api.User
+	if cli.CallAPI(c, http.MethodGet, userPath(auth.GeneratedAdmin), nil, &admin) == nil && admin.Generated {
+		out.Line("The cluster had no admin, so it has generated the user admin. `cairn user initial-password` prints its password.")
+	}
 	return errors.Join(cli.PrintJSON(out, got), unconfirmed(got))
 }

@@ -76,14 +76,14 @@ func printSecurity(out cli.Printer, got security.Status) error {
 	var notes []string
 	for _, n := range got.Nodes {
 		for _, l := range n.Listeners {
-			acls := "-"
-			if l.Service == "mqtt" {
-				l.Name = "" // it repeats the protocol
+			acls, listener := "-", l.Service
+			if l.Service == "kafka" && l.Name != "" { // a name such as PLAINTEXT does not say what is required
+				listener += ", named " + l.Name
 			}
 			if l.Service == "kafka" || l.Service == "mqtt" {
 				acls = cmp.Or(string(l.ACLs), string(n.ACLs), "unknown")
 			}
-			rows = append(rows, []any{n.ID, strings.TrimSpace(l.Service + " " + l.Name), l.Address, cmp.Or(string(l.Authentication), "unknown"), l.TLS, acls})
+			rows = append(rows, []any{n.ID, listener, l.Address, cmp.Or(string(l.Authentication), "unknown"), l.TLS, acls})
 		}
 		if n.Peer != "" && got.NodePort != "" {
 			rows = append(rows, []any{n.ID, "between nodes", n.Peer, got.NodePort, got.NodePort, "-"})

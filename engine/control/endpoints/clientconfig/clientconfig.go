@@ -76,7 +76,7 @@ func For(all api.Listeners, client, user, listener string) (Settings, error) {
 	oauthClients := []string{"confluent-kafka", "java", "kcat", "librdkafka"}
 	switch oauth := k.mechanism() == auth.OAuthBearer; {
 	case user == "" && (k.login() || l.Certificate):
-		return Settings{}, invalid("user", "a user is required, because listener %s requires authentication", l.Name)
+		return Settings{}, invalid("user", "a user is required, because the listener named %q requires authentication", l.Name)
 	case oauth && !slices.Contains(oauthClients, client):
 		return Settings{}, invalid("for", "listener %s accepts only OAUTHBEARER, and %s needs your own code to get a token; "+
 			"settings are available for %s", l.Name, client, strings.Join(oauthClients, ", "))

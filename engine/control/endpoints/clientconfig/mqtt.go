@@ -45,7 +45,7 @@ func mqttClientSettings(all api.Listeners, form func(mqttSettings) string, user,
 		return Settings{}, err
 	}
 	if l.Login && user == "" {
-		return Settings{}, invalid("user", "a user is required, because listener %s requires authentication", l.Name)
+		return Settings{}, invalid("user", "a user is required, because the listener named %q requires authentication", l.Name)
 	}
 	// Every MQTT port accepts TLS, and MQTT sends the password as it is.
 	m := mqttSettings{tls: l.TLS || user != "", ownKeys: l.OwnKeys, user: user}
