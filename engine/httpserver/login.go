@@ -48,13 +48,14 @@ const throttledDelay = 100 * time.Millisecond
 func (g *guard) protect(s *Section, h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		login, no := g.admit(s, r, Claim{Proxied: IsProxied(r)})
+		needsLogin := no != nil && no.Status == http.StatusUnauthorized
+		if (needsLogin || r.Header.Get(api.DataHeader) != "") && g.Data != "" && addressOf(r).IsLoopback() && !IsProxied(r) {
+			w.Header().Set(api.DataHeader, url.PathEscape(g.Data))
+		}
 		if no != nil {
 			switch no.Status {
 			case http.StatusUnauthorized:
 				w.Header().Set("WWW-Authenticate", `Basic realm="cairn", charset="UTF-8"`)
-				if g.Data != "" && addressOf(r).IsLoopback() && !IsProxied(r) {
-					w.Header().Set(api.DataHeader, url.PathEscape(g.Data))
-				}
 			case http.StatusTooManyRequests:
 				w.Header().Set("Retry-After", "5")
 			}

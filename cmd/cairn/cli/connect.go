@@ -119,8 +119,12 @@ func Kafka(c *cobra.Command, opts ...kgo.Opt) (*kgo.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	dial = explainAdvertised(dial, strings.Split(addresses, ","))
 	seeds := strings.Split(addresses, ",")
+	ca, _ := c.Flags().GetString("ca")
+	if ca == "" && !slices.ContainsFunc(seeds, isRemote) {
+		dial = explainRefusals(dial)
+	}
+	dial = explainAdvertised(dial, seeds)
 	if socket != "" {
 		addresses, seeds, dial = string(socket), []string{LocalKafkaSeed}, socket.Kafka
 	}
@@ -132,7 +136,6 @@ func Kafka(c *cobra.Command, opts ...kgo.Opt) (*kgo.Client, error) {
 		kgo.AlwaysRetryEOF(), // EOF may mean a restarting node, not a misconfigured client
 		kgo.RetryTimeout(2 * DialTime),
 	}, opts...)
-	ca, _ := c.Flags().GetString("ca")
 	var client *kgo.Client
 	failure := tryKafkaLogins(login, ca != "", func(sasl ...kgo.Opt) (err error) {
 		if client, err = kgo.NewClient(slices.Concat(opts, sasl)...); err != nil {

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -8,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"cairn/cmd/cairn/cli/contexts"
@@ -34,8 +36,11 @@ func TestTheOwnerFindsOnlyTheSocketOfTheWantedNode(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer l.Close()
+	var login atomic.Bool
+	login.Store(true)
 	go http.Serve(l, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		io.WriteString(w, `{"node":1,"nodes":[{"id":1,"summary":{"kafka":"127.0.0.1:1"}}]}`)
+		fmt.Fprintf(w, `{"login":%t,`, login.Load())
+		io.WriteString(w, `"node":1,"nodes":[{"id":1,"summary":{"kafka":"127.0.0.1:1"}}]}`)
 	}))
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set(api.DataHeader, url.PathEscape(data))
@@ -45,5 +50,9 @@ func TestTheOwnerFindsOnlyTheSocketOfTheWantedNode(t *testing.T) {
 		if got := ownSocket(t.Context(), server.Listener.Addr().String(), givenAddress{flag: "bootstrap", text: address}); (got != "") != found {
 			t.Errorf("%s gives %q", address, got)
 		}
+	}
+	login.Store(false)
+	if got := ownSocket(t.Context(), server.Listener.Addr().String(), givenAddress{flag: "bootstrap", text: "127.0.0.1:1"}); got != "" {
+		t.Errorf("a node that requires no login gives %q", got)
 	}
 }

@@ -59,12 +59,13 @@ func findLocalSocket(c *cobra.Command, flag string) LocalSocket {
 }
 
 // ownSocket returns the socket of a node that this user has started in any data directory, if that
-// node requires a login at an HTTP address. Any local program could send the response, so the socket
-// must belong to the user, and its node must confirm that it serves the wanted address.
+// node has an HTTP address and requires a login of any client. Any local program could send the
+// response, so the socket must belong to the user, and its node must confirm that it serves the
+// wanted address.
 func ownSocket(ctx context.Context, address string, wanted givenAddress) LocalSocket {
 	probe, cancel := context.WithTimeout(ctx, localTimeout)
 	defer cancel()
-	resp, err := (&HTTPClient{Client: Web, Base: "http://" + address}).Do(probe, http.MethodGet, "/listeners", nil, nil)
+	resp, err := (&HTTPClient{Client: Web, Base: "http://" + address}).Do(probe, http.MethodGet, "/listeners", http.Header{api.DataHeader: {"wanted"}}, nil)
 	if err != nil {
 		return ""
 	}
@@ -72,6 +73,10 @@ func ownSocket(ctx context.Context, address string, wanted givenAddress) LocalSo
 	data, _ := url.PathUnescape(resp.Header.Get(api.DataHeader))
 	n := LocalSocket(unixsocket.Paths(data)[0])
 	if info, err := os.Stat(string(n)); data == "" || err != nil || int(host.InodeOf(info).UID) != os.Geteuid() {
+		return ""
+	}
+	var is api.LocalStatus
+	if resp.StatusCode != http.StatusUnauthorized && (n.status(ctx, &is) != nil || !is.Login) {
 		return ""
 	}
 	if cluster := n.cluster(ctx); cluster == nil || !cluster.serves(ctx, thisMachine(), wanted) {

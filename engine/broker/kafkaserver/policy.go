@@ -93,6 +93,7 @@ func (s *Server) detectTLS(cfg *ListenerConfig) listen.Handshake {
 		case first == listen.TLSFirst && secure != nil: // no valid frame length starts with this byte
 			return secure(ctx, listen.Unread(c, first))
 		case rule.TLS == policy.Required:
+			s.noteRemoteRefusal(cfg, addrOf(c.RemoteAddr()))
 			return nil, nil, rule.Check(false, false)
 		}
 		return &replayed{c, first}, nil, nil

@@ -2,6 +2,7 @@ package kafkaserver
 
 import (
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 	"sync"
@@ -67,4 +68,29 @@ func (s *Server) RefusedClients() []RefusedClient {
 	return slices.DeleteFunc(slices.Clone(s.refusals.clients), func(c RefusedClient) bool {
 		return (c.Count < refusalsMin && !c.isFetch) || now-c.last >= refusalsKept
 	})
+}
+
+// remoteRefusalsKept is how long RefusedAddresses lists an address. A refused client keeps retrying.
+const remoteRefusalsKept = 10 * time.Minute
+
+// noteRemoteRefusal records the refusal of a plaintext client, if the listener would serve the same
+// client on loopback.
+func (s *Server) noteRemoteRefusal(cfg *ListenerConfig, from netip.Addr) {
+	if s.ruleFor(cfg, true).Check(false, false) == nil {
+		s.remoteRefusals.add(s.deps.Clock.Now().Mono, RefusedClient{Address: from.String()})
+	}
+}
+
+// RefusedAddresses returns the addresses of the clients that were repeatedly refused only because
+// they are not on loopback.
+func (s *Server) RefusedAddresses() (addresses []string) {
+	now := s.deps.Clock.Now().Mono
+	s.remoteRefusals.mu.Lock()
+	defer s.remoteRefusals.mu.Unlock()
+	for _, c := range s.remoteRefusals.clients {
+		if c.Count >= refusalsMin && now-c.last < remoteRefusalsKept {
+			addresses = append(addresses, c.Address)
+		}
+	}
+	return addresses
 }

@@ -78,7 +78,9 @@ type Server struct {
 	transforms atomic.Pointer[func(topic string) wire.Transforms]
 	caughtUp   catchUp
 	recent     policy.Recent // disconnected clients, for Clients
-	backups    backupPauses
+
+	remoteRefusals refusals // by the network rule, for RefusedAddresses
+	backups        backupPauses
 	roles
 
 	ctx       context.Context

@@ -95,6 +95,9 @@ const (
 	codeListenersLocal Code = "listeners-local"
 	// Listeners are open to the network without authentication. Grade: note.
 	codeListenersUnauthenticated Code = "listeners-unauthenticated"
+	// In the last ten minutes, other nodes have refused a Kafka client on a node's machine, because
+	// it lacks TLS and a login. Grade: bad.
+	codeLocalClientRefused Code = "local-client-refused"
 	// A node cannot use a log directory. Grade: bad.
 	codeLogDirectoryFailed Code = "log-directory-failed"
 	// Nodes of a cluster on several machines advertise only loopback addresses to Kafka clients.

@@ -10,7 +10,6 @@ import (
 	"maps"
 	"net"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -414,19 +413,20 @@ func (d *diagnosis) brokers(s *catalog.Snapshot) {
 // unreachable reports nodes of a multi-machine cluster that advertise only loopback addresses to
 // Kafka clients.
 func (d *diagnosis) unreachable(c ensemble.Cluster, s *catalog.Snapshot) {
-	var nodes []string
+	var nodes []uint64
 	for _, m := range c.Members {
 		b := s.Broker(int32(m.Server))
 		if host, _, err := net.SplitHostPort(m.Peer); err != nil || loopback(host) || b == nil || len(c.Members) < 2 {
 			continue
 		}
 		if len(b.Endpoints) > 0 && !slices.ContainsFunc(b.Endpoints, func(e catalog.Endpoint) bool { return !loopback(e.Host) }) {
-			nodes = append(nodes, strconv.FormatUint(m.Server, 10))
+			nodes = append(nodes, m.Server)
 		}
 	}
 	if len(nodes) > 0 {
 		d.addf(Bad, codeLoopbackAdvertised, wholeCluster,
-			"Kafka clients on other machines cannot reach the partitions led by these nodes, which advertise only loopback: %s; start the nodes with --lan or --kafka-listen", strings.Join(nodes, ", "))
+			"Kafka clients on other machines cannot reach the partitions led by %s, which %s only loopback: start the nodes with --lan or --kafka-listen",
+			nodeList(nodes), plural.Choose(len(nodes), "advertises", "advertise"))
 	}
 }
 

@@ -99,7 +99,7 @@ func TestDiagnosis(t *testing.T) {
 			data := catalog.EncodeBroker(&catalog.Broker{ID: 2, Endpoints: []catalog.Endpoint{{Listener: "PLAINTEXT", Host: "127.0.0.1", Port: 9092}}})
 			change := catalog.Change{Path: catalog.BrokerPath(2), Czxid: 2, Data: data}
 			f.Catalog = catalog.Project(f.Catalog, catalog.Batch{Zxid: 10, Changes: []catalog.Change{change}})
-		}, Bad, "led by these nodes, which advertise only loopback: 2; start the nodes with --lan"},
+		}, Bad, "led by node 2, which advertises only loopback: start the nodes with --lan"},
 		"unflushed": {func(f *Facts) {
 			f.Catalog = catalogOf(map[string]string{"cairn.durability": "replicated"}, []int32{1, 2, 3})
 		}, Note, "a power failure can lose acknowledged records in 1 topic with"},

@@ -44,7 +44,7 @@ var remedyPages = []struct{ prefixes, page, command string }{
 	{"site-file-", "/site-file", ""},
 	{"connectors-", "/connectors", "connect status"},
 	{"admin- certificates- logins- user-", "/users", "user list"},
-	{"security- policy- listeners- ca- node-port-", "/security", "security status"},
+	{"security- policy- listeners- ca- node-port- local-client-", "/security", "security status"},
 	{"clock- time-", "/nodes", "cluster time"},
 	{"encryption- recovery-keys- machine-locked eviction-", "/nodes", "cluster encryption"},
 	{"rebalancing-", "/nodes", "cluster rebalance resume"},

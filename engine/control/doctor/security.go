@@ -26,6 +26,15 @@ type Security struct {
 	NoAdmin bool
 	// Inherited is nil unless an upgraded cluster has access that its owner has not confirmed.
 	Inherited *InheritedAccess
+	// MemberRefusals lists the members whose machines have a Kafka client that other nodes refuse.
+	MemberRefusals []MemberRefusal
+}
+
+// MemberRefusal says that the nodes in By refuse a plaintext Kafka client at a member's address.
+type MemberRefusal struct {
+	Member  uint64
+	Address string
+	By      []uint64
 }
 
 // Findings returns only the findings about security.
@@ -38,6 +47,7 @@ func (s Security) Findings() []Finding {
 func (d *diagnosis) security(s Security) {
 	d.differences(s)
 	d.inherited(s)
+	d.memberRefusals(s)
 	if !s.Policy.Active() {
 		if s.NodePort == policy.Off && s.NodesOnNetwork {
 			d.addf(Note, codeNodePortUnauthenticated, wholeCluster,
@@ -66,6 +76,15 @@ func (d *diagnosis) security(s Security) {
 	if s.Policy.InTransition() {
 		d.addf(Note, codePolicyInTransition, wholeCluster,
 			"the security policy is in its transition period, so it does not protect the cluster yet: run `cairn security enable` once the clients are reconfigured")
+	}
+}
+
+func (d *diagnosis) memberRefusals(s Security) {
+	for _, r := range s.MemberRefusals {
+		d.addf(Bad, codeLocalClientRefused, about(r.Member),
+			"a Kafka client on the machine of node %d (%s) cannot use the partitions led by %s, where it needs TLS, a login and an ACL even if it starts at 127.0.0.1: "+
+				"give it the settings of `cairn client-config --user NAME --for CLIENT`, or set anonymous = \"kafka\" on all nodes, which opens Kafka to the network",
+			r.Member, r.Address, nodeList(r.By))
 	}
 }
 

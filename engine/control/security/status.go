@@ -84,6 +84,10 @@ type report struct {
 	Access *policy.Access `json:"access,omitempty"`
 	// Inheritable is what the node's clients need. It is set while the cluster awaits its migration.
 	Inheritable *policy.Waivers `json:"inheritable,omitempty"`
+	// Addresses are the node's own IP addresses, and RefusedAddresses those of the Kafka clients that
+	// the network rule refuses. An earlier release reports neither.
+	Addresses        []string `json:"addresses,omitempty"`
+	RefusedAddresses []string `json:"refused_addresses,omitempty"`
 }
 
 // Refused is a client that a planned policy would refuse.
@@ -117,6 +121,7 @@ func (s *Service) report(planned plan) report {
 		r.Inheritable = new(s.inheritable(lineage))
 	}
 	if planned == (plan{}) {
+		r.Addresses, r.RefusedAddresses = ownAddresses(), s.refusedAddresses()
 		return r
 	}
 	next := *access
@@ -267,6 +272,7 @@ func (s *Service) facts(ctx context.Context) (doctor.Security, []Node, error) {
 		byAddress := s.deps.Cluster.ChecksAddresses() && !f.Policy.Active() // a policy demands listed keys
 		f.NodePort = policy.RequiredIf(!open || byAddress)
 	}
+	f.MemberRefusals = memberRefusals(nodes)
 	for _, n := range nodes {
 		if n.State == Silent {
 			f.Silent = append(f.Silent, n.ID)

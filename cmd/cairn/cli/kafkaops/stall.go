@@ -58,6 +58,7 @@ type RetryLogger struct {
 
 	mu       sync.Mutex // protects the fields below
 	last     error
+	fatal    error
 	refusals refusals
 }
 
@@ -79,12 +80,22 @@ func (r *RetryLogger) Log(level kgo.LogLevel, message string, pairs ...any) {
 			if level <= kgo.LogLevelInfo && pairs[i] == "err" && !errors.Is(value, context.Canceled) {
 				r.last = value
 			}
+			if errors.Is(value, cli.ErrRefusedElsewhere) {
+				r.fatal = value
+			}
 		case string:
 			if message == "produced" && pairs[i] == "to" {
 				r.refusals.observe(value)
 			}
 		}
 	}
+}
+
+// Fatal returns an error after which the client retries in vain, or nil.
+func (r *RetryLogger) Fatal() error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.fatal
 }
 
 func (r *RetryLogger) refusal() string {

@@ -113,7 +113,7 @@ func printMembers(out cli.Printer, got ensemble.Cluster) error {
 		}
 		rows = append(rows, []any{m.Server, role, m.State, alive, behind, cmp.Or(m.Build, "-"), cmp.Or(m.Peer, "-"), cmp.Or(m.Client, "-")})
 	}
-	return out.Table([]string{"NODE", "ROLE", "STATE", "ALIVE", "BEHIND", "BUILD", "PEERS AT", "CLIENTS AT"}, rows)
+	return out.Table([]string{"NODE", "ROLE", "STATE", "ALIVE", "BEHIND", "BUILD", "PEERS AT", "ZOOKEEPER AT"}, rows)
 }
 
 func clusterAdd() *cobra.Command {

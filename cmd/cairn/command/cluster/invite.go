@@ -1,14 +1,12 @@
 package cluster
 
 import (
-	"bufio"
 	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
-	"os"
 	"strings"
 	"time"
 
@@ -23,6 +21,7 @@ import (
 	"cairn/engine/base/backoff"
 	"cairn/engine/control/cluster"
 	"cairn/platform/identity"
+	"cairn/platform/terminal"
 )
 
 // restartTimeout is how long a node may take to restart as a member of a cluster.
@@ -48,6 +47,8 @@ func clusterInvite() *cobra.Command {
 		if err != nil {
 			return err
 		}
+		noteMembers(c)
+		noteLocalClients(c)
 		out := cli.NewPrinter(c)
 		if out.JSON {
 			return out.Object(got)
@@ -59,6 +60,13 @@ func clusterInvite() *cobra.Command {
 		return nil
 	}
 	return c
+}
+
+// noteMembers tells the owner of an existing cluster that the invitation is only for new machines.
+func noteMembers(c *cobra.Command) {
+	if got, err := clusterGet(c); err == nil && len(got.Members) > 1 {
+		cli.Note(c, "the cluster's %d nodes need not join again, and use TLS between them from now on; the steps below are only for new machines", len(got.Members))
+	}
 }
 
 // invite asks the node for the join secret and the address that other machines should join. A
@@ -210,15 +218,12 @@ func readSecret(c *cobra.Command, file string) (string, error) {
 		return s.Text(), nil
 	}
 	in := c.InOrStdin()
-	if f, ok := in.(*os.File); ok {
-		if info, err := f.Stat(); err == nil && info.Mode()&os.ModeCharDevice != 0 { // standard input is a terminal
-			_, _ = fmt.Fprint(c.ErrOrStderr(), "Secret: ")
-			text, err := bufio.NewReader(in).ReadString('\n')
-			if err != nil && !errors.Is(err, io.EOF) {
-				return "", err
-			}
-			in = strings.NewReader(text)
+	if terminal.Is(in) {
+		text, err := cli.ReadPassword(c, "Secret: ")
+		if err != nil {
+			return "", err
 		}
+		in = strings.NewReader(text)
 	}
 	text, err := io.ReadAll(io.LimitReader(in, cli.SecretMax))
 	if err != nil {
@@ -244,6 +249,7 @@ func awaitMembership(c *cobra.Command) error {
 				names = append(names, fmt.Sprintf("%d (%s)", m.Server, m.Peer))
 				servers = append(servers, map[string]any{"server": m.Server, "peer": m.Peer})
 			}
+			noteLocalClients(c)
 			return cli.NewPrinter(c).Result("This machine has joined the cluster of nodes "+strings.Join(names, ", ")+".",
 				map[string]any{"joined": true, "servers": servers})
 		}

@@ -369,6 +369,9 @@ func (r *consumer) reportStall(ctx context.Context, waits *kafkaops.Stall, now t
 	if !report && !over {
 		return nil
 	}
+	if err := r.retryLog.Fatal(); err != nil {
+		return fmt.Errorf("consume %s: %w", strings.Join(r.topics, " "), err)
+	}
 	why := kafkaops.StallReason(ctx, r.client, &r.retryLog, r.topics...)
 	if over {
 		return fmt.Errorf("consume %s: some partitions were unreadable for %v: %s; run `cairn doctor` for details", strings.Join(r.topics, " "), limit, why)

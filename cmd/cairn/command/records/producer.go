@@ -173,6 +173,10 @@ func (p *producer) watch(ctx context.Context, end context.CancelCauseFunc) {
 		if !report && !over {
 			continue
 		}
+		if err := p.retryLog.Fatal(); err != nil {
+			end(fmt.Errorf("%s not acknowledged: %w", cli.Count(waiting, "record"), err))
+			return
+		}
 		why := kafkaops.StallReason(ctx, p.client, p.retryLog, p.topic)
 		if over {
 			end(fmt.Errorf("%s not acknowledged within %v, and may or may not have been written: %s; run `cairn doctor` for details",
