@@ -27,6 +27,11 @@ func TestBackupAndRestore(t *testing.T) {
 	s.report([]step{
 		{line: "zk create /app one"},
 		{line: "backup --znodes --to " + file, out: []string{"4 znodes", "Skipped 0 ephemeral znodes."}, errs: "no topics, records or group offsets"},
+		{line: "zk set-acl /app world:anyone:cdrwa,ip:127.0.0.1:r"},
+		{line: "restore --quiet " + file, code: cli.ExitFailed, errs: "deletes 0 znodes, and overwrites the data of 0 and the ACL of 1"},
+		{line: "zk delete /app"},
+		{line: "zk create /app"},
+		{line: "restore " + file, code: cli.ExitFailed, errs: "overwrites the data of 1 and the ACL of 0"},
 		{line: "zk set /app two"},
 		{line: "zk create /later"},
 		{line: "restore " + file, code: cli.ExitFailed, errs: "deletes 1 znode, and overwrites the data of 1"},

@@ -51,6 +51,6 @@ func WarnFirstUser(c *cobra.Command, except []string) bool {
 	for _, node := range ignored.Silent {
 		fmt.Fprintf(&text, "\n  Node %d did not report its clients.", node)
 	}
-	Note(c, "%s", text.String())
+	Warn(c, "%s", text.String())
 	return true
 }

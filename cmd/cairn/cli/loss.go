@@ -43,10 +43,10 @@ func WarnOfLoss(c *cobra.Command, all ...loss.Loss) bool {
 	all = slices.DeleteFunc(slices.Clone(all), func(l loss.Loss) bool { return !l.Warns() })
 	slices.SortStableFunc(all, func(a, b loss.Loss) int { return cmp.Compare(b.Records, a.Records) })
 	for _, l := range all[:min(len(all), lossesShown)] {
-		Note(c, "warning: %s", plaintext.EscapeName(l.String()))
+		Warn(c, "warning: %s", plaintext.EscapeName(l.String()))
 	}
 	if more := len(all) - lossesShown; more > 0 {
-		Note(c, "warning: and %s", Count(more, "more "+all[0].Kind))
+		Warn(c, "warning: and %s", Count(more, "more "+all[0].Kind))
 	}
 	return slices.ContainsFunc(all, loss.Loss.Loses)
 }

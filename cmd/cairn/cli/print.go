@@ -90,8 +90,13 @@ func (p Printer) Object(v any) error {
 // Note writes a remark to standard error, unless the command has --quiet.
 func Note(c *cobra.Command, format string, args ...any) {
 	if quiet, _ := c.Flags().GetBool("quiet"); !quiet {
-		_, _ = fmt.Fprintln(c.ErrOrStderr(), "cairn:", plaintext.EscapeText(fmt.Sprintf(format, args...)))
+		Warn(c, format, args...)
 	}
+}
+
+// Warn is like Note for a loss or an incomplete result, which --quiet must not hide.
+func Warn(c *cobra.Command, format string, args ...any) {
+	_, _ = fmt.Fprintln(c.ErrOrStderr(), "cairn:", plaintext.EscapeText(fmt.Sprintf(format, args...)))
 }
 
 // LosslessJSON converts the byte slices and strings of a map so that JSON encoding loses nothing.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"cairn/engine/base/plural"
@@ -19,6 +20,8 @@ var ErrLosesZnodes = errors.New("the cluster has znodes that are not as in the b
 type Loss struct {
 	// Deleted znodes are not in the backup, and Overwritten ones have other data there.
 	Deleted, Overwritten int
+	// ACLs counts the znodes that have another ACL in the backup.
+	ACLs int
 }
 
 // Err describes the loss and wraps ErrLosesZnodes, or is nil if nothing is lost.
@@ -26,7 +29,8 @@ func (l Loss) Err() error {
 	if l == (Loss{}) {
 		return nil
 	}
-	return fmt.Errorf("%w: the restore deletes %s, and overwrites the data of %d", ErrLosesZnodes, plural.Count(l.Deleted, "znode"), l.Overwritten)
+	return fmt.Errorf("%w: the restore deletes %s, and overwrites the data of %d and the ACL of %d",
+		ErrLosesZnodes, plural.Count(l.Deleted, "znode"), l.Overwritten, l.ACLs)
 }
 
 func lossOf(t *znode.Tree, b *znode.Backup) (l Loss) {
@@ -37,11 +41,17 @@ func lossOf(t *znode.Tree, b *znode.Backup) (l Loss) {
 		return true
 	})
 	b.Walk(func(saved znode.Node) bool {
-		if data, stat, exists := t.Peek(saved.Path); exists && isClientData(saved.Path, stat) {
-			l.Deleted--
-			if len(data) > 0 && !bytes.Equal(data, saved.Data) {
-				l.Overwritten++
-			}
+		data, stat, exists := t.Peek(saved.Path)
+		if !exists || !isClientData(saved.Path, stat) {
+			return true
+		}
+		l.Deleted--
+		created := saved.Path != "/" // every tree has a root, so only a client's change to it counts
+		if (created || stat.Version != 0 || len(data) > 0) && !bytes.Equal(data, saved.Data) {
+			l.Overwritten++
+		}
+		if (created || stat.Aversion != 0) && !slices.Equal(t.NodeACL(saved.Path), saved.ACL) {
+			l.ACLs++
 		}
 		return true
 	})

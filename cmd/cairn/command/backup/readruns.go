@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -26,6 +28,9 @@ type runSource struct {
 }
 
 func openRuns(c *cobra.Command, location string) (_ *runSource, err error) {
+	if _, err := os.Stat(location); err != nil && !strings.Contains(location, "://") {
+		return nil, fmt.Errorf("open the backup: %w", err)
+	}
 	if c.Flags().Changed("passphrase-file") {
 		return nil, cli.Usage("--passphrase-file applies only to the file of a full backup, and %s is not a file", location)
 	}
@@ -62,13 +67,13 @@ func (s *runSource) selectRun(ctx context.Context, topic string, period series.P
 		cli.Note(s.c, "this backup is not signed, so a forgery cannot be detected")
 	}
 	if run.Behind > 0 {
-		cli.Note(s.c, "%s had no leader during this run, which therefore lacks the newest records there", cli.Count(run.Behind, "partition"))
+		cli.Warn(s.c, "%s had no leader during this run, which therefore lacks the newest records there", cli.Count(run.Behind, "partition"))
 	}
 	if topic == "" && run.Omitted > 0 {
-		cli.Note(s.c, "this run lacks %s that the connector's topics.exclude names", cli.Count(run.Omitted, "topic"))
+		cli.Warn(s.c, "this run lacks %s that the connector's topics.exclude names", cli.Count(run.Omitted, "topic"))
 	}
 	if run.Time.Before(newest.Time) {
-		cli.Note(s.c, "topic %s is read up to run %d of series %s, from %s; later runs do not continue it%s", topic, run.Number, run.Series, formatTime(run.Time), exclusionHint(newest))
+		cli.Warn(s.c, "topic %s is read up to run %d of series %s, from %s; later runs do not continue it%s", topic, run.Number, run.Series, formatTime(run.Time), exclusionHint(newest))
 	}
 	return run, nil
 }

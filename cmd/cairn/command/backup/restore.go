@@ -270,7 +270,7 @@ func confirmingZnodeLoss(c *cobra.Command, restore func(replace bool) error) err
 	if !cli.HasCode(err, codeZnodesDiffer) {
 		return err
 	}
-	cli.Note(c, "warning: %s", strings.TrimSuffix(err.Error(), "; nothing was changed"))
+	cli.Warn(c, "warning: %s", strings.TrimSuffix(err.Error(), "; nothing was changed"))
 	if err := cli.RequireConsent(c); err != nil {
 		return err
 	}

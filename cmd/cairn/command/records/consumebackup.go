@@ -52,6 +52,10 @@ func (r *consumer) runOnBackup(c *cobra.Command, backup cli.Backup) error {
 		}
 		spans = append(spans, more...)
 	}
+	reached := func(s kafkaops.Span) bool { return r.stored[s.Topic].Ranges()[s.Partition].End >= r.from.Offset }
+	if r.startsAtOffset() && r.period == nil && !slices.ContainsFunc(spans, reached) { // a period may leave out later runs
+		return fmt.Errorf("offset %d is beyond the end of every selected partition in the backup", r.from.Offset)
+	}
 	return r.finish(ctx, r.printSpans(ctx, spans))
 }
 

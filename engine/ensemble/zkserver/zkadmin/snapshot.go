@@ -16,7 +16,7 @@ type Dumper interface {
 	Snapshot(ctx context.Context, format string) (*Snapshot, error)
 	// Restore replaces the tree with the content of r, which may be in any format that Snapshot
 	// writes. A failed restore changes nothing. With lossless, it fails with the status 412 if it
-	// would delete a client's znode, or overwrite its data.
+	// would delete a client's znode, or overwrite its data or ACL.
 	Restore(r io.Reader, lossless bool) (Restored, error)
 }
 
