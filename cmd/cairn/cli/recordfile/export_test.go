@@ -17,7 +17,7 @@ func drawBytes(t *rapid.T, label string) []byte {
 	}
 	pieces := []string{
 		"=", "-", "@", "'", `"`, ",", ";", "\t", "\r", "\n", "\r\n", " ", "a", "007", "1.50", "1,5", "null", "base64:", "/w==", "\xff", "\x00", "\ufeff", "é",
-		`{"time":"=1","n":9007199254740993,"s":"1.0","a,b":{"c\r\n":null}}`, "partition",
+		`{"time":"=1","n":9007199254740993,"s":"1.0","a,b":{"c\r\n":null}}`, "partition", `{"":"x"}`, `{"value":{"":"y"}}`,
 	}
 	return []byte(strings.Join(rapid.SliceOfN(rapid.SampledFrom(pieces), 0, 4).Draw(t, label), ""))
 }
@@ -119,6 +119,7 @@ func TestEditsOfAnExportAreNotIgnored(t *testing.T) {
 func TestEditsOfRenamedColumnsAreNotIgnored(t *testing.T) {
 	for _, c := range []struct{ titles, value, cells string }{
 		{"value.value", `{"value":5}`, "5"}, {"value.time", `{"value":{"time":5}}`, "5"}, {"t;number", "5", ";5"},
+		{"value.", `{"":5}`, "5"}, {"value.value.;value.", `{"":5}`, "5;"},
 		{"value.value.time;value.time", `{"time":5}`, "5;"}, {"value.value.time;value.time", `{"time":1,"value":{"time":5}}`, "1;5"},
 	} {
 		start := "partition;offset;time;key;value;headers;" + c.titles + "\n0;0;2026-03-14T08:00:00.000Z;;\"" + strings.ReplaceAll(c.value, `"`, `""`) + `";;`

@@ -4,9 +4,7 @@ import (
 	"encoding/json"
 	"math"
 	"slices"
-	"strconv"
 	"strings"
-	"unicode"
 
 	"cairn/engine/format/recordfmt"
 	"cairn/platform/lazy"
@@ -39,13 +37,16 @@ func (c fieldColumn) stored(value []byte, cell string) string {
 // export puts "value." before a name until that is unique, and may end with the value as "number".
 func renamedField(header []string, i int) *recordfmt.Field {
 	name := header[i]
-	for strings.HasPrefix(name, "value.") && slices.Contains(header, name[len("value."):]) {
+	for name == "value." || (strings.HasPrefix(name, "value.") && slices.Contains(header, name[len("value."):])) {
 		name = name[len("value."):]
 	}
 	switch {
 	case name == "number" && i == len(header)-1:
 		return &recordfmt.Field{}
-	case slices.Contains(recordColumns, name) && !slices.Contains(header, "value."+header[i]):
+	case slices.Contains(header, "value."+header[i]):
+	case name == "": // an empty query would select the whole value, but a lone escape selects the empty key
+		return &recordfmt.Field{Name: header[i], Query: `\`}
+	case slices.Contains(recordColumns, name):
 		return &recordfmt.Field{Name: name, Query: name}
 	}
 	return nil
@@ -69,16 +70,14 @@ func checkUnedited(r row, columns []fieldColumn, value []byte) error {
 		cell := r.cells[c.index]
 		stored := c.stored(value, cell)
 		var edited bool
-		switch number := plainNumber(stored); {
+		switch {
 		case value == nil:
 			edited = cell != ""
 		case cell == stored:
 		case cell == "":
 			edited = !mayBeEmpty(c, stored) && json.Valid(value)
-		case math.IsNaN(number):
-			edited = !sameText(cell, stored) && json.Valid(value)
 		default:
-			edited = differs(cell, number) || isRemark(cell)
+			edited = !isResaved(cell, stored) && (json.Valid(value) || !math.IsNaN(plainNumber(stored)))
 		}
 		if edited {
 			return errorAt(r.line, "the file is an export, but column %s has %s where the column value has %s; to produce the rows with such changes as "+
@@ -93,50 +92,4 @@ func checkUnedited(r row, columns []fieldColumn, value []byte) error {
 func mayBeEmpty(c fieldColumn, stored string) bool {
 	stored = strings.TrimSpace(stored)
 	return stored == "" || stored[0] == '{' || stored[0] == '[' || isPlaceholder(stored) || element().MatchString(c.Name)
-}
-
-// convertible matches the texts that a spreadsheet may take for a date, a time or a number.
-var convertible = lazy.Regexp(`^[-+(]?\d[-+\d .,:/%)TZEe]*$`)
-
-// booleans has the words of common spreadsheet languages for JSON's booleans.
-var booleans = map[string][]string{
-	"true":  {"true", "wahr", "vrai", "verdadero", "verdadeiro", "vero", "waar"},
-	"false": {"false", "falsch", "faux", "falso", "onwaar"},
-}
-
-// sameText reports whether a cell has a text as an export has escaped it, or a spreadsheet has
-// saved it.
-func sameText(cell, stored string) bool {
-	bare := func(text string) string {
-		return strings.Map(func(r rune) rune {
-			if r == '\'' || unicode.IsSpace(r) {
-				return -1
-			}
-			return r
-		}, strings.ReplaceAll(text, hiddenCR, ""))
-	}
-	switch {
-	case bare(cell) == bare(stored), cell == recordfmt.Cell([]byte(stored)):
-		return true
-	case convertible().MatchString(stored):
-		return !isRemark(cell)
-	}
-	return slices.Contains(booleans[strings.ToLower(stored)], strings.ToLower(cell))
-}
-
-// isRemark reports whether a cell has text such as ERR, rather than a number that a spreadsheet has
-// formatted or has taken for a date.
-func isRemark(cell string) bool {
-	return !strings.ContainsAny(cell, "0123456789") || errorMark().MatchString(cell) || isPlaceholder(cell)
-}
-
-// differs reports whether a cell has a number that is not the given one, even if a spreadsheet has
-// rounded that to the digits of the cell, or to 15.
-func differs(cell string, number float64) bool {
-	digits, exponent, _ := strings.Cut(strings.ToLower(cell), "e")
-	place, _ := strconv.Atoi(exponent) // of the last digit
-	if i := strings.IndexAny(digits, ".,"); i >= 0 {
-		place -= len(digits) - i - 1
-	}
-	return math.Abs(plainNumber(cell)-number) > math.Pow10(place)/2+math.Abs(number)*1e-14 // false for NaN
 }
