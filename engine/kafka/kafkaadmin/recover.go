@@ -3,6 +3,7 @@ package kafkaadmin
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -17,6 +18,9 @@ const (
 	// electionTimeout bounds the wait for new replicas to come online, and for the new leaders.
 	electionTimeout = 30 * time.Second
 	electionPause   = 200 * time.Millisecond
+	// forbiddenAttempts lets a partition that forbids unclean elections get a leader by itself, as it may
+	// seconds after a node was removed. The refusal advises the user to give up that protection.
+	forbiddenAttempts = int(10 * time.Second / electionPause)
 	// uncleanElection is the election type that accepts a replica outside the ISR (KIP-460).
 	uncleanElection = 1
 )
@@ -112,8 +116,10 @@ func Recover(ctx context.Context, client kmsg.Requestor, plan []Leaderless, empt
 func electUnclean(ctx context.Context, client kmsg.Requestor, wanted []Leaderless) (elected []Leaderless, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, electionTimeout)
 	defer cancel()
-	for len(wanted) > 0 {
-		if err := requestElections(ctx, client, wanted); err != nil {
+	for attempt := 0; len(wanted) > 0; attempt++ {
+		err := requestElections(ctx, client, wanted)
+		mayPass := errors.Is(err, kerr.PolicyViolation) && attempt < forbiddenAttempts
+		if err != nil && !mayPass {
 			return elected, err
 		}
 		backoff.Sleep(ctx, electionPause)
