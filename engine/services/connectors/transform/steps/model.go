@@ -3,7 +3,6 @@ package steps
 import (
 	"errors"
 	"fmt"
-	"slices"
 
 	"cairn/engine/base/limits"
 	"cairn/engine/base/plural"
@@ -93,25 +92,16 @@ func (c *modelConfig) checkFields(m *onnx.Model) error {
 		return fmt.Errorf("model %q takes %s, but the step lists %s%s", c.name,
 			plural.Count(m.Features(), "feature"), plural.Count(len(c.fields), "field"), order)
 	}
+	if _, err := orderFields(c.fields, inputs); err != nil {
+		return fmt.Errorf("model %q: %w%s", c.name, err, order)
+	}
 	return nil
 }
 
-// featuresFor returns the features in the order of a model's inputs. Fields that have exactly the
-// inputs' names are matched by name, and any others by position.
+// featuresFor returns the features in the order of the inputs of a model that checkFields has accepted.
 func (c *modelConfig) featuresFor(m *onnx.Model) features {
-	inputs := m.Inputs()
-	if len(inputs) != len(c.fields) {
-		return c.features
-	}
 	ordered := c.features
-	ordered.fields = make([]*field, 0, len(inputs))
-	for _, name := range inputs {
-		i := slices.IndexFunc(c.fields, func(f *field) bool { return f.name == name })
-		if i < 0 {
-			return c.features
-		}
-		ordered.fields = append(ordered.fields, c.fields[i])
-	}
+	ordered.fields, _ = orderFields(c.fields, m.Inputs())
 	return ordered
 }
 
@@ -119,7 +109,8 @@ func (c *modelConfig) start() (stage, stateful) { return &modelStage{modelConfig
 
 type modelStage struct {
 	*modelConfig
-	// ordered is featuresFor the model of the current batch, because a model can be replaced.
+	// ordered is featuresFor model, which is that of the latest batch, because a model can be replaced.
+	model   *onnx.Model
 	ordered features
 	row     modelRow
 	outputs []byte
@@ -127,7 +118,9 @@ type modelStage struct {
 
 func (m *modelStage) process(r *run, in, out []item) ([]item, error) {
 	model := r.env.Models[m.name]
-	m.ordered = m.featuresFor(model)
+	if model != m.model {
+		m.model, m.ordered = model, m.featuresFor(model)
+	}
 	for i := range in {
 		if it := &in[i]; it.live() && it.Value != nil {
 			if err := m.score(model, it); err != nil {

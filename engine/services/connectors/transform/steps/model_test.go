@@ -77,6 +77,7 @@ func TestFieldsMustFitNamedInputs(t *testing.T) {
 		`["wide", "line", "site"]`: "<nil>",
 		`["w", "line", "at.site"]`: "<nil>",
 		`["line", "wide", "site"]`: "<nil>",
+		`["line", "w", "site"]`:    `step 1 (model): model "m": field "line" is named like input "line", but is in the position of "wide": reorder the fields, or rename them in a jq step` + order,
 		`["wide", "line"]`:         `step 1 (model): model "m" takes 3 features, but the step lists 2 fields` + order,
 	} {
 		d, _ := Parse(file(`type = "model"; model = "m"; fields = ` + fields))
