@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -263,6 +264,10 @@ func TestDeadLettersOfShareGroups(t *testing.T) {
 		m.want(m.progress(), "[0 50]")
 		m.configure(setting + "topic.name=dead")
 		eventually(t, "the first dead letter", func() bool { return m.progress() == "[1 49]" })
+		described, _ := kadm.NewClient(c).DescribeTopicConfigs(inTime(t), "dead")
+		if !slices.ContainsFunc(described[0].Configs, func(c kadm.Config) bool { return c.Key == "retention.ms" && c.MaybeValue() == "-1" }) {
+			t.Error("the dead letters expire")
+		}
 		reader := kafkaClient(t, n, kgo.ConsumeTopics("dead"))
 		next := func() string {
 			r := reader.PollRecords(inTime(t), 1).Records()[0]

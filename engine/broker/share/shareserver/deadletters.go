@@ -130,7 +130,9 @@ func (s *Server) createTopic(name string) error {
 	defer cancel()
 	done := make(chan []controller.CreatedTopic, 1)
 	s.deps.CreateTopics(controller.CreateTopics{Timeout: storeTimeout, Topics: []controller.NewTopic{{
-		Name: name, Partitions: -1, ReplicationFactor: -1, Configs: []controller.ConfigValue{{Name: settings.DeadLettersEnable, Value: new("true")}},
+		Name: name, Partitions: -1, ReplicationFactor: -1, Configs: []controller.ConfigValue{
+			{Name: settings.DeadLettersEnable, Value: new("true")}, {Name: "retention.ms", Value: new("-1")},
+		},
 	}}}, func(created []controller.CreatedTopic) { done <- created })
 	if created, _ := receive(ctx, done); len(created) == 1 && created[0].Err != nil {
 		return created[0].Err

@@ -231,7 +231,11 @@ func (s *Spec) NewOutput(name string, inputPartitions int) kmsg.CreateTopicsRequ
 	if name == s.DeadLetters {
 		return kafkaadmin.NewTopic(name, 1, -1, task.DeadLetterTopicSettings())
 	}
-	return kafkaadmin.NewTopic(name, int32(inputPartitions), -1, nil)
+	var settings map[string]string
+	if name != s.To && s.Outline != nil && slices.Contains(s.Outline.LateTopics(), name) {
+		settings = map[string]string{"retention.ms": "-1"} // like dead letters, late records are in no result
+	}
+	return kafkaadmin.NewTopic(name, int32(inputPartitions), -1, settings)
 }
 
 // createOutputs creates the missing outputs as the creator, and then checks the rights to them.

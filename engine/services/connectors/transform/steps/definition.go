@@ -163,6 +163,11 @@ func (d *Definition) Topics() []string {
 	return collect(d, router.routes)
 }
 
+// LateTopics returns the topics that windows name for their late records.
+func (d *Definition) LateTopics() []string {
+	return collect(d, (*windowConfig).routes)
+}
+
 // Models returns the names of the models that the steps use.
 func (d *Definition) Models() []string {
 	return collect(d, func(c *modelConfig) []string { return []string{c.name} })
