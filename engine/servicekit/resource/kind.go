@@ -86,6 +86,9 @@ type Kind struct {
 	Relate func(name string, have, want Values, file []v1.SiteTable) error
 	// Evolving lists the keys that clients may change without departing from the file.
 	Evolving []string
+	// Automatic has the values that cairn gives to unset keys by itself. They are no drift, and a file
+	// that omits their keys keeps them.
+	Automatic Values
 	// Secret reports whether a key's value must not be shown.
 	Secret func(values Values, key string) bool
 	// Loss says what an update or a deletion destroys, or which protection it removes, or returns

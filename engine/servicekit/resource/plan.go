@@ -228,6 +228,11 @@ func (c *Change) resolve(given Values, file []v1.SiteTable) error {
 		return errors.Join(missing...)
 	}
 	c.Want = maps.Clone(given)
+	for key, value := range c.Kind.Automatic {
+		if c.Have[key] == value && c.Want[key] == "" {
+			c.Want[key] = value
+		}
+	}
 	if err := c.Kind.Resolve(c.Name, c.Have, c.Want); err != nil {
 		return err
 	}

@@ -106,3 +106,24 @@ func TestTooManyResources(t *testing.T) {
 		t.Errorf("got %v", p.Faults)
 	}
 }
+
+func TestAutomaticValuesAreNoDrift(t *testing.T) {
+	kinds := []*Kind{{Name: "k", Resolve: accept, Automatic: Values{"limit": "8"}}}
+	for _, c := range []struct {
+		file, now string
+		drifted   bool
+	}{{"", "8", false}, {"8", "8", false}, {"", "4", true}, {"4", "8", true}, {"8", "", true}} {
+		stateOf := func(limit string) State {
+			values := Values{"limit": limit}
+			Compact(values)
+			return State{"k": {"a": values}}
+		}
+		applied, have := stateOf(c.file), stateOf(c.now)
+		file := []v1.SiteTable{{Kind: "k", Name: "a", Values: applied["k"]["a"]}}
+		owned := Record{}.Finish(kinds, NewPlan(kinds, file, applied, nil), applied)
+		drifted, changes := owned.Drifted(kinds, have), NewPlan(kinds, file, have, owned).Changes
+		if (len(drifted) > 0) != c.drifted || (len(changes) > 0) != c.drifted {
+			t.Errorf("%+v: %v has drifted, and the plan has %d changes", c, drifted, len(changes))
+		}
+	}
+}

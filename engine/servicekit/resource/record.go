@@ -56,10 +56,27 @@ func (r Record) Pending() []string {
 
 // Drifted returns the resources that have been changed or deleted since the last apply.
 func (r Record) Drifted(kinds []*Kind, have State) []string {
-	now := digests(kinds, have)
+	now, chosen := digests(kinds, have), digests(kinds, have.withoutAutomatic(kinds))
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(r)), func(id string) bool {
-		return r[id] == pending || r[id] == now[id] || !have.knows(id)
+		return r[id] == pending || r[id] == now[id] || r[id] == chosen[id] || !have.knows(id)
 	})
+}
+
+// withoutAutomatic returns the resources of the kinds that have automatic values, without those values.
+func (s State) withoutAutomatic(kinds []*Kind) State {
+	chosen := State{}
+	for _, k := range kinds {
+		if k.Automatic == nil {
+			continue
+		}
+		chosen[k.Name] = map[string]Values{}
+		for name, values := range s[k.Name] {
+			values = maps.Clone(values)
+			maps.DeleteFunc(values, func(key, value string) bool { return k.Automatic[key] == value })
+			chosen[k.Name][name] = values
+		}
+	}
+	return chosen
 }
 
 func (s State) knows(id string) bool {

@@ -117,6 +117,9 @@ func (r *runner) reject(ctx context.Context, s *stream, f *delivery.Flight, p *p
 		return nil
 	}
 	reason := fmt.Errorf("topic %s refuses the record: %w", s.topic.target, f.Err)
+	if delivery.RefusalOf(f.Err) == delivery.TooLarge {
+		reason = fmt.Errorf("topic %s refuses the record; raise its %s in the target to at least %d: %w", s.topic.target, sizeSetting, len(f.Data), f.Err)
+	}
 	if noResponse {
 		reason = fmt.Errorf("requests with this record fail repeatedly, while other requests succeed: %w", f.Err)
 	}

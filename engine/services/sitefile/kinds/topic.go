@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"cairn/engine/kafka/catalog"
+	"cairn/engine/kafka/kafkaadmin"
 	"cairn/engine/kafka/settings"
 	"cairn/engine/servicekit/resource"
 	"cairn/engine/servicekit/service"
@@ -35,6 +36,7 @@ func (t topics) kind() *resource.Kind {
 	return &resource.Kind{
 		Name: resource.TopicKind, Stage: resource.Topics, Read: t.read, Resolve: t.resolve, Loss: t.loss, Leave: resource.Keep,
 		Check: t.check, Batch: &resource.Batch{Check: dryRunTopics, Write: t.write, Alone: movesReplicas},
+		Automatic: resource.Values{kafkaadmin.BatchLimitSetting: strconv.Itoa(kafkaadmin.RaisedBatchBytes)},
 	}
 }
 
