@@ -83,7 +83,7 @@ func TestFullBackupAndRestore(t *testing.T) {
 		target.onSocket(0, "t", "topic list")
 	}
 	interrupt()
-	target.onSocket(1, "a restore is in progress or was interrupted", "doctor")
+	target.onSocket(1, "a restore or an import from Kafka has not finished", "doctor")
 	target.onSocket(1, "until `cairn restore` has completed", "topic create u")
 	target.onSocket(1, "unfinished restore", "backup --all --to g --no-encryption")
 	target.onSocket(0, "Canceled", "restore --cancel")

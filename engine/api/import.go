@@ -22,6 +22,7 @@ type ImportCheck struct {
 
 	BatchBytesMax Int64    `json:"batch_bytes_max" doc:"The largest record batch that all nodes accept."`
 	Protocols     []string `json:"protocols" doc:"The security protocols that this node accepts from Kafka clients on other machines."`
+	Advertised    []string `json:"advertised" doc:"The addresses that the cluster's nodes advertise to Kafka clients, as host:port."`
 
 	Unfinished *ImportProgress `json:"unfinished,omitempty" doc:"Describes the import that the cluster has begun, if any."`
 	Topics     []ImportedTopic `json:"topics" doc:"The topics of that import, without their tails."`

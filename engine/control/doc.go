@@ -8,6 +8,7 @@
 //	bootstrap/formation  members and their addresses; the bootstrap protocol; pure
 //	cluster              bootstrap, join, drain, eviction, keys, addresses, clones, second clusters
 //	claim                keeps an unused node from serving at the address of a cluster's member
+//	advertised           notices that an advertised Kafka address leads to another broker
 //	features             tracks and records the features that the members support
 //	floor                refuses running nodes that are older than the previous release
 //	restart              the lock of a rolling restart

@@ -152,6 +152,8 @@ type Deps struct {
 	// FindClaim, if not nil, searches the LAN once for a cluster that lists this machine. It reports the
 	// address of a member, or "" to retract one. An unused standalone node then refuses clients.
 	FindClaim func(ctx context.Context, claimed func(member string))
+	// ChecksAdvertised makes the node connect to its advertised Kafka addresses, to notice another broker there.
+	ChecksAdvertised bool
 	// NotApplied, if not nil, returns what has been added to Config.Ignored since the start.
 	NotApplied func() []settings.IgnoredSetting
 	// Host is the root of the /proc and /sys trees in which the node monitors resource pressure;

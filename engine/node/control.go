@@ -100,6 +100,7 @@ func (n *Node) openReports() error {
 		Metrics: []func(io.Writer){n.time.WriteMetrics, n.scrub.WriteMetrics},
 		Facts:   []health.FactSource{scrubFacts, n.time.Facts, n.security.Facts, n.accounts.OverlapFacts, n.accounts.LoginFacts, n.claims.Facts, n.cluster.Facts},
 	}
+	deps.Facts = append(deps.Facts, n.monitorAdvertised()...)
 	unique := n.id.Cluster
 	if n.link != nil {
 		deps.Request, unique = n.raft.Request, n.key.Public().String()

@@ -91,7 +91,7 @@ func Execute(ctx context.Context, root *cobra.Command, args []string, in io.Read
 		return ExitOK
 	}
 	errs = root.ErrOrStderr() // a command may have replaced it
-	_, _ = fmt.Fprintln(errs, "cairn:", plaintext.EscapeText(withKafkaSentences(err.Error())))
+	_, _ = fmt.Fprintln(errs, "cairn:", plaintext.EscapeText(WithKafkaSentences(err.Error())))
 	code, addressAdvice := ExitFailed, ""
 	if exit, ok := errors.AsType[*ExitError](err); ok {
 		code = exit.Code

@@ -25,9 +25,9 @@ func KafkaSentence(code *kerr.Error, message string) string {
 	return strings.TrimSuffix(strings.TrimSpace(message), ".") + " (" + code.Message + ")"
 }
 
-// withKafkaSentences rewrites each "NAME: Description." of the Kafka client in a message. It works on
+// WithKafkaSentences rewrites each "NAME: Description." of the Kafka client in a message. It works on
 // the text, because the client does not wrap every error that it quotes.
-func withKafkaSentences(text string) string {
+func WithKafkaSentences(text string) string {
 	for number := int16(-1); number <= kafkaCodeMax; number++ {
 		code := kerr.TypedErrorForCode(number)
 		if code == nil {

@@ -177,6 +177,17 @@ func SomeNames(names []string) string {
 // Mebibytes formats a number of bytes.
 func Mebibytes(n int64) string { return fmt.Sprintf("%.1f MiB", float64(n)/(1<<20)) }
 
+// Size is like Mebibytes, but has smaller units for less than 1 MiB.
+func Size(n int64) string {
+	switch {
+	case n < 1<<10:
+		return Count(n, "byte")
+	case n < 1<<20:
+		return fmt.Sprintf("%.1f KiB", float64(n)/(1<<10))
+	}
+	return Mebibytes(n)
+}
+
 // PrintJSON prints a value if --json is set.
 func PrintJSON(out Printer, v any) error {
 	if !out.JSON {

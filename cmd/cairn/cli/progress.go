@@ -72,10 +72,14 @@ func (m *progressMeter) Finish(err error) {
 }
 
 func (m *progressMeter) show() {
-	format := "%s: %d%% (%s)\n"
+	line := fmt.Sprintf("%s: %d%%", m.activity, int(100*m.done))
+	if m.bytes > 0 {
+		line += " (" + Size(m.bytes) + ")"
+	}
+	format := "%s\n"
 	if m.terminal {
-		format = "\r%s: %d%% (%s)"
+		format = "\r%s   " // a larger unit shortens the line
 	}
 	m.shownAt = time.Now()
-	_, _ = fmt.Fprintf(m.w, format, m.activity, int(100*m.done), Mebibytes(m.bytes))
+	_, _ = fmt.Fprintf(m.w, format, line)
 }

@@ -1,13 +1,15 @@
 package kafkaserver
 
 import (
+	"cairn/engine/kafka/wire"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // DescribeCluster (60), versions 0 to 2: returns the brokers, the controller and the cluster id,
 // like Metadata without topics. cairn has no separate controller endpoints, so a request for them
-// gets MISMATCHED_ENDPOINT_TYPE.
+// gets MISMATCHED_ENDPOINT_TYPE. During a restore, the response has wire.RestoringTag.
 
 // Endpoint types (KIP-919).
 const (
@@ -29,6 +31,9 @@ func (s *Server) handle60DescribeCluster(r *request) {
 		}
 		r.respond(resp)
 		return
+	}
+	if snap.Restoring {
+		resp.UnknownTags.Set(wire.RestoringTag, nil)
 	}
 	resp.ControllerID = s.controllerID(snap)
 	resp.ClusterAuthorizedOperations = r.onCluster(req.IncludeClusterAuthorizedOperations)

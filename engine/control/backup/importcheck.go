@@ -6,8 +6,10 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"net"
 	"path"
 	"slices"
+	"strconv"
 
 	"cairn/engine/api"
 	"cairn/engine/auth"
@@ -16,6 +18,7 @@ import (
 	"cairn/engine/control/backup/ownstate"
 	"cairn/engine/ensemble/jute"
 	"cairn/engine/ensemble/znode"
+	"cairn/engine/kafka/catalog"
 	"cairn/engine/storage/backup/archive"
 )
 
@@ -37,6 +40,7 @@ func (s *Service) CheckImport(ctx context.Context, body io.Reader, o ImportOptio
 		check = api.ImportCheck{
 			Notes: slices.Concat([]string{}, r.notes, r.replacedNotes(), r.plan.expiryNotes(m, r.now())), Unknown: r.plan.largeBatchNotes(m, limit),
 			BatchBytesMax: api.Int64(limit), Protocols: append([]string{}, r.deps.Kafka.Protection().Protocols...), Topics: []api.ImportedTopic{},
+			Advertised: advertisedAddresses(r.brokers.Catalog()),
 		}
 		record, err := r.readImport()
 		if err != nil || !record.unfinished {
@@ -50,6 +54,19 @@ func (s *Service) CheckImport(ctx context.Context, body io.Reader, o ImportOptio
 		return err
 	})
 	return check, err
+}
+
+// advertisedAddresses omits the listeners that advertise the address to which a client has connected.
+func advertisedAddresses(s *catalog.Snapshot) []string {
+	addresses := []string{}
+	for b := range s.Brokers() {
+		for _, e := range b.Endpoints {
+			if e.Host != "" {
+				addresses = append(addresses, net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port))))
+			}
+		}
+	}
+	return addresses
 }
 
 // checkImport adds the rules for an import to those of a restore.

@@ -87,7 +87,7 @@ func (p *plan) expiryNotes(m *archive.Manifest, arrival time.Time) (notes []stri
 	for _, retention := range slices.Sorted(maps.Keys(names)) {
 		text := "the records have no time limit"
 		if retention != unlimited {
-			text = fmt.Sprintf("the records expire %s after their arrival in this cluster, from %s on; to keep them longer, raise retention.ms",
+			text = fmt.Sprintf("this cluster keeps each record for %s after copying it, and deletes the first ones at %s; to keep them longer, raise retention.ms",
 				quantity.Words(retention), arrival.Add(retention).UTC().Format(time.RFC3339))
 		}
 		notes = append(notes, nameTopics(names[retention])+": "+text)

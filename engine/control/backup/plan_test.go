@@ -96,11 +96,11 @@ func TestPlanSaysWhenRecordsExpire(t *testing.T) {
 		topic("week", 1, nil), topic("empty", 0, nil), topic("day", 1, values{"retention.ms": "86400000"}),
 		topic("forever", 1, values{"retention.ms": "-1"}), topic("keys", 1, values{"cleanup.policy": "compact"}),
 	}}
-	const advice = " on; to keep them longer, raise retention.ms"
+	const advice = "; to keep them longer, raise retention.ms"
 	for keepExpired, want := range map[bool][]string{
 		false: {
-			"topic day: the records expire 1 day after their arrival in this cluster, from 2027-03-02T12:00:00Z" + advice,
-			"topic week: the records expire 7 days after their arrival in this cluster, from 2027-03-08T12:00:00Z" + advice,
+			"topic day: this cluster keeps each record for 1 day after copying it, and deletes the first ones at 2027-03-02T12:00:00Z" + advice,
+			"topic week: this cluster keeps each record for 7 days after copying it, and deletes the first ones at 2027-03-08T12:00:00Z" + advice,
 			"topics forever, keys: the records have no time limit",
 		},
 		true: {"topics week, day, forever, keys: the records have no time limit"},

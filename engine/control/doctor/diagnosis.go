@@ -229,6 +229,8 @@ func (d *diagnosis) process(f *Facts) {
 		d.addf(Bad, codeNodeFailed, about(d.node), "this node has failed and must be restarted: %v", f.Failed)
 	case f.Unready != nil:
 		d.addf(Bad, codeNodeNotServing, about(d.node), "this node is not serving clients: %v", f.Unready)
+	case f.Catalog != nil && f.Catalog.Restoring:
+		d.addf(Fine, codeNodeServing, about(d.node), "this node is running, and will serve Kafka clients after the restore or import")
 	default:
 		d.addf(Fine, codeNodeServing, about(d.node), "this node is serving clients")
 	}

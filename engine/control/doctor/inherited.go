@@ -40,6 +40,8 @@ func (d *diagnosis) inherited(s Security) {
 	}
 	if s.Inherited.Age > inheritedGrace {
 		grade = Bad
+	} else {
+		remedy += "; this note becomes a problem seven days after the upgrade"
 	}
 	d.addf(grade, codeAccessInherited, wholeCluster,
 		"other machines can use %s without a login, because the upgrade has kept that access: %s", plural.List(slices.Sorted(maps.Keys(open))), remedy)

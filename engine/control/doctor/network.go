@@ -19,6 +19,9 @@ const (
 	// standalone node has no data, it refuses clients. Otherwise it keeps serving them, as a second
 	// cluster. Grade: bad.
 	codeAddressClaimed Code = "address-claimed"
+	// Another Kafka broker responds at an address that this node advertises, so the node's clients use
+	// that broker instead. Change `advertised.listeners` or `kafka-advertise`. Grade: bad.
+	codeAdvertisedAddressForeign Code = "advertised-address-foreign"
 	// A Kafka client keeps sending a request in an unsupported version, as a consumer from before Kafka
 	// 0.11 does. The finding ends 70 minutes after the last such request. Grade: bad.
 	codeClientRefused Code = "client-refused"
@@ -32,6 +35,8 @@ type Network struct {
 	ClaimedBy string
 	// InUse means that this standalone node has data, and so serves clients despite a claim.
 	InUse bool
+	// Foreign are the advertised Kafka addresses of this node at which another broker responds.
+	Foreign []string
 	// Refused are the Kafka clients that this node keeps disconnecting.
 	Refused []RefusedClient
 }
@@ -96,6 +101,11 @@ func (d *diagnosis) network(n Network) {
 	default:
 		d.addf(Bad, codeAddressClaimed, about(d.node),
 			"this unused node refuses clients, because a cluster lists its address as one of its nodes: run `cairn join %s`, or start the node with --expect 1 to use it alone", n.ClaimedBy)
+	}
+	for _, address := range n.Foreign {
+		d.addf(Bad, codeAdvertisedAddressForeign, about(d.node, "address", address),
+			"this node advertises %s, but another Kafka broker responds there, so the node's clients read and write in that broker's cluster: "+
+				"set advertised.listeners or kafka-advertise to this node's own address, or stop that broker if this node takes over its address", address)
 	}
 	for _, c := range n.Refused {
 		d.addf(Bad, codeClientRefused, about(d.node, "client", c.Address),

@@ -26,3 +26,10 @@ func TestAFaultyLinkNamesItsDirectionAndItsNode(t *testing.T) {
 		}
 	}
 }
+
+func TestAForeignAdvertisedAddressIsAProblem(t *testing.T) {
+	f := Diagnose(&Facts{Node: 1, Network: Network{Foreign: []string{"kafka:9092"}}})[0]
+	if f.Grade != Bad || f.Code != codeAdvertisedAddressForeign || !strings.Contains(f.Text, "kafka:9092") {
+		t.Errorf("got %+v", f)
+	}
+}

@@ -6,6 +6,7 @@ import "cairn/engine/kafka/catalog"
 func (d *diagnosis) restore(s *catalog.Snapshot) {
 	if s.Restoring {
 		d.addf(Bad, codeRestoreIncomplete, wholeCluster,
-			"Kafka clients are refused, because a restore is in progress or was interrupted: wait for it, repeat `cairn restore`, or run `cairn restore --cancel`")
+			"Kafka clients are refused, because a restore or an import from Kafka has not finished: "+
+				"wait for it, repeat `cairn restore` (with --finish after --follow), or run `cairn restore --cancel`")
 	}
 }

@@ -186,3 +186,12 @@ func TestGroupsWorkBeforeAllBrokersAreThere(t *testing.T) {
 		}
 	}
 }
+
+func TestTheRolesOfACombinedNodeAreNotIgnored(t *testing.T) {
+	r, err := Startup{Listen: ":9092", Strict: true, Settings: map[string]string{
+		"process.roles": "broker,controller", "controller.listener.names": "CONTROLLER", "listeners": "PLAINTEXT://:9092,CONTROLLER://:9093",
+	}}.Resolve()
+	if err != nil || len(r.Ignored) > 0 {
+		t.Errorf("got %+v, %v", r.Ignored, err)
+	}
+}

@@ -112,6 +112,9 @@ func (s Startup) Resolve() (Resolved, error) {
 		delete(enforced, "listeners")
 	}
 	k.ignored = slices.DeleteFunc(append(IgnoredOf(enforced), obsolete...), func(u IgnoredSetting) bool {
+		if u.Name == "process.roles" || u.Name == "controller.listener.names" {
+			return true // they decide about the node's cluster, and about the listeners that it opens
+		}
 		return (u.Name == "node.id" || u.Name == "broker.id") && (s.NodeID == 0 || k.Settings[u.Name] == number)
 	})
 	var authorizer *acl.Config

@@ -70,8 +70,10 @@ type Summary struct {
 	Znodes int   `json:"znodes"`
 	// Records counts the records that this command has copied.
 	Records int64 `json:"records"`
-	// Notes name what does not move, Unknown what may not fit, and Obstacles what prevents the import.
+	// Notes name what does not move, Warnings what would misdirect clients, Unknown what may not fit,
+	// and Obstacles what prevents the import.
 	Notes     []string `json:"notes"`
+	Warnings  []string `json:"warnings"`
 	Unknown   []string `json:"unknown"`
 	Obstacles []string `json:"obstacles"`
 }
@@ -105,6 +107,8 @@ type Reading struct {
 	reading []string
 	// protocols are the security protocols of the source's listeners.
 	protocols []string
+	// addresses are the addresses that the source advertises, on all its listeners.
+	addresses []string
 }
 
 // readStep reads a part of the source.
@@ -147,7 +151,7 @@ func Plan(ctx context.Context, cfg Config) (*Reading, error) {
 // read makes a new reading of the same source.
 func (x *Reading) read(ctx context.Context, steps []readStep) (*Reading, error) {
 	next := &Reading{
-		Summary: Summary{Topics: []Topic{}, Notes: []string{}, Unknown: []string{}, Obstacles: []string{}},
+		Summary: Summary{Topics: []Topic{}, Notes: []string{}, Warnings: []string{}, Unknown: []string{}, Obstacles: []string{}},
 		cfg:     x.cfg, client: x.client, admin: kadm.NewClient(x.client), at: wallTime(), needs: x.needs,
 	}
 	next.manifest.Header.Time = next.at

@@ -48,3 +48,14 @@ func FuzzLoginSettings(f *testing.F) {
 		}
 	})
 }
+
+func TestADynamicSettingThatChangesNothingIsNotNamed(t *testing.T) {
+	for value, want := range map[string]bool{"1": false, "2": true} {
+		c := kadm.Config{Value: &value, Source: kmsg.ConfigSourceDynamicDefaultBrokerConfig, Synonyms: []kadm.ConfigSynonym{
+			{Value: &value, Source: kmsg.ConfigSourceDynamicDefaultBrokerConfig}, {Value: new("1"), Source: kmsg.ConfigSourceDefaultConfig},
+		}}
+		if got := isChangedDynamically(c); got != want {
+			t.Errorf("%s: got %v", value, got)
+		}
+	}
+}

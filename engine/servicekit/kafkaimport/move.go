@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net"
 	"slices"
 	"strings"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"cairn/engine/base/backoff"
 	"cairn/engine/base/plural"
 	"cairn/engine/kafka/retry"
+	"cairn/engine/kafka/settings"
 	"cairn/engine/storage/backup/archive"
 )
 
@@ -45,6 +47,7 @@ func (x *Reading) Check(ctx context.Context, post Post, r Reporter) (*Copier, er
 	x.Notes = append(x.Notes, "this cluster refuses Kafka clients and stops its connectors until the import has finished; its sinks then read the imported records")
 	c.clientNotes = clientNotes(x.protocols, check.Protocols)
 	x.Notes = append(x.Notes, c.clientNotes...)
+	x.Warnings = addressWarnings(ctx, net.DefaultResolver.LookupHost, slices.Compact(slices.Sorted(slices.Values(x.addresses))), check.Advertised)
 	c.batchBytesMax, c.Continues = int64(check.BatchBytesMax), check.Unfinished != nil
 	c.SameSelection = c.Continues && strings.HasPrefix(x.cfg.scope(), check.Unfinished.Selection)
 	var unselected []string
@@ -85,6 +88,7 @@ func (c *Copier) Follow(ctx context.Context, caughtUp func()) error {
 // Finish copies the rest of a source whose clients have stopped, compares both sides, and lets the
 // cluster serve clients. It then replaces Source, whose Summary describes the result.
 func (c *Copier) Finish(ctx context.Context) error {
+	warnings := c.Source.Warnings
 	var notes []string
 	var final *Reading // non-nil while the outcome of the last request is unknown
 	err := c.retry(ctx, outageMax, func() (err error) {
@@ -107,6 +111,7 @@ func (c *Copier) Finish(ctx context.Context) error {
 		return err
 	}
 	c.Source = final
+	final.Warnings = warnings
 	final.Notes = slices.Concat(final.Notes, c.notes, notes, c.clientNotes)
 	final.note("Kafka has deleted the oldest records of these topics during the copy", slices.Collect(maps.Keys(c.trimmed)))
 	for _, t := range c.topics {
@@ -135,7 +140,7 @@ func (c *Copier) settle(ctx context.Context) (*Reading, error) {
 }
 
 func errChanged(what []string) error {
-	return errors.New("the source has changed during the copy, so stop its producers and other clients: " + plural.List(what))
+	return fmt.Errorf("the source is still in use (changed: %s), so stop its producers and all other clients", plural.List(what))
 }
 
 // awaitQuiet copies until the cluster has all of a source that has stayed unchanged (quiet.go), and has
@@ -251,10 +256,20 @@ func clientNotes(used, accepted []string) []string {
 	case len(accepted) == 0:
 		return []string{"this node accepts no Kafka clients from other machines, because it listens only on loopback"}
 	case len(refused) > 0:
-		return about("this node accepts only "+strings.Join(accepted, " or ")+" from other machines, so give it Kafka's listeners, "+
-			"or give the settings of `cairn client-config` to the clients that use these security protocols", refused)
+		return []string{refusedNote(slices.Compact(slices.Sorted(slices.Values(refused))), accepted)}
 	case slices.ContainsFunc(used, func(protocol string) bool { return strings.HasSuffix(protocol, "SSL") }):
 		return []string{"clients that use TLS must trust this cluster's certificates: see `cairn client-config`"}
 	}
 	return nil
+}
+
+// refusedNote lists the ways to admit the clients whose security protocols the cluster refuses.
+func refusedNote(refused, accepted []string) string {
+	note := fmt.Sprintf("Kafka's clients may use %s, but this node accepts only %s from other machines. "+
+		"Give those clients the settings that `cairn client-config` prints, or start the nodes with Kafka's `listeners`",
+		strings.Join(refused, " or "), strings.Join(accepted, " or "))
+	if slices.Contains(refused, settings.Plaintext) {
+		note += ". To accept clients without TLS or a login, you can also start the nodes with --anonymous=kafka"
+	}
+	return note
 }

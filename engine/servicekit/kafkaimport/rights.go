@@ -24,6 +24,9 @@ func (x *Reading) readListeners(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	for _, b := range brokers {
+		x.addAddress(b.Host, b.Port)
+	}
 	described, err := x.admin.DescribeBrokerConfigs(ctx, brokers.NodeIDs()...)
 	if err != nil {
 		return fmt.Errorf("read the brokers' settings: %w", err)
@@ -34,7 +37,7 @@ func (x *Reading) readListeners(ctx context.Context) error {
 		values := map[string]string{}
 		for _, c := range broker.Configs {
 			values[c.Key] = text(c.Value)
-			if c.Source == kmsg.ConfigSourceDynamicBrokerConfig || c.Source == kmsg.ConfigSourceDynamicDefaultBrokerConfig {
+			if isChangedDynamically(c) {
 				dynamic = append(dynamic, c.Key)
 			}
 		}
@@ -42,6 +45,7 @@ func (x *Reading) readListeners(ctx context.Context) error {
 		listeners, _ := settings.ListenersOf(values) // a managed service may hide them
 		for _, l := range listeners {
 			x.protocols = append(x.protocols, l.Protocol)
+			x.addAddress(l.AdvertisedHost, l.AdvertisedPort)
 			if l.Login() {
 				mechanisms = append(mechanisms, strings.Split(values["sasl.enabled.mechanisms"], ",")...)
 			}
@@ -51,10 +55,20 @@ func (x *Reading) readListeners(ctx context.Context) error {
 	if usesZooKeeper && x.cfg.ZooKeeper == "" {
 		x.Notes = append(x.Notes, "the znodes of other applications in Kafka's ZooKeeper move only with --kafka-zookeeper")
 	}
-	x.note("the topics keep their values, but these dynamic broker settings do not move", dynamic)
+	x.note("the copied topics keep their settings, but this cluster does not get these broker settings, which were changed while Kafka was running", dynamic)
 	x.note("Kafka does not store the users of these SASL mechanisms, so they do not move",
 		slices.DeleteFunc(mechanisms, func(m string) bool { return m == "" || strings.HasPrefix(m, "SCRAM") }))
 	return nil
+}
+
+// isChangedDynamically reports whether a dynamic broker setting differs from the static value. Kafka 4
+// stores the static min.insync.replicas as a dynamic setting by itself (KIP-966).
+func isChangedDynamically(c kadm.Config) bool {
+	isDynamic := func(s kmsg.ConfigSource) bool {
+		return s == kmsg.ConfigSourceDynamicBrokerConfig || s == kmsg.ConfigSourceDynamicDefaultBrokerConfig
+	}
+	static := slices.IndexFunc(c.Synonyms, func(s kadm.ConfigSynonym) bool { return !isDynamic(s.Source) }) // in the order of precedence
+	return isDynamic(c.Source) && (static < 0 || c.Value == nil || text(c.Synonyms[static].Value) != *c.Value)
 }
 
 func (x *Reading) readACLs(ctx context.Context) error {

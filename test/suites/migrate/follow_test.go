@@ -200,6 +200,10 @@ func TestFollowUnderLoad(t *testing.T) {
 	follower := runInBackground(t, c.Nodes[0], command("--follow")...)
 	follower.await("has caught up")
 	contains(t, follower.output(), "strimzi.cruisecontrol.metrics", "not selected, and do not move: test-1", "topic payments: Kafka's partitions")
+	for _, topic := range []string{"unknown", "payments"} {
+		_, err := c.Nodes[0].TryCLI("", "produce", topic, "refused")
+		contains(t, fmt.Sprint(err), "until its import from Kafka")
+	}
 
 	_, err := k.admin.DeleteTopics(harness.Context(t), "recreated", "deleted")
 	_, growth := k.admin.CreatePartitions(harness.Context(t), 2, "grown")

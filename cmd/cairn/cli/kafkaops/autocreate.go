@@ -35,7 +35,7 @@ func AwaitTopic(ctx context.Context, client *kgo.Client, topic string) (created 
 		return false
 	}
 	err := lookUp(true)
-	if missing(err) && AutoCreationDisabled(ctx, client) {
+	if missing(err) && (AutoCreationDisabled(ctx, client) || Restoring(ctx, client)) {
 		return false
 	}
 	for pause := 10 * time.Millisecond; missing(err); pause = min(2*pause, RetryPause) {

@@ -113,12 +113,15 @@ func (r *RetryLogger) err() error {
 // StallReason explains why the topics' partitions cannot be written or read right now. It uses the
 // cluster's metadata, and falls back to the brokers' refusals and the client's last error.
 func StallReason(ctx context.Context, client *kgo.Client, retryLog *RetryLogger, topics ...string) (reason string) {
-	defer func() { reason = plaintext.EscapeText(reason) }() // errors can quote the server
+	defer func() { reason = plaintext.EscapeText(cli.WithKafkaSentences(reason)) }() // errors can quote the server
 	ctx, cancel := context.WithTimeout(ctx, cli.DialTime)
 	defer cancel()
 	meta, err := kadm.NewClient(client).Metadata(ctx, topics...)
 	if err != nil {
 		return "the cluster is not responding: " + err.Error()
+	}
+	if Restoring(ctx, client) {
+		return ErrRestoring.Error()
 	}
 	var found []string
 	for _, t := range meta.Topics.Sorted() {

@@ -18,8 +18,8 @@ import (
 	"cairn/engine/storage/backup/archive"
 )
 
-const importIncomplete = "this cluster keeps its copy, and refuses Kafka clients until the import has finished: " +
-	"repeat the command to continue, or discard the copy with `cairn restore --cancel`"
+const importIncomplete = "This cluster keeps its copy, and refuses Kafka clients until the import has finished. " +
+	"Repeat the command to continue, or discard the copy with `cairn restore --cancel`"
 
 // lagInterval is the shortest time between two lines about the lag.
 const lagInterval = 5 * time.Second
@@ -123,9 +123,9 @@ func (i *importer) explain(err error) error {
 	case errors.Is(err, kafkaimport.ErrSuperseded), errors.Is(err, kafkaimport.ErrChangedSince):
 		return err
 	case i.c.Context().Err() != nil:
-		return errors.New("interrupted; " + importIncomplete)
+		return errors.New("interrupted. " + importIncomplete)
 	}
-	return fmt.Errorf("%w; %s", err, importIncomplete)
+	return fmt.Errorf("%w. %s", err, importIncomplete)
 }
 
 func (i *importer) event(text string) { cli.Note(i.c, "%s.", text) }
@@ -139,7 +139,7 @@ func (i *importer) showLag(bytes, lag int64, _ float64) {
 	i.shown, i.shownAt = line, time.Now()
 	i.caughtUp = i.caughtUp || lag == 0
 	out := cli.NewPrinter(i.c)
-	out.Line(fmt.Sprintf("%s  lag: %s, copied: %s", i.shownAt.Format(time.TimeOnly), cli.Count(lag, "record"), cli.Mebibytes(bytes)))
+	out.Line(fmt.Sprintf("%s  lag: %s, copied: %s", i.shownAt.Format(time.TimeOnly), cli.Count(lag, "record"), cli.Size(bytes)))
 	if out.JSON {
 		_ = json.NewEncoder(i.c.OutOrStdout()).Encode(line) // the copy is worth more than its display
 	}
@@ -186,13 +186,16 @@ func printImport(c *cobra.Command, s *kafkaimport.Summary, lead, result string) 
 	} else {
 		err = out.Table([]string{"TOPIC", "PARTITIONS", "BYTES"}, rows)
 	}
-	out.Line(fmt.Sprintf("%s %s (%s), %s, %s, %s, %s and %s.", lead, cli.Count(len(s.Topics), "topic"), cli.Mebibytes(s.Bytes), cli.Count(s.Groups, "group"),
+	out.Line(fmt.Sprintf("%s %s (%s), %s, %s, %s, %s and %s.", lead, cli.Count(len(s.Topics), "topic"), cli.Size(s.Bytes), cli.Count(s.Groups, "group"),
 		cli.Count(s.ACLs, "ACL"), cli.Count(s.Quotas, "quota"), cli.Count(s.Users, "user"), cli.Count(s.Znodes, "znode")))
 	for _, note := range s.Notes {
 		out.Line("Note: " + note + ".")
 	}
 	for _, unknown := range s.Unknown {
 		out.Line("Unknown: " + unknown + ".")
+	}
+	for _, warning := range s.Warnings {
+		out.Line("Warning: " + warning + ".")
 	}
 	for _, obstacle := range s.Obstacles {
 		err = errors.Join(err, errors.New("cannot import: "+obstacle))

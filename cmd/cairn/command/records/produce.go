@@ -75,7 +75,7 @@ func ProduceCommand(schemas cli.Schemas) *cobra.Command {
 		}
 		p := &producer{
 			retryLog: &kafkaops.RetryLogger{Produces: true}, errs: &lockedWriter{w: c.ErrOrStderr()}, topic: args[0],
-			timeout: *timeout, streams: !c.Flags().Changed("timeout") && in.file == nil,
+			timeout: *timeout, streams: !c.Flags().Changed("timeout") && in.file == nil, awaitsRestore: c.Flags().Changed("timeout"),
 		}
 		p.quiet, _ = c.Flags().GetBool("quiet")
 		return p.run(in, kgo.ProducerBatchCompression(compression))

@@ -34,6 +34,9 @@ type producer struct {
 	// survives a long cluster outage.
 	timeout time.Duration
 	streams bool
+	// awaitsRestore means that the user has chosen the timeout. The default one does not wait for a
+	// restore or an import, which can take days.
+	awaitsRestore bool
 
 	mu    sync.Mutex // protects the fields below; nothing is called while it is held
 	sent  int
@@ -164,12 +167,20 @@ func (p *producer) all(ctx context.Context, in *input) (int, error) {
 // timeout expires.
 func (p *producer) watch(ctx context.Context, end context.CancelCauseFunc) {
 	start, acked := time.Now(), 0
+	asked := false // whether the cluster is restoring, during this stall
 	for s := (kafkaops.Stall{}); backoff.Sleep(ctx, time.Second); {
 		p.mu.Lock()
 		waiting, progress, limit := p.sent-p.acked, p.acked > acked, p.limit()
 		acked = p.acked
 		p.mu.Unlock()
-		report, over := s.Step(time.Since(start), waiting > 0 && !progress, limit)
+		stalled := waiting > 0 && !progress
+		asks := stalled && limit > 0 && !p.awaitsRestore
+		if asks && !asked && kafkaops.Restoring(ctx, p.client) {
+			end(fmt.Errorf("%w; run `cairn doctor` for details", kafkaops.ErrRestoring))
+			return
+		}
+		asked = asks
+		report, over := s.Step(time.Since(start), stalled, limit)
 		if !report && !over {
 			continue
 		}
@@ -241,6 +252,9 @@ func explainRefusal(ctx context.Context, client *kgo.Client, r *kgo.Record, err 
 	}
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
+	if errors.Is(err, kerr.UnknownTopicOrPartition) && kafkaops.Restoring(ctx, client) {
+		return fmt.Errorf("the topic cannot be created: %w; run `cairn doctor` for details", kafkaops.ErrRestoring)
+	}
 	if errors.Is(err, kerr.UnknownTopicOrPartition) && kafkaops.AutoCreationDisabled(ctx, client) {
 		return fmt.Errorf("%w The broker setting auto.create.topics.enable is false: run `cairn topic create` first", err)
 	}

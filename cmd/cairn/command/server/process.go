@@ -105,7 +105,7 @@ func (l *process) runNode(ctx context.Context, nodeConfig node.Config) error {
 		Socket:    l.socket.take,
 		ListenNow: func(network, address string) (net.Listener, error) { return l.site.ListenNow(ctx, network, address) },
 		Dial:      l.site.DialContext, Host: host.This, Tight: l.keeper.Tight, Networks: l.site.FixedNetworks, Appliance: machine, UpdateKept: machineUpdateKept,
-		Image: machineImage, FindClaim: findClaim, FindMachines: l.findMachines, NotApplied: l.siblingProblems,
+		Image: machineImage, FindClaim: findClaim, FindMachines: l.findMachines, NotApplied: l.siblingProblems, ChecksAdvertised: true,
 		Find: func(found func(cluster string, node uint64, address string)) {
 			go joining.FindNodes(ctx, l.site, found)
 			go joining.LookUp(ctx, l.site, machinePeers(), func(address string) { found("", 0, address) })
