@@ -214,21 +214,28 @@ func (g *generator) tags(s *ast.IfStmt, t reflect.Type) {
 	}
 }
 
-var enumReader = regexp.MustCompile(`v := b\.(\w+)\(\)`)
+// reader matches a call such as readInt32(&b) or b.Float64(), and captures the type.
+var reader = regexp.MustCompile(`(?:\bread|\bb\.)(\w+)\(`)
+
+// nullableString describes a string that kmsg holds by pointer, given its first nullable version.
+const nullableString = "kind: kindString, nullableFrom: %d, size: 16"
 
 var widths = map[string]int{"Bool": 1, "Int8": 1, "Int16": 2, "Uint16": 2, "Int32": 4, "Uint32": 4, "Int64": 8, "Float64": 8, "Uuid": 16}
 
 // field writes the one field that a block decodes.
 func (g *generator) field(stmts []ast.Stmt, t reflect.Type, low, high int) {
 	fmt.Fprintf(&g.out, "{min: %d, max: %d, ", low, high)
-	g.value(stmts, t, "")
+	g.value(stmts, t)
 	fmt.Fprintf(&g.out, "},\n")
 }
 
-// value writes the kind and details of the value that stmts decode. elem is empty for a field, and
-// "array" for an array element.
-func (g *generator) value(stmts []ast.Stmt, t reflect.Type, elem string) {
+// value writes the kind and details of the value that stmts decode.
+func (g *generator) value(stmts []ast.Stmt, t reflect.Type) {
 	if i, ok := stmts[0].(*ast.IfStmt); ok { // a record that may be null: present := b.Int8()
+		if b, ok := i.Cond.(*ast.BinaryExpr); ok && b.Op == token.LSS { // or a string that is nullable from a version on
+			fmt.Fprintf(&g.out, nullableString, number(b.Y))
+			return
+		}
 		if !strings.Contains(g.source(i.Cond), "present != -1") {
 			g.fatal(i, "unknown condition")
 		}
@@ -247,49 +254,30 @@ func (g *generator) value(stmts []ast.Stmt, t reflect.Type, elem string) {
 		ft := fieldType(t, strings.TrimPrefix(first, "v := &s."))
 		fmt.Fprintf(&g.out, "kind: kindRecord, record: &")
 		g.structure(stmts[1:], ft)
-	case strings.HasPrefix(first, "v := b."):
-		name := strings.TrimSuffix(strings.TrimPrefix(first, "v := b."), "()")
-		w, ok := widths[name]
-		if !ok {
-			g.fatal(stmts[0], "unknown reader %s", name)
-		}
-		fmt.Fprintf(&g.out, "kind: kindFixed, size: %d", w)
-	case strings.HasPrefix(first, "var t "): // an enumeration
-		name := enumReader.FindStringSubmatch(g.source(&ast.BlockStmt{List: stmts}))
-		if name == nil || widths[name[1]] == 0 {
-			g.fatal(stmts[0], "unknown enumeration")
-		}
-		fmt.Fprintf(&g.out, "kind: kindFixed, size: %d", widths[name[1]])
 	case strings.HasPrefix(first, "v := s."):
 		g.array(stmts, fieldType(t, strings.TrimPrefix(first, "v := s.")))
-	case strings.HasPrefix(first, "var v "):
-		g.text(stmts)
 	default:
-		g.fatal(stmts[0], "unknown field %q", first)
+		g.scalar(stmts[0])
 	}
 }
 
-func (g *generator) text(stmts []ast.Stmt) {
-	all := g.source(&ast.BlockStmt{List: stmts})
-	kind := "kindString"
-	if strings.Contains(g.source(stmts[0]), "[]byte") {
-		kind = "kindBytes"
+// scalar writes the kind of a value that one reader of kmsg decodes.
+func (g *generator) scalar(s ast.Stmt) {
+	match := reader.FindStringSubmatch(g.source(s))
+	if match == nil {
+		g.fatal(s, "unknown field %q", g.source(s))
 	}
-	nullable := 127
-	if strings.Contains(all, "Nullable") {
-		nullable = 0
-		if i, ok := stmts[1].(*ast.IfStmt); ok {
-			if b, ok := i.Cond.(*ast.BinaryExpr); ok && b.Op == token.LSS {
-				nullable = number(b.Y)
-			}
-		}
-	}
-	if kind == "kindBytes" {
-		nullable = 0 // kmsg decodes null as empty, which is safe because bytes are not copied
-	}
-	fmt.Fprintf(&g.out, "kind: %s, nullableFrom: %d", kind, nullable)
-	if strings.Contains(g.source(stmts[0]), "*string") {
-		fmt.Fprintf(&g.out, ", size: 16")
+	switch name := match[1]; {
+	case widths[name] > 0:
+		fmt.Fprintf(&g.out, "kind: kindFixed, size: %d", widths[name])
+	case name == "String":
+		fmt.Fprintf(&g.out, "kind: kindString, nullableFrom: 127")
+	case name == "NullableString":
+		fmt.Fprintf(&g.out, nullableString, 0)
+	case name == "Bytes", name == "NullableBytes": // kmsg decodes null as empty, which is safe because bytes are not copied
+		fmt.Fprintf(&g.out, "kind: kindBytes, nullableFrom: 0")
+	default:
+		g.fatal(s, "unknown reader %s", name)
 	}
 }
 
@@ -297,12 +285,12 @@ func (g *generator) array(stmts []ast.Stmt, t reflect.Type) {
 	et := t.Elem()
 	fmt.Fprintf(&g.out, "kind: kindArray, size: %d, element: &field{max: 127, ", et.Size())
 	for _, s := range stmts {
-		loop, ok := s.(*ast.ForStmt)
+		loop, ok := s.(*ast.RangeStmt)
 		if !ok {
 			continue
 		}
 		body := loop.Body.List
-		g.value(body, et, "array")
+		g.value(body, et)
 		fmt.Fprintf(&g.out, "}")
 		return
 	}
