@@ -38,7 +38,7 @@ var served = []int16{
 }
 
 // requested lists the API keys of the requests that connectors send to other clusters.
-var requested = []int16{0, 1, 2, 3, 17, 18, 19, 22, 23, 32, 36, 55, 61}
+var requested = []int16{0, 1, 2, 3, 17, 18, 19, 22, 23, 32, 36, 44, 55, 61}
 
 type generator struct {
 	fset *token.FileSet

@@ -177,6 +177,7 @@ func FuzzResponse(f *testing.F) {
 	keys := []kmsg.Key{
 		kmsg.Produce, kmsg.Fetch, kmsg.ListOffsets, kmsg.Metadata, kmsg.SASLHandshake, kmsg.ApiVersions, kmsg.CreateTopics, kmsg.InitProducerID,
 		kmsg.OffsetForLeaderEpoch, kmsg.DescribeConfigs, kmsg.SASLAuthenticate, kmsg.DescribeProducers, kmsg.DescribeQuorum,
+		kmsg.IncrementalAlterConfigs,
 	}
 	response := func(key, version uint8) kmsg.Response {
 		resp := keys[int(key)%len(keys)].Response()

@@ -54,6 +54,7 @@ func (r *runner) settle(ctx context.Context, s *stream) error {
 		r.targetFailed(s, fmt.Errorf("%w; check compression.type and enable.idempotence", f.Err))
 	case refusal == delivery.NotRefused:
 		r.targetFailed(s, f.Err)
+	case refusal == delivery.TooLarge && p.count == 1 && r.makeRoom(ctx, s, f):
 	case refusal == delivery.BadTimestamp && r.narrowWindow(s, p, f.Err):
 	default:
 		return r.reject(ctx, s, f, p, s.trial.classifier.Failed(requestOf(f), signalOf(f.Err)))
@@ -85,6 +86,7 @@ func (r *runner) pass(s *stream, p *piece, o task.Outcome) {
 	r.env.Settle(o)
 	r.tally.passed, r.tally.offsets = r.tally.passed+p.stored, r.tally.offsets+p.to.Offset-p.from.Offset
 	s.At, s.err, s.failures, s.retryAt = p.to, nil, 0, time.Time{}
+	s.raises = 0
 	// Without a plan, nothing else would write the position while skipped records keep coming.
 	r.urgent = r.urgent || time.Since(r.tally.committed) > time.Minute && p.count == 0
 	if s.At.Offset >= s.turnEnd() {

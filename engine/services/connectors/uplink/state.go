@@ -178,6 +178,9 @@ type stream struct {
 	failing  task.Streak
 	refusals int // of timestamps, in a row
 	retryAt  time.Time
+
+	// raises counts the attempts to make room for the next record.
+	raises int
 }
 
 // cursor returns where the stream's next batch begins.
