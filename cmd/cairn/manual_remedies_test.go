@@ -36,6 +36,8 @@ var quotedSources = []string{
 // notOnImage gives, for "PACKAGE: ADVICE", the reason why no finding of an image has that advice.
 var notOnImage = map[string]string{
 	"doctor: --status":                         "it is Remedy.Command, for which the console shows Remedy.Page",
+	"doctor: --follow":                         "only an import that was started in a shell has it",
+	"doctor: --finish":                         "only an import that was started in a shell needs it",
 	"doctor: --data-in-memory":                 "the image keeps its data on a disk",
 	"doctor: cairn client-config --user --for": "no Kafka client runs on the image",
 	"doctor: cairn cluster invite":             "the image's nodes form their cluster with a join secret",
@@ -58,6 +60,7 @@ var notOnImage = map[string]string{
 // offTheConsole lists the only advice that may lack a control, each with the reason.
 var offTheConsole = map[string]string{
 	"cairn backup verify":           "it needs the private key, which no node may have",
+	"cairn backup keygen":           "it creates the private key, which no node may have",
 	"cairn audit verify":            "the audited node must not serve its own verifier",
 	"cairn fleet add":               "it uses the owner's fleet directory, which has the signing keys",
 	"cairn fleet add --renew":       "it uses the owner's fleet directory, which has the signing keys",
