@@ -221,7 +221,7 @@ func TestFullDisk(t *testing.T) {
 	}})
 	from, to := kafkaOf(t, edge), kafkaOf(t, connecttest.Start(t, connecttest.Options{}))
 	link := newProxy(t, to.address)
-	from.create("t", 1, "segment.bytes", "4194304", "retention.bytes", "1")
+	from.create("t", 1, "segment.bytes", "4194304", "retention.bytes", "1", "cairn.full", "trim")
 	edge.Create("cloud", "uplink", keyValues{"bootstrap.servers": link.address(), "topics": "t", "site": "s", "linger.ms": "10"})
 	get := statusOf(t, edge, "cloud")
 	from.produce("t", "first")
