@@ -244,7 +244,8 @@ func TestMQTTSourceStoresAwkwardMessages(t *testing.T) {
 			t.Errorf("the records are %+v, %+v and %+v", all[0], all[1], all[2])
 		}
 		letters := n.records("_dead_letters")
-		if len(letters) != 2 || len(letters[0].Value) != 1500_000 || string(letters[1].Key) != "a/huge" || !strings.HasPrefix(string(letters[1].Value), "yyy") {
+		whole := strings.Repeat("x", 1500_000) + strings.Repeat("y", 20<<20) // the second one is in parts
+		if strings.Join(recordValues(letters), "") != whole || string(letters[1].Key) != "a/huge" {
 			t.Errorf("the dead letters are %.20q", recordValues(letters))
 		}
 		n.awaitConnectorStatus("c", `"retries":0`)
