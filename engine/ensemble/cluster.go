@@ -37,6 +37,9 @@ type Cluster struct {
 	Acts []Act `json:"acts,omitempty"`
 	// Problem describes what is wrong. It is empty if the ensemble is healthy.
 	Problem string `json:"trouble,omitempty"`
+	// Applying means that the reporting server is not a member yet, and that a member has responded
+	// to it. Problem then says what the server waits for.
+	Applying bool `json:"-"`
 }
 
 // ClusterMember describes one server in a Cluster.
@@ -112,7 +115,7 @@ func (o *owner) describeCluster() Cluster {
 	c := Cluster{
 		Server: o.e.cfg.NodeID, Leader: o.raft.Leader(), Serving: o.e.serving.Load(), Term: o.node.BasicStatus().HardState.GetTerm(),
 		Zxid: o.e.tree.Zxid(), Rules: o.e.tree.Rules(), Version: o.members.Servers().Version,
-		Ensemble: o.members.Ensemble(),
+		Ensemble: o.members.Ensemble(), Applying: o.members.Applying(),
 	}
 	if o.raft.Leads() {
 		c.Acts = o.acts

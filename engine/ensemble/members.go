@@ -25,6 +25,8 @@ var (
 	ErrRejoin = membership.ErrRejoin
 	// ErrSuperseded is an error of Deps.Request.
 	ErrSuperseded = membership.ErrSuperseded
+	// ErrTLSRequired is an error of Deps.Request.
+	ErrTLSRequired = membership.ErrTLSRequired
 	// ErrRemoved means that this node was removed from the ensemble.
 	ErrRemoved = membership.ErrRemoved
 	// ErrForgot means that the log lacks entries that this node has acknowledged.

@@ -74,3 +74,37 @@ func TestMachineAtAnotherAddressMayOnlyInquire(t *testing.T) {
 		})
 	}
 }
+
+// A new node at an address that the member does not know soon uses up its handshakes.
+func TestFailedRequestShowsThatTLSIsRequired(t *testing.T) {
+	listed := map[uint64]identity.Public{2: newKey(t).Public()}
+	for name, c := range map[string]struct {
+		cluster string
+		keys    Keys
+		want    bool
+	}{
+		"a member that checks addresses": {"", Keys{Of: listed, ByAddress: true}, true},
+		"a member that requires keys":    {"", Keys{Of: listed, Only: true}, true},
+		"an empty node":                  {"", Keys{}, false},
+		"a machine that bootstraps":      {"lobby", Keys{Only: true}, false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			deps, cfg := Deps{Listen: timetest.Listen, Dial: timetest.DialContext}, testConfig(1)
+			cfg.Key, cfg.Peers = newKey(t), Peers{2: {"127.0.0.1:1"}}
+			cfg.Cluster += c.cluster
+			l := beginOn(t, cfg, deps, &space{})
+			l.Handle(Raft, callerEcho{&space{}})
+			l.SetKeys(c.keys)
+			l.Start()
+
+			cfg = testConfig(2)
+			cfg.Key, cfg.Peers = newKey(t), Peers{1: {l.Listener().Address().String()}}
+			other := beginOn(t, cfg, deps, &space{})
+			for i := range 2 * attemptsAtOnceEach {
+				if _, err := other.Request(Raft, 1, []byte("silence")); errors.Is(err, ErrTLSRequired) != c.want {
+					t.Errorf("%s: request %d: %v", name, i, err)
+				}
+			}
+		})
+	}
+}

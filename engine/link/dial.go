@@ -103,6 +103,9 @@ func (l *Link) dial(ctx context.Context, id laneID, address string, p timeoutSte
 	// The peer already requires TLS, but this node has not learned that yet. Retry with TLS.
 	case errors.Is(err, verdictKey) && !secure && l.machine != nil:
 		c, err = l.greet(ctx, address, h, true, p)
+		if err != nil {
+			err = afterPlaintext{err}
+		}
 	}
 	return c, err
 }

@@ -50,6 +50,9 @@ func (l *Link) Request(p Protocol, to uint64, request []byte) ([]byte, error) {
 	_ = c.SetDeadline(time.Now().Add(l.extend(requestTimeout)))
 	b, err := exchange(c, request)
 	if err != nil {
+		if _, secure := c.(tlsConn); secure && !l.onlyKeys() {
+			err = afterPlaintext{err}
+		}
 		return nil, fmt.Errorf("send request to node %d at %s: %w", to, c.RemoteAddr(), err)
 	}
 	return b, nil

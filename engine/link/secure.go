@@ -176,6 +176,16 @@ type tlsConn struct {
 
 func (u tlsConn) Close() error { return u.NetConn().Close() }
 
+// ErrTLSRequired matches the error of a connection or request that has failed after the other node
+// had refused plaintext. Only a member of a cluster does that. It checks the node id and the
+// cluster's name first, so a machine that is still bootstrapping does not cause this error.
+var ErrTLSRequired = errors.New("the other node requires TLS")
+
+// afterPlaintext makes an error match ErrTLSRequired, and keeps its text.
+type afterPlaintext struct{ error }
+
+func (e afterPlaintext) Unwrap() []error { return []error{e.error, ErrTLSRequired} }
+
 // target is a node and an address at which it was dialed.
 type target struct {
 	nodeID  uint64

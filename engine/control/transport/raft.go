@@ -75,8 +75,11 @@ func (r *Raft) Request(to uint64, request []byte) ([]byte, error) {
 func (r *Raft) RequestAsync(to uint64, request []byte, done func([]byte, error)) {
 	r.running.Go(func() {
 		response, err := r.Request(to, request)
-		if errors.Is(err, link.ErrSuperseded) {
+		switch {
+		case errors.Is(err, link.ErrSuperseded):
 			err = ensemble.ErrSuperseded
+		case errors.Is(err, link.ErrTLSRequired):
+			err = ensemble.ErrTLSRequired
 		}
 		done(response, err)
 	})

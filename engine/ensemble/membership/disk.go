@@ -54,6 +54,9 @@ type Disk struct {
 	// diverged. The node then looks empty, but an ensemble already exists, so the node must not take
 	// part in bootstrapping a new one.
 	Corrupt bool `json:"corrupt,omitempty"`
+	// Existing means that this directory is empty, and that the node has evidence of an existing
+	// ensemble (see existing.go).
+	Existing bool `json:"existing,omitempty"`
 	// Incidents are those that this node has detected, and not yet written to the tree.
 	Incidents quorum.Incidents `json:"incidents,omitempty"`
 	// Fence is set once this node knows that its ensemble was recovered without it.
@@ -124,7 +127,8 @@ func ReadDisk(in Directory) (Disk, error) {
 	if d.Corrupt {
 		return newDisk(in, Disk{Corrupt: true, Servers: d.Servers, Changed: d.Changed, Keys: d.Keys, Incidents: d.Incidents})
 	}
-	return newDisk(in, Disk{Left: d.Left, Incidents: slices.DeleteFunc(d.Incidents, func(i quorum.Incident) bool { return !i.Recovery })})
+	incidents := slices.DeleteFunc(d.Incidents, func(i quorum.Incident) bool { return !i.Recovery })
+	return newDisk(in, Disk{Left: d.Left, Existing: d.Existing || d.Ensemble != "", Incidents: incidents})
 }
 
 // newDisk gives the data directory a new identity: it generates a new random name and writes
@@ -173,7 +177,7 @@ func (d *Disk) Recall(server uint64, fresh bool) (bool, error) {
 		return true, d.Write()
 	case d.Begun:
 		d.in.Log.Warn("this node's raft log is missing; rejoining the cluster as a new member", "dir", d.in.Path)
-		lost, err := newDisk(d.in, Disk{})
+		lost, err := newDisk(d.in, Disk{Existing: d.Ensemble != ""})
 		*d = lost
 		return false, err
 	}

@@ -20,10 +20,10 @@ import (
 //     founder) if this directory was present at bootstrap, or else an id that the leader has
 //     assigned.
 //   - No server has started raft, and either all servers are empty, or a majority of the voters is
-//     empty and bootstrapWait has passed. The ensemble then bootstraps with the configured voters,
-//     whose raft ids equal their server ids (incarnation 0). Every responding server has first
-//     saved the random name that identifies this directory, so the directory is recognized as a
-//     founder even after a crash.
+//     empty and has no evidence of an existing ensemble (existing.go). The ensemble then bootstraps
+//     with the configured voters, whose raft ids equal their server ids (incarnation 0). Every
+//     responding server has first saved the random name that identifies this directory, so the
+//     directory is recognized as a founder even after a crash.
 //
 // An empty directory never gets a raft id that was used before, because the node would vote as if
 // that id had never acknowledged any entry.
@@ -62,6 +62,10 @@ type joining struct {
 	// here.
 	misplaced bool
 	listed    bool // this node's raft id came from the roster
+	answered  bool // a server that is not empty has responded
+	advised   bool // see logExisting
+
+	emptySince map[uint64]time.Duration // when each server first responded that it is empty
 }
 
 // Beginning holds the parameters with which a node starts taking part in raft.
@@ -84,7 +88,10 @@ func (m *Members) Poll() Action {
 	}
 	j := &m.joining
 	if j.responses == nil {
-		*j = joining{since: m.raft.Now, pause: pollInterval, inFlight: map[uint64]bool{}, responses: map[uint64]Response{}}
+		*j = joining{
+			since: m.raft.Now, pause: pollInterval,
+			inFlight: map[uint64]bool{}, responses: map[uint64]Response{}, emptySince: map[uint64]time.Duration{},
+		}
 	}
 	if m.Limbo() {
 		if a, decided := m.decide(); decided {
@@ -166,6 +173,9 @@ func (m *Members) HandleResponse(server uint64, purpose Purpose, b []byte, err e
 	}
 	delete(j.inFlight, server)
 	delete(j.responses, server)
+	if errors.Is(err, ErrTLSRequired) {
+		return Action{End: m.noteExisting()}
+	}
 	var a Response
 	if err != nil || json.Unmarshal(b, &a) != nil || m.nameless() && !a.Kin {
 		return Action{}
@@ -173,13 +183,14 @@ func (m *Members) HandleResponse(server uint64, purpose Purpose, b []byte, err e
 	if !m.Limbo() && m.fromOtherEnsemble(server, &a) {
 		return Action{} // ignore a response, and its addresses, from another ensemble
 	}
+	if a.Existing {
+		a.State = StateEmpty
+	}
 	j.responses[server] = a
 	m.learnServers(&a)
 	switch {
 	case m.Limbo():
-		j.logStatus(&m.cfg, m.deps.Log, server, a)
-		act, _ := m.decide()
-		return act
+		return m.onJoinResponse(server, a)
 	case m.disk.Ensemble == "" && a.Kin:
 		m.setEnsemble(a.Ensemble)
 	case m.disk.Fence.Split:
@@ -188,6 +199,24 @@ func (m *Members) HandleResponse(server uint64, purpose Purpose, b []byte, err e
 		return m.Rejoin(fmt.Errorf("%w (reported by node %d)", ErrRemoved, server))
 	}
 	return Action{}
+}
+
+// onJoinResponse handles a response to a node that has not joined yet.
+func (m *Members) onJoinResponse(server uint64, a Response) Action {
+	j := &m.joining
+	j.logStatus(&m.cfg, m.deps.Log, server, a)
+	if a.State != StateEmpty {
+		j.answered = true
+	} else if _, known := j.emptySince[server]; !known {
+		j.emptySince[server] = m.raft.Now
+	}
+	if a.State != StateEmpty || a.Existing {
+		if err := m.noteExisting(); err != nil {
+			return Action{End: err}
+		}
+	}
+	act, _ := m.decide()
+	return act
 }
 
 // learnServers takes the server ids and addresses from a response, so that those servers are polled
@@ -255,17 +284,21 @@ func (m *Members) Waits() string {
 		return "this node's log is corrupt: it is waiting for the other nodes to supply the lost entries or to elect a leader"
 	}
 	if m.Limbo() {
-		return "this node does not belong to a cluster yet: " + m.joining.why(m.cfg.Admit, m.others())
+		return "this node does not belong to a cluster yet: " + m.whyNotJoined()
 	}
 	return cmp.Or(m.disk.Fence.String(), m.joining.foreign, m.Comparison.comparing())
 }
 
-// why explains what a node that has not joined is waiting for.
-func (j *joining) why(admit bool, others []uint64) string {
+// Applying reports whether this node has not joined yet, and a member has responded to it.
+func (m *Members) Applying() bool { return m.Limbo() && m.joining.answered }
+
+// whyNotJoined explains what a node that has not joined is waiting for.
+func (m *Members) whyNotJoined() string {
+	j, others := &m.joining, m.others()
 	switch reported := j.reported; {
 	case j.refusal != "":
 		return j.refusal
-	case reported == StateUnknownServer && admit:
+	case reported == StateUnknownServer && m.cfg.Admit:
 		return "this node has asked to join; the leader's log output says why it was not admitted"
 	case reported == StateUnknownServer:
 		return "add it with reconfig, or with `cairn cluster add`"
@@ -273,6 +306,8 @@ func (j *joining) why(admit bool, others []uint64) string {
 		return "another running node has the same ID"
 	case reported == StateOlder:
 		return j.older
+	case m.disk.Existing && !m.disk.Corrupt:
+		return m.existingAdvice()
 	}
 	silent := 0
 	for _, server := range others {
@@ -327,8 +362,8 @@ func (j *joining) left(disk *Disk, a *Response, now time.Duration) bool {
 // following:
 //
 //   - All configured servers have empty data directories.
-//   - A majority of the voters have empty data directories, and the other servers have not
-//     responded for bootstrapWait.
+//   - A majority of the voters have had empty data directories for bootstrapWait, the other servers
+//     do not respond, and there is no evidence of an existing ensemble.
 func (m *Members) mayBootstrap() bool {
 	voters := m.cfg.Voters
 	if m.disk.Corrupt || !slices.Contains(voters, m.cfg.Server) {
@@ -345,11 +380,20 @@ func (m *Members) mayBootstrap() bool {
 			all = false
 		case a.State != StateEmpty:
 			return false // an ensemble already exists
-		case slices.Contains(voters, server):
+		case slices.Contains(voters, server) && m.raft.Now-m.joining.emptySince[server] >= bootstrapWait:
 			empty++
 		}
 	}
-	return all || empty >= quorum.Majority(len(voters)) && m.raft.Now-m.joining.since >= bootstrapWait
+	switch {
+	case all:
+		return true
+	case empty < quorum.Majority(len(voters)) || m.raft.Now-m.joining.since < bootstrapWait:
+		return false
+	case m.disk.Existing:
+		m.logExisting()
+		return false
+	}
+	return true
 }
 
 // begin durably records this node's raft id, and returns the action that starts raft. The ensemble
@@ -367,6 +411,7 @@ func (m *Members) begin(b Beginning, ensemble string) Action {
 		m.disk.EmptyPeers = nil
 	}
 	m.disk.Raft, m.disk.Begun, m.disk.Ensemble, m.disk.Left = b.ID, true, ensemble, ""
+	m.disk.Existing = false
 	m.named(ensemble)
 	if err := m.disk.Write(); err != nil {
 		return Action{End: err}

@@ -103,6 +103,9 @@ type Response struct {
 	End uint64 `json:"end,omitempty"`
 	// Leads reports whether the responder is the leader. Older builds omit it.
 	Leads *bool `json:"leads,omitempty"`
+	// Existing means that the responder is empty, and has Disk.Existing. State is then StateWait, so
+	// that older builds, which ignore this field, do not bootstrap either.
+	Existing bool `json:"existing,omitempty"`
 	// Refusal says why the requester is not admitted, and what to do. Older builds omit it.
 	Refusal string `json:"refusal,omitempty"`
 	// Entries is one chunk of the encoded log entries that Request.Entries requested. EntriesBytes

@@ -113,6 +113,9 @@ func (m *Members) statusOfEmpty(q *Request) (Response, Action) {
 // data directory. If the ensemble then bootstraps, that record shows that the requester is one of
 // the initial members.
 func (m *Members) respondEmpty(q *Request) (Response, Action) {
+	if m.showsExisting(q) {
+		return Response{State: StateWait}, Action{End: m.noteExisting()}
+	}
 	if q.Raft != 0 || m.cfg.Salvaging || m.disk.Corrupt {
 		return Response{State: StateWait}, Action{}
 	}
@@ -120,6 +123,9 @@ func (m *Members) respondEmpty(q *Request) (Response, Action) {
 		if err := m.disk.Write(); err != nil {
 			return Response{State: StateWait}, Action{End: err}
 		}
+	}
+	if m.disk.Existing {
+		return Response{State: StateWait, Existing: true}, Action{}
 	}
 	return Response{State: StateEmpty}, Action{}
 }
