@@ -20,7 +20,7 @@ func (m *Manager) Status(done func(ensemble.Cluster, error)) {
 			c, err = m.standaloneStatus(), nil
 		}
 		if c.Leader == 0 && m.deps.Link != nil {
-			c.Problem = problemWithoutLeader(c.Problem, m.deps.Link.KeyRejected(), m.Bootstrapping())
+			c.Problem = problemWithoutLeader(c, m.deps.Link.KeyRejected(), m.Bootstrapping())
 		}
 		if m.IsClone() {
 			c.Problem = ErrClone.Error()
@@ -31,17 +31,18 @@ func (m *Manager) Status(done func(ensemble.Cluster, error)) {
 
 // problemWithoutLeader explains why a node knows no leader. The initial members of a new cluster
 // leave the bootstrap phase one after another, and accept no key before that, which is no eviction.
-func problemWithoutLeader(problem string, rejected, bootstrapping bool) string {
+// Nor is the rejection of a node that waits to be admitted at its listed address.
+func problemWithoutLeader(c ensemble.Cluster, rejected, bootstrapping bool) string {
 	const stillBootstrapping = "the cluster is still forming, which normally takes a few seconds: "
 	switch {
 	case bootstrapping && rejected:
 		return stillBootstrapping + "the other initial nodes do not accept this node yet; if this lasts, run `cairn cluster status` on them"
-	case bootstrapping && problem != "":
-		return stillBootstrapping + problem
-	case rejected:
+	case bootstrapping && c.Problem != "":
+		return stillBootstrapping + c.Problem
+	case rejected && !c.Applying:
 		return ProblemRejected
 	}
-	return problem
+	return c.Problem
 }
 
 // AwaitStatus is like Status, but blocks. If the context ends first, it returns the context's cause.
