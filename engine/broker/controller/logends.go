@@ -140,11 +140,13 @@ func (o *owner) epochsReported(m *message) {
 		o.all, o.sweep = true, ""
 		return
 	}
-	if !errors.Is(m.err, kerr.StaleBrokerEpoch) { // the broker has restarted, and is about to register
-		o.log.Warn("cannot get a broker's leader epochs; retrying", "broker", m.broker, "error", m.err)
+	restarted := errors.Is(m.err, kerr.StaleBrokerEpoch) // the broker is about to register
+	if !r.silent && !restarted {
+		o.log.Warn("cannot get a broker's leader epochs; retrying until it responds", "broker", m.broker, "error", m.err)
 	}
+	r.silent = true
 	if r.known {
-		r.silent, o.all, o.sweep = true, true, ""
+		o.all, o.sweep = true, ""
 		return
 	}
 	o.retryAt = o.now + retryDelay
