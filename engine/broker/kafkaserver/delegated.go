@@ -44,7 +44,7 @@ func (s *Server) mechanismsOf(p *delegator) (_ []string, exists bool) {
 // which would accept the principal's own connection, so that a service exposes nothing new. Admins
 // need none, because they can download a backup of all topics in any case.
 //
-// The error wraps policy.ErrNoListener or policy.ErrStarting.
+// The error wraps policy.ErrNoListener, or is temporary: policy.ErrStarting or net.ErrClosed.
 func (s *Server) Admits(p *policy.Principal) error { return s.admits(&delegator{Principal: p}) }
 
 func (s *Server) admits(p *delegator) error {
@@ -64,6 +64,9 @@ func (s *Server) admits(p *delegator) error {
 	}
 	if s.listenerFor(p) != nil {
 		return nil
+	}
+	if slices.ContainsFunc(s.listeners, func(l *listener) bool { return l.acceptor.Address() == nil }) {
+		return fmt.Errorf("node %d is stopping: %w", s.cfg.BrokerID, net.ErrClosed)
 	}
 	if slices.ContainsFunc(s.listeners, func(l *listener) bool { return p.Reaches(l.acceptor.Address()) }) {
 		if p.User == nil && !p.Local() {
