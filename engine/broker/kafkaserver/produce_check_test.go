@@ -1,7 +1,6 @@
 package kafkaserver
 
 import (
-	"bytes"
 	"encoding/binary"
 	"fmt"
 	"slices"
@@ -72,11 +71,13 @@ func TestCompressedBatchesAreValidated(t *testing.T) {
 	records := plain[batch.HeaderSize:]
 	block := binary.LittleEndian.AppendUint32(nil, uint32(len(records)<<3|1))[:3]
 	check("a large zstd window", withData(plain, batch.Zstd, slices.Concat([]byte("\x28\xb5\x2f\xfd\x00\x88"), block, records)), true)
+	large := batchOf(func(*batch.Options) {}, string(make([]byte, 5<<20)))
+	check("one large Snappy block", withData(large, batch.Snappy, snappy.Encode(nil, large[batch.HeaderSize:])), true)
 	check("a high ratio", batchOf(func(o *batch.Options) { o.Codec = batch.Zstd }, string(make([]byte, 1<<20))), true)
 
 	// The timestamp of a batch that is too large to check is replaced, so that retention keeps it.
 	before := time.Now().UnixMilli()
-	huge := withData(dated(batch.None, 1, 1), batch.Snappy, snappy.Encode(nil, bytes.Repeat([]byte{1}, 5<<20)))
+	huge := withData(dated(batch.None, 1, 1), batch.Zstd, slices.Concat([]byte("\x28\xb5\x2f\xfd\x00\x90"), block, records)) // a window of 256 MiB
 	if p := c.tryProduce(9, produceRequest("default", 0, -1, huge)); p.ErrorCode != kerr.MessageTooLarge.Code {
 		t.Errorf("too large to check: code %d", p.ErrorCode)
 	}

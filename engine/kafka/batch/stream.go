@@ -75,7 +75,7 @@ func (s *Streamer) open(codec Codec, compressed []byte) (err error) {
 	case Gzip:
 		r, err = &s.gzip, s.gzip.Reset(&s.src)
 	case Snappy:
-		s.snappy = snappyReader{compressed: compressed, scratch: s.snappy.scratch}
+		s.snappy = snappyReader{compressed: compressed, out: s.snappy.out[:0]}
 		r = &s.snappy
 	case LZ4:
 		if s.lz4 == nil {
