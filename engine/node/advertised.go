@@ -20,6 +20,9 @@ func (n *Node) monitorAdvertised() []health.FactSource {
 		Bound: func() []net.Addr { return slices.Collect(maps.Values(n.Addresses())) },
 	}
 	for _, l := range n.broker.Listeners() {
+		if l.RequiresLogin && !l.Login() {
+			continue // the check has no client certificate, so it would only cause a warning
+		}
 		if at, ok := l.Address.(*net.TCPAddr); ok && l.AdvertisedPort == 0 {
 			l.AdvertisedPort = int32(at.Port)
 		}

@@ -69,6 +69,9 @@ type Config struct {
 	Log     *slog.Logger
 }
 
+// ErrExpected is the error with which a Handshake closes a connection without a warning.
+var ErrExpected = errors.New("the connection was expected to be refused")
+
 // Handshake authenticates a new connection, and returns the connection to use from then on. It also
 // returns the client's certificate if the client proved that it holds the private key, and nil
 // otherwise. The handshake must return when ctx is done.
@@ -261,7 +264,7 @@ func (d *Listener) Admit(c net.Conn) {
 		} else if g.slots.wasEvicted(g) {
 			err = fmt.Errorf("more than %d connections are unauthenticated, so the oldest was closed", g.slots.unauthenticatedMax())
 		}
-		if err != nil {
+		if err != nil && !errors.Is(err, ErrExpected) {
 			d.logRefusal(g, kindOf(err), err)
 		}
 	})

@@ -15,6 +15,7 @@ import (
 	"cairn/engine/auth"
 	"cairn/engine/auth/policy"
 	"cairn/engine/kafka/catalog"
+	"cairn/engine/kafka/settings"
 	"cairn/engine/kafka/wire"
 	"cairn/platform/listen"
 )
@@ -93,11 +94,27 @@ func (s *Server) detectTLS(cfg *ListenerConfig) listen.Handshake {
 		case first == listen.TLSFirst && secure != nil: // no valid frame length starts with this byte
 			return secure(ctx, listen.Unread(c, first))
 		case rule.TLS == policy.Required:
-			s.noteRemoteRefusal(cfg, addrOf(c.RemoteAddr()))
+			if first == 0 { // how the length of a client's first request begins, unlike other protocols
+				if isAddressCheck(ctx, c) {
+					return nil, nil, listen.ErrExpected
+				}
+				s.noteRemoteRefusal(cfg, addrOf(c.RemoteAddr()))
+			}
 			return nil, nil, rule.Check(false, false)
 		}
 		return &replayed{c, first}, nil, nil
 	}
+}
+
+// isAddressCheck reports whether a request, of which the first byte has been read, is a node's check
+// of its advertised address. Behind NAT, that check comes from a foreign address. It reads only once,
+// so that a client with a shorter request does not wait for its refusal.
+func isAddressCheck(ctx context.Context, c net.Conn) bool {
+	defer context.AfterFunc(ctx, func() { _ = c.SetReadDeadline(time.Unix(1, 0)) })() // fails only after Close
+	const idAt = 3 + wire.HeaderMin + 2
+	var b [idAt + len(settings.AddressCheckClientID)]byte
+	_, err := c.Read(b[:])
+	return err == nil && string(b[idAt:]) == settings.AddressCheckClientID
 }
 
 // admit sets up the authentication of a new connection. It returns false if the connection must be

@@ -70,27 +70,65 @@ func (s *Server) RefusedClients() []RefusedClient {
 	})
 }
 
-// remoteRefusalsKept is how long RefusedAddresses lists an address. A refused client keeps retrying.
-const remoteRefusalsKept = 10 * time.Minute
+const (
+	// A client is reported once it has been refused for remoteRefusalsSpan, without a pause longer than
+	// remoteRefusalsPause. A mistyped command gives up sooner, and Kafka's clients retry more often.
+	remoteRefusalsSpan  = time.Minute
+	remoteRefusalsPause = 45 * time.Second
+	// remoteRefusalsKept is how long RefusedAddresses then lists its address.
+	remoteRefusalsKept = 10 * time.Minute
+)
+
+// refusedAddress is an address whose clients were refused without a long pause from since to last.
+type refusedAddress struct {
+	address     netip.Addr
+	since, last time.Duration
+	listedUntil time.Duration
+}
+
+// refusedAddresses holds the addresses that were refused most recently, the latest one last.
+type refusedAddresses struct {
+	mu  sync.Mutex // protects all
+	all []refusedAddress
+}
+
+func (r *refusedAddresses) add(now time.Duration, from netip.Addr) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	a := refusedAddress{address: from, since: now, last: now}
+	if i := slices.IndexFunc(r.all, func(old refusedAddress) bool { return old.address == from }); i >= 0 {
+		a = r.all[i]
+		r.all = slices.Delete(r.all, i, i+1)
+	}
+	if now-a.last > remoteRefusalsPause {
+		a.since = now
+	}
+	a.last = now
+	if now-a.since >= remoteRefusalsSpan {
+		a.listedUntil = now + remoteRefusalsKept
+	}
+	r.all = append(r.all[max(len(r.all)+1-refusedClientsMax, 0):], a)
+}
+
+func (r *refusedAddresses) list(now time.Duration) (addresses []string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, a := range r.all {
+		if now < a.listedUntil {
+			addresses = append(addresses, a.address.String())
+		}
+	}
+	return addresses
+}
 
 // noteRemoteRefusal records the refusal of a plaintext client, if the listener would serve the same
 // client on loopback.
 func (s *Server) noteRemoteRefusal(cfg *ListenerConfig, from netip.Addr) {
 	if s.ruleFor(cfg, true).Check(false, false) == nil {
-		s.remoteRefusals.add(s.deps.Clock.Now().Mono, RefusedClient{Address: from.String()})
+		s.remoteRefusals.add(s.deps.Clock.Now().Mono, from)
 	}
 }
 
-// RefusedAddresses returns the addresses of the clients that were repeatedly refused only because
-// they are not on loopback.
-func (s *Server) RefusedAddresses() (addresses []string) {
-	now := s.deps.Clock.Now().Mono
-	s.remoteRefusals.mu.Lock()
-	defer s.remoteRefusals.mu.Unlock()
-	for _, c := range s.remoteRefusals.clients {
-		if c.Count >= refusalsMin && now-c.last < remoteRefusalsKept {
-			addresses = append(addresses, c.Address)
-		}
-	}
-	return addresses
-}
+// RefusedAddresses returns the addresses of the clients that keep being refused only because they are
+// not on loopback.
+func (s *Server) RefusedAddresses() []string { return s.remoteRefusals.list(s.deps.Clock.Now().Mono) }

@@ -79,7 +79,7 @@ type Server struct {
 	caughtUp   catchUp
 	recent     policy.Recent // disconnected clients, for Clients
 
-	remoteRefusals refusals // by the network rule, for RefusedAddresses
+	remoteRefusals refusedAddresses // by the network rule, for RefusedAddresses
 	backups        backupPauses
 	roles
 

@@ -3,9 +3,10 @@
 // the server.properties of a Kafka broker that still runs.
 //
 // A Monitor connects to each configured address, and sends an ApiVersions request that names this
-// cluster and node (KIP-1242). That request needs no login, and only this node accepts it. An address
-// that does not respond is no finding, because a node behind NAT may not reach its own address. The
-// package owns one goroutine.
+// cluster and node (KIP-1242). That request needs no login, and only this node accepts it. If the
+// responder lacks that version, the Monitor asks for its cluster ID, because it may be a proxy for this
+// node. An address that does not respond is no finding, because a node behind NAT may not reach its own
+// address. The package owns one goroutine.
 package advertised
 
 import (
@@ -36,6 +37,9 @@ const (
 	foreignInterval = 5 * time.Second
 	// identifyingVersion is the first version of ApiVersions that names a cluster and a node.
 	identifyingVersion = 5
+	// metadataVersion has the cluster ID, and every Kafka since 0.11 serves it.
+	metadataVersion  = 4
+	responseBytesMax = 1 << 20
 )
 
 // Deps are the dependencies of a Monitor.
@@ -132,7 +136,13 @@ func (m *Monitor) isForeign(ctx context.Context, address string, l settings.List
 		// The request holds no secret, and the other broker's certificate may be from any CA.
 		stream = tls.Client(conn, &tls.Config{ServerName: l.AdvertisedHost, InsecureSkipVerify: true}) //nolint:gosec // see above
 	}
-	return m.refusesIdentity(stream)
+	switch m.identify(stream) {
+	case kerr.RebootstrapRequired.Code:
+		return true
+	case kerr.UnsupportedVersion.Code:
+		return !l.Login() && m.isOtherCluster(stream)
+	}
+	return false
 }
 
 // isOwn reports whether a connection ends at one of this node's listeners, which need not speak Kafka:
@@ -150,23 +160,49 @@ func (m *Monitor) isOwn(conn net.Conn) bool {
 	})
 }
 
-// refusesIdentity reports whether a Kafka broker responds that it is not this node. A broker without
-// KIP-1242 refuses the version. In every version, the response begins with
-//
-//	| size int32 | correlation ID int32 | error code int16 |
-func (m *Monitor) refusesIdentity(stream io.ReadWriter) bool {
-	const correlationID = 0x63616972
+// identify names this node in an ApiVersions request. It returns the error code, with which every
+// version of the response begins, or 0 without a response.
+func (m *Monitor) identify(stream io.ReadWriter) int16 {
 	req := kmsg.NewPtrApiVersionsRequest()
 	req.Version = identifyingVersion
 	req.ClientSoftwareName, req.ClientSoftwareVersion = "cairn", "1"
 	req.ClusterID, req.NodeID = new(m.deps.ClusterID()), m.deps.NodeID
-	if _, err := stream.Write(kmsg.NewRequestFormatter(kmsg.FormatterClientID("cairn-address-check")).AppendRequest(nil, req, correlationID)); err != nil {
+	body := roundTrip(stream, req)
+	if len(body) < 2 {
+		return 0
+	}
+	return int16(binary.BigEndian.Uint16(body))
+}
+
+// isOtherCluster reports whether a broker states a cluster ID other than this node's.
+func (m *Monitor) isOtherCluster(stream io.ReadWriter) bool {
+	req := &kmsg.MetadataRequest{Version: metadataVersion, Topics: []kmsg.MetadataRequestTopic{}}
+	resp := &kmsg.MetadataResponse{Version: metadataVersion}
+	if resp.ReadFrom(roundTrip(stream, req)) != nil || resp.ClusterID == nil {
 		return false
 	}
-	var head [10]byte
+	return *resp.ClusterID != "" && *resp.ClusterID != m.deps.ClusterID()
+}
+
+// roundTrip sends a request, and returns the body of the response, or nil. The response must be
+//
+//	| size int32 | correlation ID int32 | body |
+func roundTrip(stream io.ReadWriter, req kmsg.Request) []byte {
+	const correlationID = 0x63616972
+	if _, err := stream.Write(kmsg.NewRequestFormatter(kmsg.FormatterClientID(settings.AddressCheckClientID)).AppendRequest(nil, req, correlationID)); err != nil {
+		return nil
+	}
+	var head [8]byte
 	if _, err := io.ReadFull(stream, head[:]); err != nil || binary.BigEndian.Uint32(head[4:]) != correlationID {
-		return false
+		return nil
 	}
-	code := int16(binary.BigEndian.Uint16(head[8:]))
-	return code == kerr.UnsupportedVersion.Code || code == kerr.RebootstrapRequired.Code
+	size := binary.BigEndian.Uint32(head[:])
+	if size < 4 || size > responseBytesMax {
+		return nil
+	}
+	body := make([]byte, size-4)
+	if _, err := io.ReadFull(stream, body); err != nil {
+		return nil
+	}
+	return body
 }

@@ -13,26 +13,31 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cairn/engine/control/doctor"
 	"cairn/engine/kafka/settings"
 )
 
-// brokerWith returns a connection to a broker that responds to one request with an error code.
-func brokerWith(code int16) net.Conn {
+// brokerWith returns a connection to a broker that responds to ApiVersions with an error code, and
+// then to Metadata with a cluster ID.
+func brokerWith(code int16, cluster string) net.Conn {
 	client, server := net.Pipe()
+	metadata := kmsg.MetadataResponse{Version: metadataVersion, ClusterID: &cluster}
 	go func() {
 		defer server.Close()
 		request := make([]byte, 1024)
-		if _, err := io.ReadAtLeast(server, request, 12); err == nil {
-			_, _ = server.Write(binary.BigEndian.AppendUint16(append([]byte{0, 0, 0, 6}, request[8:12]...), uint16(code)))
+		for _, body := range [][]byte{binary.BigEndian.AppendUint16(nil, uint16(code)), metadata.AppendTo(nil)} {
+			if _, err := io.ReadAtLeast(server, request, 12); err == nil {
+				_, _ = server.Write(slices.Concat(binary.BigEndian.AppendUint32(nil, uint32(4+len(body))), request[8:12], body))
+			}
 		}
 	}()
 	return client
 }
 
 func TestAnAddressOfAnotherBrokerIsReported(t *testing.T) {
-	codes := map[string]int16{"own:9092": 0, "kafka:9092": kerr.UnsupportedVersion.Code, "cairn:9092": kerr.RebootstrapRequired.Code}
+	codes := map[string]int16{"own:9092": 0, "proxy:9092": kerr.UnsupportedVersion.Code, "kafka:9092": kerr.UnsupportedVersion.Code, "cairn:9092": kerr.RebootstrapRequired.Code}
 	var log bytes.Buffer
 	deps := Deps{
 		NodeID: 1, ClusterID: func() string { return "id" }, Log: slog.New(slog.NewTextHandler(&log, nil)),
@@ -41,10 +46,10 @@ func TestAnAddressOfAnotherBrokerIsReported(t *testing.T) {
 			if !runs {
 				return nil, syscall.ECONNREFUSED
 			}
-			return brokerWith(code), nil
+			return brokerWith(code, map[string]string{"proxy:9092": "id", "kafka:9092": "other"}[address]), nil
 		},
 	}
-	for _, host := range []string{"", "own", "kafka", "cairn", "nat"} {
+	for _, host := range []string{"", "own", "proxy", "kafka", "cairn", "nat"} {
 		deps.Listeners = append(deps.Listeners, settings.Listener{Protocol: settings.Plaintext, AdvertisedHost: host, AdvertisedPort: 9092})
 	}
 	m := New(deps)

@@ -1,5 +1,8 @@
 package settings
 
+// AddressCheckClientID is the client ID with which a node checks its advertised addresses.
+const AddressCheckClientID = "cairn-address-check"
+
 // AdvertisedHosts returns the hosts in advertised.listeners and listeners. A certificate must cover
 // them, because clients do not always say which host they expect: no client sends an IP address in
 // SNI, and Java does not send a host name without a dot. Invalid settings yield no hosts.
