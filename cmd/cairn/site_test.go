@@ -216,7 +216,6 @@ func TestSiteFileNamesLostProtections(t *testing.T) {
 	s, want := siteNode(t)
 	at := s.at["http"].String()
 	_, recipient, _ := strings.Cut(cairn("", "backup", "keygen", filepath.Join(t.TempDir(), "key")).out, "age1")
-	recipient, _, _ = strings.Cut(recipient, "+") // with its signing key, the runs would stay signed
 	file := strings.NewReplacer("HOST", at, "KEY", "age1"+strings.TrimSpace(recipient)).Replace(`
 [site]
 name = "shop8"

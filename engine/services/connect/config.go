@@ -31,7 +31,7 @@ func (r *Runtime) Validate(config map[string]string) (*task.Type, error) {
 func (r *Runtime) Masked(config map[string]string) map[string]string {
 	settings := task.CommonSettings()
 	if typ := r.typeOf(strings.TrimSpace(config[task.TypeSetting])); typ != nil {
-		settings, config = typ.AllSettings(), typ.Normalized(config)
+		settings = typ.AllSettings()
 	}
 	masked, _ := splitSecrets(settings, config)
 	return masked
@@ -76,7 +76,6 @@ func resolve(types []*task.Type, name string, config map[string]string, old *con
 	if err := unmask(typ, values, old); err != nil {
 		return typ, nil, errors.Join(append(errs, err)...)
 	}
-	values = typ.Normalized(values)
 	parsed, err := typ.Parse(values, fromFile)
 	for _, e := range settings.SettingErrors(err) {
 		e.Message = shorten(parsed.Redact(settings.Redact(typ.AllSettings(), values, e.Message)))
@@ -128,7 +127,7 @@ func unmask(typ *task.Type, values map[string]string, old *connector) error {
 		}
 		if old == nil || old.secrets[key] == "" {
 			errs = append(errs, settings.Invalid(key, "%s stands for a stored secret, but there is none: send the secret itself", settings.Mask))
-		} else if changed := changedDestination(known, old.values(), typ.Normalized(values)); changed != "" && !s.NeverSent {
+		} else if changed := changedDestination(known, old.values(), values); changed != "" && !s.NeverSent {
 			errs = append(errs, settings.Invalid(key, "send this secret again, because %s has changed", changed))
 		} else {
 			values[key] = old.secrets[key]

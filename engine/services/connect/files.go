@@ -51,9 +51,6 @@ func (r *Runtime) fileSettings(name string) (map[string]string, bool) {
 		return nil, false
 	}
 	values[task.NameSetting] = name
-	if typ, err := typeIn(r.types(), values); err == nil {
-		values = typ.Normalized(values)
-	}
 	return values, true
 }
 

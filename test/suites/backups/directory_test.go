@@ -26,7 +26,7 @@ func (s *site) scheduleToDirectory(keep int) string {
 		s.location = filepath.Join(s.t.TempDir(), "usb")
 	}
 	toml := fmt.Sprintf("[connector.offsite]\ntype = 'backup'\ndirectory = %q\nrecipients = %q\ninterval = '1s'\n'keep.runs' = %d\n'signing.key' = %q\n",
-		s.location, s.recipient, keep, signingKey)
+		s.location, s.recipient, keep, signingKey+s.signingKey)
 	s.Any().Configure(toml)
 	s.Restart()
 	return toml

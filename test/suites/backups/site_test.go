@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -29,6 +30,7 @@ type site struct {
 	t                             *testing.T
 	client                        *kgo.Client
 	identity, recipient, location string
+	signingKey                    string
 	proxy                         string // for the owner's commands
 }
 
@@ -37,14 +39,18 @@ func startSite(t *testing.T, cfg harness.Config) *site {
 	s := &site{t: t, Cluster: harness.StartCluster(t, cfg), identity: filepath.Join(t.TempDir(), "backup.key")}
 	s.AwaitBrokers()
 	s.client = s.Kafka(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0), kgo.ProducerBatchCompression(kgo.NoCompression()))
-	s.recipient = strings.TrimSpace(s.CLI("backup", "keygen", s.identity))
+	secret := filepath.Join(t.TempDir(), "backup.secret")
+	s.recipient = strings.TrimSpace(s.CLI("backup", "keygen", s.identity, "--signing-key-file", secret))
+	text, err := os.ReadFile(secret)
+	harness.Must(t, err)
+	s.signingKey = strings.TrimSpace(string(text))
 	return s
 }
 
 func (s *site) schedule(b *bucket, accessKey string, more ...string) {
 	s.location = b.url
 	s.CLI(append([]string{"connect", "create", "offsite", "--type", "backup", "url=" + b.proxied, "interval=1s",
-		"recipients=" + s.recipient, "access.key.id=" + accessKey, "secret.access.key=" + secretKey}, more...)...)
+		"recipients=" + s.recipient, "signing.key=" + s.signingKey, "access.key.id=" + accessKey, "secret.access.key=" + secretKey}, more...)...)
 }
 
 func (s *site) createTopic(name string, partitions int32, settings ...string) {

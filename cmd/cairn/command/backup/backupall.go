@@ -38,27 +38,27 @@ func addFullBackupFlags(c *cobra.Command) {
 }
 
 func backupKeygenCommand() *cobra.Command {
-	return &cobra.Command{
+	c := &cobra.Command{
 		Use: "keygen FILE", Short: "Create the keys for encrypting and signing backups", Args: cobra.ExactArgs(1),
-		Long: "Write a new age private key to FILE, and print the public key followed by a secret signing key.\n" +
-			"Pass that line to a backup connector's recipients or to `cairn backup --recipient`. It cannot\n" +
-			"decrypt a backup, but it can sign one, so do not publish it.\n\n" +
-			"FILE is all that `cairn restore --identity` needs to decrypt a backup and check its signature.\n" +
-			"Keep the whole file, away from the cluster's machines.",
-		Example: "  cairn backup keygen backup.key > backup.pub",
-		RunE: func(c *cobra.Command, args []string) error {
-			public, err := backupfile.GenerateKey(args[0])
-			if err != nil {
-				return fmt.Errorf("backup keygen: %w", err)
-			}
-			out := cli.NewPrinter(c)
-			out.Line(public)
-			if terminal.Is(c.InOrStdin()) { // a script may capture standard error with the key
-				cli.Note(c, "keep %s away from the site: a restore needs it; do not publish the printed key, because it signs the backups", args[0])
-			}
-			return cli.PrintJSON(out, map[string]any{"file": args[0], "recipient": public})
-		},
+		Long: "Write a new age private key to FILE, and print the public key. Pass the public key to a backup\n" +
+			"connector's recipients, or to `cairn backup --recipient`.\n\n" +
+			"For scheduled backups, add --signing-key-file, and set the connector's signing.key to the secret\n" +
+			"in that file. A restore with FILE then refuses every run that the secret has not signed.\n\n" +
+			"FILE is all that `cairn restore --identity` needs. Keep the whole file, away from the cluster's\n" +
+			"machines.",
+		Example: "  cairn backup keygen backup.key --signing-key-file backup.secret > backup.pub",
 	}
+	signing := c.Flags().String("signing-key-file", "", "also write a secret for a backup connector's signing.key to this new file")
+	c.RunE = func(c *cobra.Command, args []string) error {
+		public, err := backupfile.GenerateKey(args[0], *signing)
+		if err != nil {
+			return fmt.Errorf("backup keygen: %w", err)
+		}
+		out := cli.NewPrinter(c)
+		out.Line(public)
+		return cli.PrintJSON(out, map[string]any{"file": args[0], "recipient": public})
+	}
+	return c
 }
 
 // encryptionOf returns the encryption that the flags select, and its passphrase as keys. Without a

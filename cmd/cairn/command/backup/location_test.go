@@ -28,10 +28,14 @@ func TestSigningKeyFiles(t *testing.T) {
 func TestTheKeyFileAloneRequiresSignatures(t *testing.T) {
 	dir := t.TempDir()
 	current, earlier := filepath.Join(dir, "current"), filepath.Join(dir, "earlier")
-	printed, _ := backupfile.GenerateKey(current)
-	generated := printed[strings.Index(printed, "+"):]
-	text, _ := os.ReadFile(current)
-	os.WriteFile(earlier, []byte(strings.Replace(string(text), generated, "", 1)), 0o600)
+	secret := filepath.Join(dir, "secret")
+	printed, _ := backupfile.GenerateKey(current, secret)
+	backupfile.GenerateKey(earlier, "")
+	text, _ := os.ReadFile(secret)
+	generated := strings.TrimSpace(string(text))
+	if info, err := os.Stat(secret); err != nil || info.Mode().Perm() != 0o600 || strings.Contains(printed, generated) {
+		t.Fatalf("the signing key is not private: %q, %v, %v", printed, info, err)
+	}
 	for _, test := range []struct {
 		flags []string
 		want  string
@@ -39,6 +43,7 @@ func TestTheKeyFileAloneRequiresSignatures(t *testing.T) {
 		{[]string{"--identity", current}, generated},
 		{[]string{"--identity", earlier, "--identity", current}, generated},
 		{[]string{"--identity", earlier, "--signing-key-file", current}, generated},
+		{[]string{"--identity", earlier, "--signing-key-file", secret}, generated},
 		{[]string{"--identity", earlier}, ""},
 		{[]string{"--identity", current, "--allow-unsigned"}, ""},
 	} {

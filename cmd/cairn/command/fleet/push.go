@@ -16,7 +16,6 @@ import (
 	"cairn/engine/api"
 	"cairn/engine/api/fleet/order"
 	"cairn/engine/format/sitefile"
-	"cairn/engine/storage/backup/series"
 	"cairn/platform/lazy"
 )
 
@@ -115,9 +114,7 @@ func (s *siteSource) warnOfSharedSecrets(c *cobra.Command, tables []api.SiteTabl
 	for _, t := range tables {
 		for _, key := range slices.Sorted(maps.Keys(t.Values)) {
 			value := t.Values[key]
-			_, signingKeys := series.CutSigningKeys(value) // among a backup's recipients
-			secret := secretKey().MatchString(key) || signingKeys != nil
-			if value == "" || value == api.HiddenSecret || !secret || slices.Contains(s.secrets[value], site) {
+			if value == "" || value == api.HiddenSecret || !secretKey().MatchString(key) || slices.Contains(s.secrets[value], site) {
 				continue
 			}
 			s.secrets[value] = append(s.secrets[value], site)

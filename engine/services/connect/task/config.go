@@ -2,7 +2,6 @@ package task
 
 import (
 	"errors"
-	"maps"
 	"time"
 
 	"cairn/engine/servicekit/settings"
@@ -31,19 +30,9 @@ func CommonSettings() []settings.Setting {
 // AllSettings returns the common settings, followed by the type's own.
 func (t *Type) AllSettings() []settings.Setting { return append(CommonSettings(), t.Settings...) }
 
-// Normalized returns the values in the form that is stored and shown. It does not modify them.
-func (t *Type) Normalized(values map[string]string) map[string]string {
-	if t.Normalize != nil {
-		values = maps.Clone(values)
-		t.Normalize(values)
-	}
-	return values
-}
-
 // Parse validates a connector's settings. fromFile tells whether they come from cairn.toml. The error
 // joins one *settings.SettingError for each wrong setting.
 func (t *Type) Parse(values map[string]string, fromFile bool) (settings.Config, error) {
-	values = t.Normalized(values)
 	schema := settings.Schema{Name: t.Name, Settings: t.AllSettings(), Validate: t.Validate}
 	if t.Placement == Machine && !fromFile {
 		schema.Validate = nil

@@ -38,9 +38,6 @@ type Type struct {
 	// Full, if not nil, reports whether this node would refuse another task of the type.
 	Full func() bool
 
-	// Normalize, if not nil, rewrites values into the form that is stored and shown. It must leave
-	// that form unchanged.
-	Normalize func(values map[string]string)
 	// Validate, if not nil, checks what a Setting cannot express. It is called only if every single
 	// value is valid. It must not do I/O. It returns an error of Invalid, or several of them joined.
 	Validate func(settings.Config) error

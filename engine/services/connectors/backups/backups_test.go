@@ -132,19 +132,7 @@ func TestOnlyOwnSeriesAreRemembered(t *testing.T) {
 	check("c", true, "{c []}")
 }
 
-func TestRecipientsBringTheirSigningKeys(t *testing.T) {
-	const own = "a-key-of-the-user-0123456789"
-	identity, _ := age.GenerateX25519Identity()
-	public, typ := identity.Recipient().String(), Type(nil, nil)
-	printed := series.WithNewSigningKey(public)
-	generated := strings.TrimPrefix(printed, public)
-	for given, want := range map[string]string{"": generated, generated: generated, own + "\n": own + generated, "short": ""} {
-		values := map[string]string{directorySetting: "/usb", recipientsSetting: printed + "\n", signingSetting: given}
-		c, err := typ.Parse(typ.Normalized(values), true)
-		if (err != nil) != (want == "") || c.String(signingSetting) != want || strings.TrimSpace(c.String(recipientsSetting)) != public {
-			t.Errorf("with %q: %q and %q (%v)", given, c.String(recipientsSetting), c.String(signingSetting), err)
-		}
-	}
+func TestUnsignedRunsAreNoted(t *testing.T) {
 	if found := (&status{unsigned: true}).report(time.Time{}, month{}).Findings; len(found) != 1 || found[0].Code != codeUnsigned {
 		t.Errorf("unsigned runs have the findings %v", found)
 	}

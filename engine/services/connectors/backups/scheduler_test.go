@@ -57,7 +57,7 @@ func inSite(t *testing.T, more map[string]string, test func(*site)) {
 	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(time.Until(time.Date(2027, 1, 30, 0, 0, 0, 0, time.UTC)))
 		identity, _ := age.GenerateX25519Identity()
-		values := map[string]string{urlSetting: "https://s3.invalid/bucket", accessKeySetting: "a", secretKeySetting: "b", recipientsSetting: series.WithNewSigningKey(identity.Recipient().String())}
+		values := map[string]string{urlSetting: "https://s3.invalid/bucket", accessKeySetting: "a", secretKeySetting: "b", recipientsSetting: identity.Recipient().String(), signingSetting: series.NewSigningKey()}
 		maps.Copy(values, more)
 		s := &site{t: t, env: tasktest.NewEnv(t, Type(nil, nil), values), objects: map[string][]byte{}}
 		s.env.Clock = bubbleClock{began: time.Now()}

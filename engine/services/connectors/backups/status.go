@@ -41,8 +41,8 @@ const (
 	// access key lacks the permission to read or list, this is a note for a day. It is bad if the
 	// target does not list the run, or if the check fails twice. Grade: note or bad.
 	codeUnconfirmed task.Code = "backup-unconfirmed"
-	// The runs are not signed, because the connector has a public key without a signing key. A
-	// restore cannot detect a forged run. Grade: note.
+	// The runs are not signed, because the connector has no `signing.key`. A restore cannot detect a
+	// forged run. Grade: note.
 	codeUnsigned task.Code = "backup-unsigned"
 	// Old runs could not be deleted from the backup directory. Grade: bad.
 	codePruneFailed task.Code = "backup-prune-failed"
@@ -190,7 +190,7 @@ func (s *status) report(now time.Time, m month) task.Report {
 	findings := slices.Concat(s.findings(now), s.Doubts.findings(s.target, now), m.findings())
 	if s.unsigned {
 		findings = append(findings, task.Finding{Code: codeUnsigned, Text: "the runs are not signed, so a restore cannot detect a forged one; " +
-			"set recipients to the whole output of `cairn backup keygen`, or set signing.key"})
+			"set signing.key to the signing key from `cairn backup keygen`, or to a random text of which you keep a copy"})
 	}
 	return task.Report{Summary: summary, Details: details, Findings: findings}
 }

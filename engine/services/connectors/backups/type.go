@@ -61,7 +61,7 @@ type Require func(feature.Feature, feature.OfflinePolicy) error
 func Type(cluster Cluster, require Require) *task.Type {
 	return &task.Type{
 		Name: "backup", Doc: "Writes incremental, encrypted backups of the whole cluster to S3-compatible storage or a directory.",
-		Direction: task.Sink, Placement: task.Once, Settings: slices.Concat(ownSettings(), connectionSettings()), Normalize: moveSigningKeys, Validate: validate, Admit: require.admit, Test: test, Paused: paused,
+		Direction: task.Sink, Placement: task.Once, Settings: slices.Concat(ownSettings(), connectionSettings()), Validate: validate, Admit: require.admit, Test: test, Paused: paused,
 		HoldsOnlyWith: holdSetting,
 		Holds:         held,
 		Linger:        func(c settings.Config) time.Duration { return 2 * c.Duration(intervalSetting) },
@@ -72,14 +72,14 @@ func Type(cluster Cluster, require Require) *task.Type {
 func ownSettings() []settings.Setting {
 	const second, year = int64(time.Second), int64(365 * 24 * time.Hour)
 	return []settings.Setting{
-		{Name: recipientsSetting, Kind: settings.List, Required: true, Destination: true, Doc: "The age public keys that can decrypt the backups, as `cairn backup keygen` prints them. Their signing keys are moved to signing.key."},
+		{Name: recipientsSetting, Kind: settings.List, Required: true, Destination: true, Doc: "The age public keys that can decrypt the backups, from `cairn backup keygen`."},
 		{Name: intervalSetting, Kind: settings.Duration, Default: "1h", Min: second, Max: year, Doc: "The time from one run to the next."},
 		{Name: urlSetting, Destination: true, Check: checkURL, Doc: "The bucket and this site's prefix, as `https://HOST/BUCKET/PREFIX` or `https://BUCKET.HOST/PREFIX`."},
 		{Name: directorySetting, FileOnly: true, Check: checkDirectory, Doc: "A directory instead of a bucket, prepared with `cairn backup init`."},
 		{Name: keepSetting, Kind: settings.Int, Default: "168", Max: 1_000_000, Doc: "The minimum number of runs that a directory keeps, or 0 for all. The node never prunes a bucket."},
 		{Name: holdSetting, Kind: settings.List, Doc: "The topics whose retention waits until a run has copied their records: names, or patterns with * and ?. A wildcard does not match a leading underscore."},
 		{Name: excludeSetting, Kind: settings.List, Doc: "The topics that are not backed up, in the same forms. Their retention does not wait either."},
-		{Name: signingSetting, Secret: true, NeverSent: true, Check: checkSigningKey, Doc: "The secret with which each run is signed, so that a restore can detect a forged backup. The default is the signing keys of the recipients. A key of your own signs in addition."},
+		{Name: signingSetting, Secret: true, NeverSent: true, Check: checkSigningKey, Doc: "The secret with which each run is signed, so that a restore can detect a forged backup. `cairn backup keygen --signing-key-file` creates one."},
 		{Name: pauseSetting, Kind: settings.Duration, Default: "1h", Min: second, Max: year, Doc: "How long a run may pause compaction to copy the compacted topics. After that, the run fails."},
 		{Name: timeoutSetting, Kind: settings.Duration, Default: "10m", Min: second, Max: year, Doc: "How long the target may take to store one object of about 4 MiB, besides the time that max.bytes.per.second requires."},
 	}
@@ -106,17 +106,6 @@ func checkDirectory(text string) error {
 	return nil
 }
 
-// moveSigningKeys moves the signing keys that come with the recipients to the setting that is secret.
-func moveSigningKeys(values map[string]string) {
-	recipients, keys := series.CutSigningKeys(values[recipientsSetting])
-	for _, key := range keys {
-		values[recipientsSetting] = recipients
-		if !strings.Contains(values[signingSetting], key) {
-			values[signingSetting] = strings.TrimSpace(values[signingSetting]) + key
-		}
-	}
-}
-
 func checkSigningKey(text string) error {
 	keys := series.SplitSigningKeys(text) // only the first can be the user's own
 	if len(keys) == 0 || len(keys[0]) < signingKeyBytesMin || strings.ContainsAny(keys[0], "\r\n") {
@@ -134,7 +123,7 @@ func (require Require) admit(ctx context.Context, c settings.Config, _ []task.Pe
 	}
 	if len(series.SplitSigningKeys(c.String(signingSetting))) > 1 {
 		if err := require(feature.BackupCosigning, feature.KnownNodes); err != nil { // an older node would take them for one key
-			return settings.Invalid(signingSetting, "several signing keys, of recipients or your own, are not available yet: %v", err)
+			return settings.Invalid(signingSetting, "several signing keys are not available yet: %v", err)
 		}
 	}
 	if !c.Has(excludeSetting) {

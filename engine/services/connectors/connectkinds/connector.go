@@ -160,20 +160,12 @@ func (a connectors) resolve(name string, have, want resource.Values) error {
 	}
 	want[task.NameSetting], want[task.TypeSetting] = "", ""
 	typ, err := a.runtime.Validate(config)
-	if err = cmp.Or(table.FaultsOf(err), resource.Choose(want, stateKey, "running", "paused", "stopped")); err != nil {
+	if err = cmp.Or(table.FaultsOf(err), resource.Choose(want, stateKey, "running", "paused", "stopped")); err != nil || have == nil {
 		return err
-	}
-	_ = a.runtime.Unmask(name, config) // Validate has accepted the masks
-	for key, value := range typ.Normalized(config) {
-		if value != config[key] {
-			want[key] = value
-		}
-	}
-	if have == nil {
-		return nil
 	}
 	stored := a.configOf(name, have)
 	_ = a.runtime.Unmask(name, stored) // a secret that stays masked counts as changed
+	_ = a.runtime.Unmask(name, config) // Validate has accepted the masks
 	before, _ := typ.Parse(stored, false)
 	after, _ := typ.Parse(config, false)
 	for _, key := range resource.Keys(have, want) {

@@ -14,19 +14,16 @@ import (
 var ErrOtherKey = errors.New("the run was not signed with this signing key: it may be forged; " +
 	"if the connector had another key, give that with --signing-key-file; to restore or read the run unchecked, add --allow-unsigned")
 
-// A generated signing key follows the public key that `cairn backup keygen` prints, as in
-// age1…+CAIRN-SECRET-…, and is also in the private key's file. So a connector gets a secret without a
-// further step, and a restore knows from its own file that the runs must be signed. Nothing at the
-// target could tell it that, because a forger controls the target.
+// A generated signing key has a mark, by which it is found in a comment of the private key's file. So
+// a restore knows from its own file that the runs must be signed. Nothing at the target could tell it
+// that, because a forger controls the target.
 const (
 	generatedKeyMark   = "+CAIRN-SECRET-"
 	generatedKeyLength = 26
 )
 
-// WithNewSigningKey appends a new signing key to a public key.
-func WithNewSigningKey(text string) string {
-	return text + generatedKeyMark + rand.Text()[:generatedKeyLength]
-}
+// NewSigningKey returns a random signing key.
+func NewSigningKey() string { return generatedKeyMark + rand.Text()[:generatedKeyLength] }
 
 // CutSigningKeys separates the generated signing keys from the rest of a text. Each key keeps its mark,
 // so keys can be appended to another text and cut from it again.

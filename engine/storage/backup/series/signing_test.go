@@ -40,7 +40,7 @@ func TestRunsOfAnotherSigningKey(t *testing.T) {
 }
 
 func TestEachKeyOfAConnectorVerifiesItsRuns(t *testing.T) {
-	keys := SplitSigningKeys(WithNewSigningKey(WithNewSigningKey("own\n")))
+	keys := SplitSigningKeys("own\n" + NewSigningKey() + NewSigningKey())
 	if len(keys) != 3 || keys[0] != "own" || keys[1] == keys[2] {
 		t.Fatalf("the keys are %q", keys)
 	}
@@ -54,7 +54,7 @@ func TestEachKeyOfAConnectorVerifiesItsRuns(t *testing.T) {
 			t.Errorf("key %d, without a signature: %v", i, err)
 		}
 	}
-	if _, err := decodeManifest(signed, WithNewSigningKey("")); !errors.Is(err, ErrOtherKey) {
+	if _, err := decodeManifest(signed, NewSigningKey()); !errors.Is(err, ErrOtherKey) {
 		t.Errorf("another key: %v", err)
 	}
 }

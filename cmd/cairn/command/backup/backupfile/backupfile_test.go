@@ -84,9 +84,9 @@ func TestAPassphraseInUTF16NeedsAByteOrderMark(t *testing.T) {
 
 func TestKeyFilesAsEditorsSaveThem(t *testing.T) {
 	t.Chdir(t.TempDir())
-	public, err := GenerateKey("key")
+	public, err := GenerateKey("key", "")
 	must(t, err)
-	if _, err := GenerateKey("key"); !errors.Is(err, os.ErrExist) {
+	if _, err := GenerateKey("key", ""); !errors.Is(err, os.ErrExist) {
 		t.Fatalf("a key was overwritten: %v", err)
 	}
 	private, err := os.ReadFile("key")
@@ -114,7 +114,7 @@ func TestKeyFilesAsEditorsSaveThem(t *testing.T) {
 
 func TestDamagedFilesAreRefused(t *testing.T) {
 	t.Chdir(t.TempDir())
-	public, err := GenerateKey("key")
+	public, err := GenerateKey("key", "")
 	must(t, err)
 	e, err := WithRecipients([]string{public}, nil)
 	must(t, err)

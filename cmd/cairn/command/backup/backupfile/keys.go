@@ -28,7 +28,6 @@ func WithRecipients(keys, files []string) (envelope.Encryption, error) {
 		if strings.Contains(text, "AGE-SECRET-KEY-") {
 			return fmt.Errorf("%s holds a private key: give the public key, which starts with age1", source)
 		}
-		text, _ = series.CutSigningKeys(text) // only scheduled backups are signed
 		list, err := age.ParseRecipients(strings.NewReader(text))
 		if err != nil {
 			return fmt.Errorf("%s is not a valid age public key, or a list with one such key per line; a public key starts with age1", source)
@@ -113,21 +112,39 @@ func readLines(name string) ([]string, error) {
 	return lines, nil
 }
 
-// GenerateKey writes a new private key to a file that must not exist, in the format of age-keygen. It
-// returns the public key with a new signing key, which the file has in a comment.
-func GenerateKey(name string) (public string, err error) {
+// GenerateKey writes a new private key to a file that must not exist, in the format of age-keygen, and
+// returns the public key. Unless signingName is empty, it writes a new signing key to that file, and to
+// a comment in the first one. A restore with that comment refuses unsigned runs, so a caller that
+// knows only of the public key must not get one.
+func GenerateKey(name, signingName string) (public string, err error) {
 	identity, err := age.GenerateX25519Identity()
 	if err != nil {
 		return "", err
 	}
-	f, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
-	if err != nil {
+	public = identity.Recipient().String()
+	text := "# public key: " + public + "\n" + identity.String() + "\n"
+	if signingName == "" {
+		return public, createSecret(name, text)
+	}
+	signing := series.NewSigningKey() + "\n"
+	if err := createSecret(name, "# signing key (keep this line): "+signing+text); err != nil {
 		return "", err
 	}
-	public = series.WithNewSigningKey(identity.Recipient().String())
-	_, err = io.WriteString(f, "# public key and signing key (keep this line): "+public+"\n"+identity.String()+"\n")
-	if err = errors.Join(err, f.Sync(), f.Close(), syncDirOf(name)); err != nil {
+	if err := createSecret(signingName, signing); err != nil {
 		return "", errors.Join(err, os.Remove(name))
 	}
 	return public, nil
+}
+
+// createSecret writes a new file that only its owner can read.
+func createSecret(name, text string) error {
+	f, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = io.WriteString(f, text)
+	if err = errors.Join(err, f.Sync(), f.Close(), syncDirOf(name)); err != nil {
+		return errors.Join(err, os.Remove(name))
+	}
+	return nil
 }
