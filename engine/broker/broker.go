@@ -353,7 +353,7 @@ func (b *Broker) openServer() error {
 		ProducerIDs: b.coordinators.ProducerIDs, Transactions: b.coordinators, CheckHanging: b.coordinators.CheckHangingOn, AutoCreator: b.controller,
 		LogDirs: b.dirs, Groups: b.coordinators.Groups, Controller: b.router, ACLs: b.router, Configs: b.catalog,
 		Settings: b.settings, SessionID: b.sessionID, GoodClock: b.deps.KeptClock, Recent: b.deps.Tree.ReadIndex, AwaitLeader: b.topics.AwaitLeader,
-		Serving: b.deps.Serving, Quorum: b.deps.Quorum, Users: b.deps.Users, PauseCompaction: b.care.PauseCompaction, Features: b.deps.Features,
+		Serving: b.deps.Serving, Quorum: b.deps.Quorum, Users: b.deps.Users, PauseCompaction: b.care.PauseCompaction,
 		Shares:         b.shares.Serve,
 		Rounds:         b.rounds,
 		AnchorHolds:    b.topics.AnchorHolds,

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"errors"
 	"slices"
 
 	"cairn/engine/base/feature"
@@ -41,6 +42,35 @@ func topicOverrides(s *catalog.Snapshot, f *facts, name string, topic *catalog.T
 		}
 	}
 	return overrides, nil
+}
+
+// setPartitioner makes a new conditional topic accept each key in only one partition, unless its
+// creator has chosen otherwise, or a node would not apply that.
+func setPartitioner(s *catalog.Snapshot, f *facts, overrides map[string]string, partitions int) {
+	if partitions == 1 || overrides[settings.KeyPartitioner] != "" || !s.Settings.Topic(overrides).Conditional {
+		return
+	}
+	if f.features != nil {
+		if _, mixed := errors.AsType[*feature.Error](f.features().Require(feature.KeyPartitioner, feature.KnownNodes)); mixed {
+			return
+		}
+	}
+	overrides[settings.KeyPartitioner] = settings.Murmur2Partitioner
+}
+
+// carryPartitioner adjusts the new overrides of a topic that checks where its keys are. A request that
+// replaces all settings keeps the check, of which its client may not know. The end of conditional
+// appends removes it, because the setting then no longer describes the records.
+func carryPartitioner(s *catalog.Snapshot, t *catalog.Topic, overrides map[string]string, replaces bool) {
+	if !t.Settings.Conditional || t.Settings.AnyPartitioner {
+		return
+	}
+	switch {
+	case !s.Settings.Topic(overrides).Conditional:
+		delete(overrides, settings.KeyPartitioner)
+	case replaces && overrides[settings.KeyPartitioner] == "":
+		overrides[settings.KeyPartitioner] = settings.Murmur2Partitioner
+	}
 }
 
 // gatedSettings are the topic settings that the previous release does not know.

@@ -182,6 +182,7 @@ func (a *alteration) topic(w *work, f *facts, r ResourceChange) *Error {
 	if t == nil || t.Deleting {
 		return refuse(kerr.UnknownTopicOrPartition, "The topic '%s' does not exist.", r.Name)
 	}
+	carryPartitioner(w.now, t, next, !a.req.Incremental)
 	if maps.Equal(t.Overrides, next) {
 		return nil
 	}

@@ -147,6 +147,7 @@ func (t *topicCreation) step(w *work, f *facts, trial bool) (result *CreatedTopi
 	if f.partitionsMax > 0 && w.now.PartitionCount()+len(replicas) > f.partitionsMax {
 		return refused(refuse(kerr.PolicyViolation, "The cluster's limit of %d partitions would be exceeded; it already has %d.", f.partitionsMax, w.now.PartitionCount()))
 	}
+	setPartitioner(w.now, f, overrides, len(replicas))
 	assignment := catalog.TopicAssignment{ID: t.id, Partitions: replicas, AutoReplication: auto, ManuallyAssigned: len(t.req.Assignments) > 0}
 	if len(overrides) > 0 || w.now.HasTopicConfig(t.req.Name) {
 		w.do(put(w.now.HasTopicConfig(t.req.Name), catalog.TopicConfigPath(t.req.Name), catalog.EncodeConfig(overrides)))

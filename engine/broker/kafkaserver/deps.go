@@ -8,7 +8,6 @@ import (
 
 	"cairn/engine/auth"
 	"cairn/engine/auth/policy"
-	"cairn/engine/base/feature"
 	"cairn/engine/broker/partition"
 	"cairn/engine/broker/replica"
 	"cairn/engine/broker/rounds"
@@ -66,9 +65,6 @@ type Deps struct {
 	// every change committed before the call. That may never happen while the ensemble has no
 	// leader. Recent is nil if the metadata is always up to date.
 	Recent func(done func(error))
-	// Features returns the members and their features, without blocking. It is nil if all members run
-	// this release.
-	Features func() feature.Nodes
 	// AwaitLeader is for a partition that the cluster metadata assigns to this node as leader, but
 	// whose local replica has not taken over yet. It calls the done callback once the replica is
 	// the leader, or once it is clear that the replica will not become leader. If ctx ends first,

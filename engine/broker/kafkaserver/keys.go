@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"cairn/engine/auth/acl"
-	"cairn/engine/base/feature"
 	"cairn/engine/base/limits"
 	"cairn/engine/kafka/batch"
 	"cairn/engine/kafka/catalog"
@@ -43,27 +42,13 @@ func (a *produceAppend) readKeys() error {
 	if err := a.ReadConditions(&h, records); err != nil {
 		return err
 	}
-	if s := a.p.s; s.checksPlacement(a.topic) {
+	if len(a.topic.Partitions) > 1 && !a.topic.Settings.AnyPartitioner {
 		// The replica rejects the batch. The reason is logged too, because many clients show only the code.
 		if err := a.Conditions.CheckPlacement(&h, records, a.out.Partition, int32(len(a.topic.Partitions))); err != nil {
-			s.logMisplaced(a.p.r.conn, a.topic.Name, err)
+			a.p.s.logMisplaced(a.p.r.conn, a.topic.Name, err)
 		}
 	}
 	return nil
-}
-
-// checksPlacement reports whether a conditional topic accepts each key in only one partition. The
-// check waits for the end of a rolling upgrade, before which cairn.key.partitioner cannot be set,
-// and the leaders of the previous release do not check anyway.
-func (s *Server) checksPlacement(t *catalog.Topic) bool {
-	if len(t.Partitions) == 1 || t.Settings.AnyPartitioner {
-		return false
-	}
-	if s.deps.Features == nil {
-		return true
-	}
-	_, mixed := errors.AsType[*feature.Error](s.deps.Features().Require(feature.KeyPartitioner, feature.KnownNodes))
-	return !mixed
 }
 
 // checkDecompressed validates the records of a compressed batch. The index reads them one at a time,

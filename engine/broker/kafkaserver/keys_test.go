@@ -10,7 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"cairn/engine/base/feature"
 	"cairn/engine/base/limits"
 	"cairn/engine/kafka/batch"
 	"cairn/engine/kafka/catalog"
@@ -70,21 +69,12 @@ func TestOnlyTheLeaderRejectsAConditionalAppend(t *testing.T) {
 
 // Settings: cairn.key.partitioner.
 func TestAKeyIsNewInOnlyOnePartition(t *testing.T) {
-	var mixed atomic.Bool
-	r := newRig(t, func(c *rigConfig) {
-		c.deps.Features = func() feature.Nodes {
-			if mixed.Load() {
-				return feature.Nodes{{Online: true, Running: feature.Of(feature.Floor)}}
-			}
-			return feature.Nodes{{Online: true, Running: feature.All()}}
-		}
-	})
-	r.topic("default", 3, "cairn.append", "conditional")
+	r := newRig(t)
+	r.topic("murmur2", 3, "cairn.append", "conditional", "cairn.key.partitioner", "murmur2")
 	r.topic("any", 3, "cairn.append", "conditional", "cairn.key.partitioner", "any")
-	r.topic("mixed", 3, "cairn.append", "conditional")
+	r.topic("older", 3, "cairn.append", "conditional")
 	c := r.dial()
-	for topic, want := range map[string]int{"default": 1, "any": 3, "mixed": 3} {
-		mixed.Store(topic == "mixed")
+	for topic, want := range map[string]int{"murmur2": 1, "any": 3, "older": 3} {
 		winners := 0
 		for partition := range int32(3) {
 			p := c.tryProduce(9, produceRequest(topic, partition, -1, chainOf(t, "", "1")))

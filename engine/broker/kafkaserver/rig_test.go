@@ -123,7 +123,6 @@ func newRig(t testing.TB, options ...rigOption) *rig {
 	}
 	deps.Groups, deps.GoodClock, deps.Serving = cfg.deps.Groups, cfg.deps.GoodClock, cfg.deps.Serving
 	deps.Refuses = cfg.deps.Refuses
-	deps.Features = cfg.deps.Features
 	if timetest.InBubble() { // its clock is years behind the records' timestamps
 		deps.GoodClock = func(clock.Now) bool { return false }
 	}

@@ -90,6 +90,9 @@ func (c target) fit(t *archive.Topic) fittedTopic {
 func (f *fittedTopic) whileLoading() map[string]string {
 	all := maps.Clone(f.settings)
 	maps.Copy(all, loadSettings)
+	if f.partitions > 1 && all["cairn.append"] == "conditional" && all[settings.KeyPartitioner] == "" {
+		all[settings.KeyPartitioner] = settings.AnyPartitioner // or the controller would choose one, as for a topic without records
+	}
 	if f.compactsWhileLoading {
 		all["cleanup.policy"] = "compact,delete"
 	}

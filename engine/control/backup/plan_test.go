@@ -46,6 +46,15 @@ func TestTopicsAreFitted(t *testing.T) {
 	}
 }
 
+func TestARestoreChoosesNoPartitioner(t *testing.T) {
+	for saved, want := range map[string]string{"": "any", "murmur2": "murmur2"} {
+		f := fittedTopic{partitions: 3, settings: values{"cairn.append": "conditional", settings.KeyPartitioner: saved}}
+		if got := f.whileLoading()[settings.KeyPartitioner]; got != want {
+			t.Errorf("a topic with %q is created with %q, want %q", saved, got, want)
+		}
+	}
+}
+
 func TestBrokerDefaultsAreFitted(t *testing.T) {
 	got, notes := fitBrokerDefaults(values{"a": "old", "b": "old", minInSync: "1"}, values{"a": "new", minInSync: "2"}, 1)
 	if want := (values{"a": "new", "b": "old", minInSync: "1"}); !maps.Equal(got, want) || len(notes) != 1 {

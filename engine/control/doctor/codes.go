@@ -95,8 +95,8 @@ const (
 	codeListenersLocal Code = "listeners-local"
 	// Listeners are open to the network without authentication. Grade: note.
 	codeListenersUnauthenticated Code = "listeners-unauthenticated"
-	// In the last ten minutes, other nodes have refused a Kafka client on a node's machine, because
-	// it lacks TLS and a login. Grade: bad.
+	// In the last ten minutes, other nodes have refused a Kafka client on a node's machine for a
+	// minute or longer, because it lacks TLS and a login. Grade: bad.
 	codeLocalClientRefused Code = "local-client-refused"
 	// A node cannot use a log directory. Grade: bad.
 	codeLogDirectoryFailed Code = "log-directory-failed"
@@ -183,6 +183,9 @@ const (
 	// A running node is refused, because its release is too old to share a cluster with this one.
 	// Grade: bad.
 	codeReleaseTooOld Code = "release-too-old"
+	// Conditional topics with several partitions have no `cairn.key.partitioner`, so writers with
+	// different partitioners can each create the same key. Grade: note.
+	codeKeyPartitionerUnset Code = "key-partitioner-unset"
 	// A setting of some topics has no effect. Grade: note.
 	codeTopicSettingIgnored Code = "topic-setting-ignored"
 	// Topics have `cairn.durability=replicated`, so a power cut can lose acknowledged records.

@@ -488,6 +488,21 @@ func (d *diagnosis) settings(f *Facts) {
 		d.addf(Note, codeTopicSettingIgnored, "setting/"+name,
 			"the setting %s has no effect, but is set on these topics: %s", name, abbreviate(topics[name]))
 	}
+	d.keyPartitioners(f)
+}
+
+func (d *diagnosis) keyPartitioners(f *Facts) {
+	var names []string
+	for t := range f.Catalog.Topics() {
+		if t.Settings.Conditional && len(t.Partitions) > 1 && t.Overrides[settings.KeyPartitioner] == "" {
+			names = append(names, t.Name)
+		}
+	}
+	if len(names) > 0 {
+		d.addf(Note, codeKeyPartitionerUnset, "setting/"+settings.KeyPartitioner,
+			"these conditional topics accept a key in every partition: %s. Do not change their writers' partitioner. If all writers have always used Java's, "+
+				"run `cairn topic alter %s --config cairn.key.partitioner=murmur2` to enforce it. Otherwise set that setting to any", abbreviate(names), names[0])
+	}
 }
 
 func (d *diagnosis) space(f *Facts) {

@@ -14,7 +14,12 @@ const (
 )
 
 // KeyPartitioner is the topic setting that says in which partition a conditional topic accepts a key.
-const KeyPartitioner = "cairn.key.partitioner"
+// It is unset on the topics of release 6, whose records any partitioner may have placed.
+const (
+	KeyPartitioner     = "cairn.key.partitioner"
+	Murmur2Partitioner = "murmur2"
+	AnyPartitioner     = "any"
+)
 
 // requirement is a value that one topic setting requires of another.
 type requirement struct {

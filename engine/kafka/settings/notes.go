@@ -13,7 +13,7 @@ cairn.audit	BOOLEAN	false
 cairn.durability	STRING	flushed	[flushed, replicated]	
 cairn.full	STRING	refuse	[trim, refuse]	
 cairn.key.index	BOOLEAN	false		
-cairn.key.partitioner	STRING	murmur2	[murmur2, any]	
+cairn.key.partitioner	STRING	any	[murmur2, any]	
 cairn.trim.unsent	BOOLEAN	true		
 cairn.validate.compressed	BOOLEAN	true		
 `
@@ -44,7 +44,7 @@ var topicNotes = map[string]note{
 	"cairn.append":                            {Effective, "Which records the topic accepts. With conditional, each record needs a key and the headers cairn-id and cairn-after, and cairn-after must be the cairn-id of the key's last record, or empty if there is none. Otherwise the batch is rejected with POLICY_VIOLATION. The value conditional also sets cairn.key.index=true, cleanup.policy=delete, retention.ms=-1, retention.bytes=-1 and cairn.full=refuse, and forbids transactions and adding partitions."},
 	"cairn.audit":                             {Effective, "Whether cairn keeps a Merkle tree of each partition's records, and signs checkpoints of it. The value true also sets cleanup.policy=delete and unclean.leader.election.enable=false, and forbids cairn.durability=replicated and unclean elections by an operator."},
 	"cairn.key.index":                         {Effective, "Whether cairn keeps an index of the records' keys, with which cairn get and the HTTP API find a key's last record and its history."},
-	"cairn.key.partitioner":                   {Effective, "In which partition a topic with cairn.append=conditional accepts a key. With murmur2, only in the one that Kafka's Java client chooses, so that a condition holds for the whole topic. With any, in every partition: a condition then holds only within its partition, so all writers must use the same partitioner."},
+	"cairn.key.partitioner":                   {Effective, "In which partition a topic with cairn.append=conditional accepts a key. With murmur2, only in the one that Kafka's Java client chooses, so that a condition holds for the whole topic. With any, in every partition: a condition then holds only within its partition, so all writers must use the same partitioner. A topic that is created as conditional, with several partitions, gets murmur2."},
 	"cairn.durability":                        {Effective, "Whether records are flushed to disk before they are acknowledged. With flushed, an acknowledged record is on the disk of every in-sync replica. With replicated, an acknowledged record may be only in the page cache, as in Kafka, so a power cut can lose it. Such records are flushed after 30 seconds."},
 	"cairn.full":                              {Effective, "What happens to this topic when records fill 80 % of the disk, or other files leave little space. With refuse, the largest topics refuse new records until there is room again. If refuse is only the default, and not set on the topic, one node may instead delete the oldest records of its own replica, while the other replicas keep them. With trim, every replica deletes its oldest segments before their retention expires (only if cleanup.policy includes delete), and cairn doctor counts them."},
 	"cairn.trim.unsent":                       {Effective, "Whether cairn.full=trim may also delete records that a connector has not sent yet. Such records are deleted last. With false, the topic refuses new records instead."},

@@ -107,7 +107,7 @@ func (b *Broker) topic(overrides map[string]string) *Topic {
 	}
 	t.Conditional, t.KeyIndex, t.Audit = get(appendSetting).text == "conditional", get(keyIndexSetting).truth, get(auditSetting).truth
 	t.Compression = strings.TrimSpace(overrides["compression.type"])
-	t.AnyPartitioner = get(KeyPartitioner).text == "any"
+	t.AnyPartitioner = get(KeyPartitioner).text == AnyPartitioner
 	t.TrimUnsent = get("cairn.trim.unsent").truth
 	t.DeadLetters = get(DeadLettersEnable).truth
 	if get("message.timestamp.type").text == "LogAppendTime" {

@@ -36,7 +36,7 @@ func (t topics) kind() *resource.Kind {
 	return &resource.Kind{
 		Name: resource.TopicKind, Stage: resource.Topics, Read: t.read, Resolve: t.resolve, Loss: t.loss, Leave: resource.Keep,
 		Check: t.check, Batch: &resource.Batch{Check: dryRunTopics, Write: t.write, Alone: movesReplicas},
-		Automatic: resource.Values{kafkaadmin.BatchLimitSetting: strconv.Itoa(kafkaadmin.RaisedBatchBytes)},
+		Automatic: resource.Values{kafkaadmin.BatchLimitSetting: strconv.Itoa(kafkaadmin.RaisedBatchBytes), settings.KeyPartitioner: settings.Murmur2Partitioner},
 	}
 }
 
