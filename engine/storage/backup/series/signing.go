@@ -11,7 +11,7 @@ import (
 
 // ErrOtherKey means that a manifest has a valid checksum, but none of the given keys has signed it.
 // That is not damage, so that no command skips or deletes such a run.
-var ErrOtherKey = errors.New("the run was not signed with this signing key: it may be forged; " +
+var ErrOtherKey = errors.New("the run was not signed with this signing key: the key belongs to other backups, or the run may be forged; " +
 	"if the connector had another key, give that with --signing-key-file; to restore or read the run unchecked, add --allow-unsigned")
 
 // A generated signing key has a mark, by which it is found in a comment of the private key's file. So
