@@ -40,7 +40,10 @@ func startSite(t *testing.T, cfg harness.Config) *site {
 	s.AwaitBrokers()
 	s.client = s.Kafka(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	secret := filepath.Join(t.TempDir(), "backup.secret")
-	s.recipient = strings.TrimSpace(s.CLI("backup", "keygen", s.identity, "--signing-key-file", secret))
+	// The nodes may run the previous release, which creates no signing key.
+	public, err := harness.Run(s.Any().Command(harness.Context(t), harness.Binary(t), "backup", "keygen", s.identity, "--signing-key-file", secret), "")
+	harness.Must(t, err)
+	s.recipient = strings.TrimSpace(public)
 	text, err := os.ReadFile(secret)
 	harness.Must(t, err)
 	s.signingKey = strings.TrimSpace(string(text))
