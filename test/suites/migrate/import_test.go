@@ -158,7 +158,7 @@ func TestKafka4(t *testing.T) {
 		}
 		refusal := fmt.Sprint(<-done)
 		contains(t, refusal, "producer")
-		return strings.Contains(refusal, "changed during the copy")
+		return strings.Contains(refusal, "the source is still in use")
 	})
 	contains(t, move(t, k, c), "create these users", user)
 	t.Run("back with MirrorMaker", func(t *testing.T) { moveBack(t, k, c) })
