@@ -8,18 +8,18 @@ import (
 
 func TestOnlyLastingRefusalsAreListed(t *testing.T) {
 	for name, c := range map[string]struct {
-		seconds []time.Duration
+		seconds []int
 		listed  bool
 	}{
-		"a mistyped command": {[]time.Duration{0, 1, 2, 4, 8, 15, 30}, false},
-		"two commands":       {[]time.Duration{0, 1, 2, 120, 121, 122}, false},
-		"a retrying client":  {[]time.Duration{0, 30, 60}, true},
-		"with a later pause": {[]time.Duration{0, 30, 60, 300}, true},
+		"a mistyped command": {[]int{0, 1, 2, 4, 8, 15, 30}, false},
+		"two commands":       {[]int{0, 1, 2, 120, 121, 122}, false},
+		"a retrying client":  {[]int{0, 30, 60}, true},
+		"with a later pause": {[]int{0, 30, 60, 300}, true},
 	} {
 		var r refusedAddresses
 		var now time.Duration
 		for _, second := range c.seconds {
-			now = time.Hour + second*time.Second
+			now = time.Hour + time.Duration(second)*time.Second
 			r.add(now, netip.MustParseAddr("192.0.2.1"))
 		}
 		if got := r.list(now); (len(got) == 1) != c.listed || r.list(now+remoteRefusalsKept) != nil {

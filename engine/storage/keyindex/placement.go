@@ -14,7 +14,7 @@ import (
 // has one partition. Asking the other partitions instead would need a lock across their leaders.
 func (c *Conditions) CheckPlacement(h *batch.Header, records []byte, partition, partitions int32) error {
 	if c.invalid != nil {
-		return nil // a record may lack its key
+		return nil //nolint:nilerr // Index.Check reports it, and a record may lack its key
 	}
 	c.invalid = batch.Walk(h, records, func(r *batch.Record) error {
 		home := partitionOf(r.Key, partitions)
