@@ -179,10 +179,24 @@ func (m *modelTopic) compareReaders(t *testing.T) {
 		t.Errorf("a transform with %v gives %s%s", q, r.out, r.errs)
 	}
 	r = s.doArgs("", append([]string{"group", "reset", "g", "--topic=t", "--partition=0", "--dry-run", "--json", "--to", q.Get("from_time")}, zoneFlags...))
-	first := slices.IndexFunc(m.records, func(r *modelRecord) bool { return r.partition == 0 && !r.at.Before(from) })
-	if !strings.Contains(r.out, fmt.Sprintf(`"committed":%d,`, m.records[first].offset)) {
-		t.Errorf("a reset to %s gives %s%s, want %d", from, r.out, r.errs, m.records[first].offset)
+	if want := m.firstOffsetAt(from); !strings.Contains(r.out, fmt.Sprintf(`"committed":%d,`, want)) {
+		t.Errorf("a reset to %s gives %s%s, want %d", from, r.out, r.errs, want)
 	}
+}
+
+// firstOffsetAt is the result of a lookup by time in partition 0. As in Kafka, it may be a
+// transaction marker, which has the current time, and shows here as a gap in the offsets.
+func (m *modelTopic) firstOffsetAt(from time.Time) (offset int64) {
+	for _, r := range m.records {
+		switch {
+		case r.partition != 0:
+		case r.offset != offset, !r.at.Before(from):
+			return offset
+		default:
+			offset++
+		}
+	}
+	return offset
 }
 
 // readAll runs each command and route on topic t at the same time. A route that fails has the code 1.

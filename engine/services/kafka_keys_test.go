@@ -156,17 +156,13 @@ func TestKeyLookupsSeeOnlyCommittedRecords(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	sees := func(want string) {
-		eventually(t, "the history is "+want, func() bool {
-			got, _ := h.historyOf(path, "key=k")
-			return textValues(got) == want
-		})
-	}
-	sees("1")
+	h.do("GET", path+"/key/history?key=k", nil).want(409) // the last transaction is open
 	if err := client.EndTransaction(t.Context(), kgo.TryCommit); err != nil {
 		t.Fatal(err)
 	}
-	sees("1 2")
+	if got, _ := h.historyOf(path, "key=k"); textValues(got) != "1 2" {
+		t.Errorf("the history is %q", textValues(got))
+	}
 	if err := produce(conditional, "1"); !errors.Is(err, kerr.PolicyViolation) {
 		t.Errorf("a transaction on a conditional topic: %v", err)
 	}

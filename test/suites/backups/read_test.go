@@ -184,7 +184,7 @@ func TestExcludedTopics(t *testing.T) {
 func TestASeriesSpansReleases(t *testing.T) {
 	previous := harness.ReleasedBinary(t, harness.PreviousRelease)
 	b, s := startBucket(t), startSite(t, harness.Config{Binary: previous})
-	s.createTopic("plant", 2)
+	s.createTopic("plant", 2, "retention.ms=-1") // the previous release deletes old records at once
 	s.schedule(b, "site")
 	series := s.awaitRun().Details["series"]
 	for i, binary := range []string{harness.Binary(t), previous, harness.Binary(t)} {
