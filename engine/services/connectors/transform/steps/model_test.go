@@ -44,10 +44,10 @@ func TestMissingFeatures(t *testing.T) {
 			model: "svr", settings: `vector = "v"` + allow, value: `{"v":[1,null,1,null]}`,
 			reason: "fields .v.1, .v.3 have no value, and for at least one of them the model has no rule for a missing value",
 		},
-		{model: "one-hot-gaps", settings: three, value: `{"b":"s\u00fcd","c":1}`, numbers: []float64{1}, strings: []string{"nan", "süd"}},
+		{model: "one-hot-gaps", settings: `fields = ["x", "y", "z"]`, value: `{"y":"s\u00fcd","z":1}`, numbers: []float64{1}, strings: []string{"nan", "süd"}},
 		{model: "one-hot-gaps", settings: `vector = "v"`, value: `{"v":[[],"north",1]}`, reason: "field .v.0 is not a string: []"},
 		{
-			model: "columns-double", settings: `fields = ["x", "y", "z"]`, value: `{"x":1,"y":10,"z":1.50}`,
+			model: "columns-double", settings: three, value: `{"a":1,"b":10,"c":1.50}`,
 			reason: `model "m": the category "1.50" is unknown: train the encoder with it, or with handle_unknown='ignore'`,
 		},
 	} {
