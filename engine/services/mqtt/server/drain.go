@@ -20,8 +20,12 @@ const (
 var ErrStopping = fmt.Errorf("%w: its node is shutting down", ErrUnavailable)
 
 // Drain makes this node's hub refuse further calls of Publish, and waits for those in progress. Their
-// callers, also on other nodes, then know the outcome, and need not publish a message twice.
+// callers, also on other nodes, then know the outcome, and need not publish a message twice. If the
+// hub is on another node, Drain leaves it, because the link is already gone when Close is called.
 func (s *Server) Drain(ctx context.Context) {
+	if r, _ := s.current(); r != nil && r.runner == nil {
+		r.leave(syncTimeout)
+	}
 	s.drain()
 	if s.publishes.Acquire(ctx, publishesMax) == nil && s.linked.Load() {
 		backoff.Sleep(ctx, linkLinger)

@@ -7,10 +7,12 @@ import (
 )
 
 func TestALeavingNodeWaitsForTheHubsCommit(t *testing.T) {
-	const timeout = 2 * time.Second
 	for _, commitTime := range []time.Duration{time.Second, time.Hour} {
 		synctest.Test(t, func(t *testing.T) {
-			r := newRoute(&Server{ctx: t.Context()})
+			s := New()
+			s.Attach(t.Context(), Deps{})
+			r := newRoute(s)
+			s.route = r
 			r.sendWithin = func(f frame, _ time.Duration) bool {
 				if f.kind == frameLeaving {
 					time.AfterFunc(commitTime, func() { r.deliver(frame{kind: frameClose, id: f.id}) })
@@ -18,8 +20,8 @@ func TestALeavingNodeWaitsForTheHubsCommit(t *testing.T) {
 				return true
 			}
 			start := time.Now()
-			r.leave(timeout)
-			if waited, want := time.Since(start), min(commitTime, timeout); waited != want {
+			s.Drain(t.Context())
+			if waited, want := time.Since(start), min(commitTime, syncTimeout); waited != want {
 				t.Errorf("the node has waited %v for a commit that takes %v, want %v", waited, commitTime, want)
 			}
 		})

@@ -199,9 +199,6 @@ func (s *Server) Changed() {
 
 // Close commits what the hub has delayed, and stops the server.
 func (s *Server) Close() {
-	if r, _ := s.current(); r != nil && r.runner == nil {
-		r.leave(syncTimeout)
-	}
 	s.mu.Lock()
 	s.started = false
 	s.mu.Unlock()
