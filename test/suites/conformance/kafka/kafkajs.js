@@ -17,9 +17,9 @@ const create = (topic, settings = {}) =>
 /** @param {string} topic @returns {Promise<number>} where the log begins */
 const start = async topic => Number((await admin.fetchTopicOffsets(topic))[0].low)
 
-/** Waits until retention has looked at everything once more: a record of 2020 goes when it does. @param {string} topic */
+/** Waits until retention has looked at everything once more: an expired record goes when it does. @param {string} topic */
 const retentionHasRun = async topic => {
-  await create(topic)
+  await create(topic, { 'retention.ms': '1' })
   const producer = kafka.producer()
   await producer.connect()
   await producer.send({ topic, messages: [{ value: 'old', timestamp: String(long) }] })
