@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -30,8 +31,12 @@ func (s *site) prepareBackups() backups {
 	harness.NewDiskInFile(s.t, usb, diskBytes) // backups would fail on a machine whose own disk is 95 % full
 	b := backups{directory: filepath.Join(usb, "cairn"), identity: filepath.Join(s.Dir, "backup.key")}
 	s.center.CLI("backup", "init", b.directory)
-	b.table = fmt.Sprintf("[connector.usb]\ntype = 'backup'\ndirectory = %q\nrecipients = %q\ninterval = '%v'\n",
-		b.directory, strings.TrimSpace(s.center.CLI("backup", "keygen", b.identity)), roundsPerBackup*s.round)
+	secretFile := b.identity + ".secret"
+	recipient := strings.TrimSpace(s.center.CLI("backup", "keygen", b.identity, "--signing-key-file", secretFile))
+	secret, err := os.ReadFile(secretFile)
+	harness.Must(s.t, err)
+	b.table = fmt.Sprintf("[connector.usb]\ntype = 'backup'\ndirectory = %q\nrecipients = %q\n'signing.key' = %q\ninterval = '%v'\n",
+		b.directory, recipient, strings.TrimSpace(string(secret)), roundsPerBackup*s.round)
 	return b
 }
 
