@@ -57,9 +57,9 @@ func addUnsignedFlag(c *cobra.Command) {
 // signed, unless a flag chooses otherwise.
 func requireSignatures(c *cobra.Command, r *series.Repository, keys backupfile.Keys) {
 	if allow, _ := c.Flags().GetBool("allow-unsigned"); allow {
-		r.SigningKey, r.MoreSigningKeys = "", nil
-	} else if r.SigningKey == "" && len(keys.Signing) > 0 {
-		r.SigningKey, r.MoreSigningKeys = keys.Signing[0], keys.Signing[1:]
+		r.SigningKeys = nil
+	} else if len(r.SigningKeys) == 0 {
+		r.SigningKeys = keys.Signing
 	}
 }
 
@@ -79,7 +79,7 @@ func repositoryOf(c *cobra.Command, location string) (r *series.Repository, err 
 		if err != nil {
 			return nil, cli.Usage("--signing-key-file: %w", err)
 		}
-		r.SigningKey, r.MoreSigningKeys = keys[0], append(r.MoreSigningKeys, keys...)
+		r.SigningKeys = append(r.SigningKeys, keys...)
 	}
 	return r, nil
 }

@@ -20,7 +20,7 @@ func TestSigningKeyFiles(t *testing.T) {
 		c.Flags().Set("signing-key-file", file)
 	}
 	r, err := repositoryOf(c, dir)
-	if err != nil || r.SigningKey == "" || !slices.Equal(r.MoreSigningKeys, []string{"first", "the-second-key-0123456789", "third"}) {
+	if err != nil || !slices.Equal(r.SigningKeys, []string{"first", "the-second-key-0123456789", "third"}) {
 		t.Errorf("got %+v (%v)", r, err)
 	}
 }
@@ -51,9 +51,12 @@ func TestTheKeyFileAloneRequiresSignatures(t *testing.T) {
 		addRunFlags(c)
 		c.Flags().StringArray("identity", nil, "")
 		c.ParseFlags(test.flags)
-		if s, err := openRuns(c, dir); err != nil || s.repository.SigningKey != test.want {
+		if s, err := openRuns(c, dir); err != nil || strings.Join(s.repository.SigningKeys, " ") != test.want {
 			t.Errorf("%v: got %+v, %v", test.flags, s, err)
 		}
+	}
+	if keys, err := backupfile.ReadSigningKeys(earlier); err == nil {
+		t.Errorf("a file that begins with the public key gives the signing keys %q", keys)
 	}
 }
 

@@ -61,9 +61,9 @@ func (s *runSource) selectRun(ctx context.Context, topic string, period series.P
 	if err != nil {
 		return run, explainBucketTLS(err)
 	}
-	if run.Signed && r.SigningKey == "" {
+	if run.Signed && len(r.SigningKeys) == 0 {
 		cli.Note(s.c, "this backup is signed; pass --signing-key-file to check the signature")
-	} else if r.SigningKey == "" {
+	} else if len(r.SigningKeys) == 0 {
 		cli.Note(s.c, "this backup is not signed, so a forgery cannot be detected")
 	}
 	if run.Behind > 0 {

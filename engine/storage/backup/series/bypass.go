@@ -114,7 +114,7 @@ func (b brokenLink) follows(x *index, best predecessor) bool {
 // authentic reports whether an index that was found by listing may be trusted like one that a signed
 // manifest leads to. It needs a signature of its own, or its run's manifest must refer to it.
 func (r *Repository) authentic(ctx context.Context, series string, ref Ref, x *index) (bool, error) {
-	if signedByAny(r.signingKeys(), func(key string) bool { return isSigned(x.encoded, key) }) {
+	if signedByAny(r.SigningKeys, func(key string) bool { return isSigned(x.encoded, key) }) {
 		return true, nil
 	}
 	m, err := r.manifest(ctx, series, ref.run())

@@ -15,10 +15,8 @@ type Repository struct {
 	Store objects.Store
 	// Series, unless empty, restricts all operations to that series.
 	Series string
-	// SigningKey, unless empty, or one of MoreSigningKeys must have signed every manifest that is
-	// read.
-	SigningKey      string
-	MoreSigningKeys []string
+	// One of SigningKeys, if there are any, must have signed every manifest that is read.
+	SigningKeys []string
 	// OnOtherKey, unless nil, is told of each other manifest, which is then read nevertheless. It
 	// may be called concurrently, and repeatedly for a run.
 	OnOtherKey func(series string, number int64)

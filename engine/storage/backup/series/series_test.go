@@ -121,7 +121,7 @@ func hour(n int64) time.Time { return time.Unix(3600*n, 0) }
 func newModel(t testing.TB, seed uint64) *model {
 	store := &memory{objects: map[string][]byte{}}
 	return &model{
-		Repository: Repository{Store: store, SigningKey: "key", EmptyTree: noTree}, t: t, random: rand.New(rand.NewPCG(seed, 0)), store: store,
+		Repository: Repository{Store: store, SigningKeys: []string{"key"}, EmptyTree: noTree}, t: t, random: rand.New(rand.NewPCG(seed, 0)), store: store,
 		identity: must(age.GenerateX25519Identity()), saved: must(NewState(hour(0)).Encode()), want: map[int64][3][]byte{},
 	}
 }

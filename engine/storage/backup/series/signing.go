@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 )
 
 // ErrOtherKey means that a manifest has a valid checksum, but none of the given keys has signed it.
@@ -22,16 +23,17 @@ const (
 	generatedKeyLength = 26
 )
 
+var generatedKey = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(fmt.Sprintf("%s[A-Z2-7]{%d}", regexp.QuoteMeta(generatedKeyMark), generatedKeyLength))
+})
+
 // NewSigningKey returns a random signing key.
 func NewSigningKey() string { return generatedKeyMark + rand.Text()[:generatedKeyLength] }
 
 // CutSigningKeys separates the generated signing keys from the rest of a text. Each key keeps its mark,
 // so keys can be appended to another text and cut from it again.
 func CutSigningKeys(text string) (rest string, keys []string) {
-	if !strings.Contains(text, generatedKeyMark) {
-		return text, nil
-	}
-	key := regexp.MustCompile(fmt.Sprintf("%s[A-Z2-7]{%d}", regexp.QuoteMeta(generatedKeyMark), generatedKeyLength))
+	key := generatedKey()
 	return key.ReplaceAllString(text, ""), key.FindAllString(text, -1)
 }
 
@@ -51,13 +53,9 @@ func signedByAny(keys []string, signed func(key string) bool) bool {
 	return len(keys) == 0 || slices.ContainsFunc(keys, signed)
 }
 
-func (r *Repository) signingKeys() []string {
-	return append([]string{r.SigningKey}, r.MoreSigningKeys...)
-}
-
 // authenticate decodes a run's manifest with the repository's keys.
 func (r *Repository) authenticate(data []byte, series string, number int64) (*manifest, error) {
-	m, err := decodeManifest(data, r.signingKeys()...)
+	m, err := decodeManifest(data, r.SigningKeys...)
 	if errors.Is(err, ErrOtherKey) && r.OnOtherKey != nil {
 		r.OnOtherKey(series, number)
 		return decodeManifest(data)

@@ -31,7 +31,7 @@ func TestRunsOfAnotherSigningKey(t *testing.T) {
 		more []string
 		want []int64
 	}{{[]string{""}, []int64{1, 2}}, {[]string{"unused", "earlier"}, nil}} {
-		m.MoreSigningKeys, others = c.more, nil
+		m.SigningKeys, others = append([]string{"key"}, c.more...), nil
 		v := must(m.Verify(ctx, false, quiet))
 		if slices.Sort(others); len(v.Damage) > 0 || v.Runs != 4 || !slices.Equal(slices.Compact(others), c.want) {
 			t.Errorf("with %q: %+v, and another key has signed %v", c.more, v, others)

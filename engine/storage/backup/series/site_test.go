@@ -37,7 +37,7 @@ type site struct {
 func newSite(t testing.TB, partitions int) *site {
 	store := &memory{objects: map[string][]byte{}}
 	return &site{
-		Repository: Repository{Store: store, SigningKey: "key", EmptyTree: noTree}, t: t, store: store,
+		Repository: Repository{Store: store, SigningKeys: []string{"key"}, EmptyTree: noTree}, t: t, store: store,
 		identity: must(age.GenerateX25519Identity()), state: NewState(hour(0)), partitions: partitions,
 	}
 }
