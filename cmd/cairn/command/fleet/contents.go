@@ -24,6 +24,7 @@ const fetchBytesMax = 4 << 20
 
 // contents is what the centre holds for the owner.
 type contents struct {
+	clusterID string
 	// sites has those with a topic for reports.
 	sites map[string]bool
 	// records is nil if the owner may not read them.
@@ -38,7 +39,7 @@ func (c centre) contents(ctx context.Context, sites []string) (all contents, _ e
 	ctx, cancel := context.WithTimeout(ctx, 5*requestTimeout)
 	defer cancel()
 	err := retry.For(requestTimeout/2)(ctx, func() error {
-		all = contents{map[string]bool{}, fleetdir.Records{}, map[string]map[string]order.Header{}}
+		all = contents{sites: map[string]bool{}, records: fleetdir.Records{}, held: map[string]map[string]order.Header{}}
 		for _, site := range sites {
 			all.held[site] = map[string]order.Header{}
 		}
@@ -61,6 +62,7 @@ func (c *contents) discover(ctx context.Context, kafka kmsg.Requestor) (map[int3
 	if err != nil {
 		return nil, err
 	}
+	c.clusterID = *cmp.Or(response.ClusterID, new(string))
 	byLeader, visible := map[int32][]kafkaread.Partition{}, false
 	for _, t := range response.Topics {
 		name := *cmp.Or(t.Topic, new(string))
@@ -133,7 +135,7 @@ func (c *contents) add(read *kafkaread.Read, chunk *kafkaread.Chunk) error {
 	for _, r := range recordsOf(chunk.RecordBatches) {
 		if key := string(r.Key); isOwn {
 			c.records[key] = bytes.Clone(r.Value)
-		} else if h, _ := new(order.Receiver).Verify(key, r.Value); h.Serial > 0 && h.Site == site && h.Kind == key {
+		} else if h, _ := new(order.Receiver).Verify(key, r.Value); h.Serial > 0 && h.Site == site && h.Kind == key && !h.Restored(c.clusterID) {
 			c.held[site][key] = h
 		} else {
 			delete(c.held[site], key)

@@ -35,6 +35,8 @@ type owner struct {
 	reader fleetread.Reader
 	outage fleet.Outage
 	noted  map[string]bool
+	// centreID is the centre's cluster ID at the last sync.
+	centreID string
 	// unshared means that the centre does not store the sites' files.
 	unshared bool
 	retired  bool // see fleetdir.Exchange.Retired
@@ -112,7 +114,8 @@ func (o *owner) send(ctx context.Context, t *target, kind, label string, body *o
 }
 
 func (o *owner) seal(t *target, kind string, body *order.Body, sent *stages.Sent) ([]byte, error) {
-	return o.signer.Seal(order.Header{Site: t.Name, ClusterID: t.ClusterID, Kind: kind, Serial: sent.Serial, ID: sent.ID}, body, strings.Join(t.Recipients(), ","))
+	header := order.Header{Site: t.Name, ClusterID: t.ClusterID, CentreID: o.centreID, Kind: kind, Serial: sent.Serial, ID: sent.ID}
+	return o.signer.Seal(header, body, strings.Join(t.Recipients(), ","))
 }
 
 func (o *owner) deliver(ctx context.Context, t *target, kind string, body *order.Body, sent *stages.Sent) error {

@@ -51,6 +51,7 @@ func (o *owner) sync(ctx context.Context, targets []*target, trusted ...string) 
 	if err != nil {
 		return x, err
 	}
+	o.centreID = found.clusterID
 	for _, t := range targets {
 		t.held = found.held[t.Name]
 	}

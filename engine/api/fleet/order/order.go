@@ -4,7 +4,7 @@
 // An order is one record in the site's topic, with its kind as the key:
 //
 //	cairn fleet order 1\n
-//	{"site":…,"cluster_id":…,"kind":…,"serial":…,"id":…,"sha256":…}\n
+//	{"site":…,"cluster_id":…,"centre_id":…,"kind":…,"serial":…,"id":…,"sha256":…}\n
 //	\n
 //	— KEY-NAME SIGNATURE\n     a signed note (c2sp.org/signed-note) ends here
 //	\0
@@ -118,7 +118,9 @@ type Header struct {
 	Site string `json:"site"`
 	// ClusterID keeps a restored copy of a site from running the original's orders.
 	ClusterID string `json:"cluster_id"`
-	Kind      string `json:"kind"`
+	// CentreID is the cluster ID of the centre that the order was sent to, or "".
+	CentreID string `json:"centre_id,omitempty"`
+	Kind     string `json:"kind"`
 	// Serial increases with each order for the site.
 	Serial int64 `json:"serial"`
 	// ID is the result of Signer.ID. It tells an order that was sent twice from two orders that have
@@ -127,6 +129,10 @@ type Header struct {
 	// Sum is set by Seal.
 	Sum string `json:"sha256"`
 }
+
+// Restored reports whether a centre has the order from the backup of another cluster. Such an order
+// counts as lost, because the backup lacks any later order that has replaced or cancelled it.
+func (h *Header) Restored(centreID string) bool { return h.CentreID != "" && h.CentreID != centreID }
 
 // Body is the secret part of an order. The zero value cancels the last order of its kind.
 type Body struct {

@@ -26,11 +26,12 @@ const (
 
 var errCompressed = errors.New("it is compressed or corrupt; the topic needs compression.type=producer")
 
-// Delivery is the newest record of one kind in the site's topic of orders. Both fields are nil if the
-// record was deleted.
+// Delivery is the newest record of one kind in the site's topic of orders. Sealed and Err are nil if
+// the record was deleted.
 type Delivery struct {
-	Sealed []byte
-	Err    error // why the record cannot be read
+	Sealed   []byte
+	Err      error  // why the record cannot be read
+	CentreID string // the cluster ID of the centre that holds Sealed
 }
 
 // inbox is the position in the topic of orders. It is only in memory, because a restored centre
@@ -66,14 +67,32 @@ func (c *Client) Orders(ctx context.Context) (newest map[string]Delivery, _ erro
 				in.add(found...)
 				in.next = next
 				if next >= end {
-					newest, in.unread = in.unread, map[string]Delivery{}
-					return nil
+					newest, err = c.takeUnread(ctx, t)
+					return err
 				}
 			}
 		}
 		return errors.New("the topic of orders has too many records, or the centre does not send them")
 	})
 	return newest, err
+}
+
+// takeUnread asks for the cluster ID if there is an order, because the client may have reconnected to
+// a restored centre since its last metadata request.
+func (c *Client) takeUnread(ctx context.Context, t *kafkaclient.Topic) (map[string]Delivery, error) {
+	unread := c.inbox.unread
+	if slices.ContainsFunc(order.Kinds(), func(kind string) bool { return unread[kind].Sealed != nil }) {
+		if _, err := c.kafka.Metadata(ctx, []string{t.Name}); err != nil {
+			return nil, err
+		}
+		c.clusterID = c.kafka.Cluster()
+	}
+	for kind, d := range unread {
+		d.CentreID = c.clusterID
+		unread[kind] = d
+	}
+	c.inbox.unread = map[string]Delivery{}
+	return unread, nil
 }
 
 // Rewind makes the next call of Orders return the current orders again.

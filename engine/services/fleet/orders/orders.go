@@ -162,7 +162,8 @@ func (r *Runner) receive(receiver *order.Receiver, kind string, d centreclient.D
 	}
 }
 
-// admit returns a new order, or else a rejection, or neither for the current order.
+// admit returns a new order, or else a rejection. It returns neither for the current order, and for
+// one from the centre's backup, which the owner sees as lost and can send again with the same serial.
 func admit(receiver *order.Receiver, kind string, d centreclient.Delivery, last record) (*arrival, api.FleetOrder) {
 	digest := order.Sum(d.Sealed)
 	if d.Err == nil && (d.Sealed == nil || digest == last.Digest) { // its key may have been retired since
@@ -185,10 +186,12 @@ func admit(receiver *order.Receiver, kind string, d centreclient.Delivery, last 
 	}
 	a := &arrival{record: record{Serial: h.Serial, ID: h.ID, Digest: digest}}
 	switch body, err := receiver.Open(d.Sealed); {
+	case err == nil && body.Cancels(kind):
+		a.end(order.Cancelled, "")
+	case h.Restored(d.CentreID):
+		return nil, api.FleetOrder{}
 	case err != nil:
 		a.end(order.Refused, err.Error())
-	case body.Cancels(kind):
-		a.end(order.Cancelled, "")
 	default:
 		a.body = body
 	}

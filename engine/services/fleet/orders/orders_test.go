@@ -25,7 +25,7 @@ func newOwner() (owner, *order.Receiver) {
 	secret, public, _ := order.NewKey()
 	identity, recipient, _ := order.NewIdentity()
 	signer, _ := order.NewSigner(secret)
-	header := order.Header{Site: "shop", ClusterID: "c", Kind: order.Apply}
+	header := order.Header{Site: "shop", ClusterID: "c", CentreID: "centre", Kind: order.Apply}
 	return owner{signer, recipient, header, order.Body{Site: &api.SiteRequest{}}},
 		&order.Receiver{Site: "shop", ClusterID: "c", Keys: []string{public}, Identity: identity}
 }
@@ -33,7 +33,7 @@ func newOwner() (owner, *order.Receiver) {
 func (o owner) send(serial int64, id string) centreclient.Delivery {
 	o.header.Serial, o.header.ID = serial, id
 	sealed, err := o.signer.Seal(o.header, &o.body, o.recipient)
-	return centreclient.Delivery{Sealed: sealed, Err: err}
+	return centreclient.Delivery{Sealed: sealed, Err: err, CentreID: "centre"}
 }
 
 func TestOnlyANewerGenuineOrderIsAdmitted(t *testing.T) {
@@ -43,6 +43,8 @@ func TestOnlyANewerGenuineOrderIsAdmitted(t *testing.T) {
 	otherSite.header.Site, otherSite.header.ClusterID = "depot", "d"
 	otherCluster.header.ClusterID, retiredElsewhere.header.ClusterID = "d", "d"
 	otherIdentity.recipient, empty.body = retired.recipient, order.Body{}
+	restored, restoredEmpty, anyCentre := genuine, empty, genuine
+	restored.header.CentreID, restoredEmpty.header.CentreID, anyCentre.header.CentreID = "former", "former", ""
 	current := otherSite.send(7, "a") // the site has been renamed since
 	last := record{Serial: 7, ID: "a", Digest: order.Sum(current.Sealed)}
 	const runs, ignored = "runs", ""
@@ -66,6 +68,9 @@ func TestOnlyANewerGenuineOrderIsAdmitted(t *testing.T) {
 		"other site":                 {otherSite.send(7, "a"), order.ErrOtherSite},
 		"other identity":             {otherIdentity.send(8, "b"), order.Refused},
 		"empty body":                 {empty.send(8, "b"), order.Cancelled},
+		"from the centre's backup":   {restored.send(8, "b"), ignored},
+		"a restored cancellation":    {restoredEmpty.send(8, "b"), order.Cancelled},
+		"names no centre":            {anyCentre.send(8, "b"), runs},
 	} {
 		a, rejection := admit(receiver, order.Apply, c.delivery, last)
 		got := rejection.Cause

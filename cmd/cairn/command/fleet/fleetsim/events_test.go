@@ -151,8 +151,8 @@ func (s *scenario) backUpCentre(*trackedShop) {
 	s.centreBackup = s.centre.backUp()
 }
 
-// restoreCentre replaces the centre's machine. The backup may have outdated orders for offline shops,
-// and lack newer ones, so the owner cancels them all.
+// restoreCentre replaces the centre's machine. That loses the orders for offline shops, and the owner
+// cancels them instead of repeating them.
 func (s *scenario) restoreCentre(*trackedShop) {
 	s.note("the centre is restored")
 	s.centre.restore(s.centreBackup)

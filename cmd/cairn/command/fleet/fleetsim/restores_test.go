@@ -52,6 +52,35 @@ func TestAnIdleUplinkNoticesARestoredCentre(t *testing.T) {
 	})
 }
 
+func TestOrdersInTheCentresBackupCountAsLost(t *testing.T) {
+	simulate(t, 1, func(w *world) {
+		l := w.startFleet()
+		site := l.addSite("a", 1, quick)
+		site.setOnline(false)
+		l.await("a", "silent")
+		l.run(l.push("[topic.cancelled]", "a")...)
+		backup := l.centre.backUp()
+		l.run("fleet", "cancel", "a")
+		l.centre.restore(backup)
+		site.setOnline(true)
+		l.await("a", "ok")
+		time.Sleep(5 * time.Minute)
+		w.must(lacks(site.run("export"), "cancelled"))
+
+		site.setOnline(false)
+		l.await("a", "silent")
+		push := l.push("[topic.wanted]", "a")
+		l.run(push...)
+		l.centre.restore(l.centre.backUp())
+		site.setOnline(true)
+		l.await("a", "ok")
+		time.Sleep(5 * time.Minute)
+		w.must(lacks(site.run("export"), "wanted"), contains(l.run("fleet", "status", "a"), "the centre has lost order 3"))
+		l.run(push...)
+		w.must(contains(site.run("export"), "wanted"))
+	})
+}
+
 func TestARestoredIdleTopicIsRefilledAndEndsItsGap(t *testing.T) {
 	simulate(t, 1, func(w *world) {
 		l, s, _ := openShop(w)
