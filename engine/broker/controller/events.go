@@ -23,6 +23,9 @@ func topicOverrides(s *catalog.Snapshot, f *facts, name string, topic *catalog.T
 		return nil, refused
 	}
 	next := s.Settings.Topic(overrides)
+	if p := overrides[settings.KeyPartitioner]; p == settings.Murmur2Partitioner && p != s.TopicOverrides(name)[settings.KeyPartitioner] && !next.Conditional {
+		return nil, refuse(kerr.InvalidConfig, "%s=%s requires cairn.append=conditional, because no other topic checks where its keys are.", settings.KeyPartitioner, p)
+	}
 	var before []string
 	if topic != nil {
 		before = eventSettings(topic.Settings)

@@ -38,5 +38,9 @@ func TestOnlyNewConditionalTopicsGetAPartitioner(t *testing.T) {
 		expect("with replaced settings", c.want)
 		replaceWith("any")
 		expect("without conditions", "")
+		unchecked := ResourceChange{Name: "e", Changes: []ConfigChange{{Name: settings.KeyPartitioner, Op: SetConfig, Value: new("murmur2")}}}
+		if new(alteration).topic(s.w, s.f, unchecked) == nil {
+			t.Errorf("%+v: a topic without conditions accepts a partitioner", c)
+		}
 	}
 }

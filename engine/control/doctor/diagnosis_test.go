@@ -64,6 +64,18 @@ func replacedDisks() *catalog.Snapshot {
 }
 
 // Whatever is wrong is said, the worst first.
+// The absent node may have the only copy of the data.
+func TestANodeThatHasNotJoinedAdvisesNoRemoval(t *testing.T) {
+	f := wellFacts()
+	f.Cluster.Server, f.Cluster.Leader, f.Cluster.Problem = 1, 0, "waiting for node 3"
+	for i := range f.Cluster.Members {
+		f.Cluster.Members[i].State, f.Cluster.Members[i].Alive = "waiting", false
+	}
+	if found := fmt.Sprint(Diagnose(f)); strings.Contains(found, "cluster remove") || !strings.Contains(found, "waiting for node 3") {
+		t.Error(found)
+	}
+}
+
 func TestDiagnosis(t *testing.T) {
 	for _, f := range Diagnose(wellFacts()) {
 		if f.Grade != Fine {

@@ -55,8 +55,12 @@ func TestTheKeyFileAloneRequiresSignatures(t *testing.T) {
 			t.Errorf("%v: got %+v, %v", test.flags, s, err)
 		}
 	}
-	if keys, err := backupfile.ReadSigningKeys(earlier); err == nil {
-		t.Errorf("a file that begins with the public key gives the signing keys %q", keys)
+	public := filepath.Join(dir, "public")
+	os.WriteFile(public, []byte(printed+"\n"), 0o600)
+	for _, file := range []string{earlier, public} {
+		if keys, err := backupfile.ReadSigningKeys(file); err == nil {
+			t.Errorf("%s begins with the public key, but gives the signing keys %q", file, keys)
+		}
 	}
 }
 

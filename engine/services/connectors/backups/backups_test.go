@@ -89,6 +89,17 @@ func TestExclusionsWaitForAllNodes(t *testing.T) {
 	}
 }
 
+func TestAPublicKeyIsNoSigningKey(t *testing.T) {
+	identity, _ := age.GenerateX25519Identity()
+	public, typ := identity.Recipient().String(), Type(nil, nil)
+	for key, want := range map[string]string{series.NewSigningKey(): "<nil>", public: "public key"} {
+		c, _ := typ.Parse(map[string]string{directorySetting: "/mnt", recipientsSetting: public, signingSetting: key}, true)
+		if err := typ.Admit(t.Context(), c, nil); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("with %q: got %v, want %q", key, err, want)
+		}
+	}
+}
+
 func TestAFailureMakesPruningDueOnce(t *testing.T) {
 	s := status{history: history{Last: &backup.Increment{Run: series.Run{Number: 200}}}}
 	if s.pruneDue(168, 190) || !s.pruneDue(168, 179) || !s.pruneDue(168, 0) {

@@ -68,7 +68,8 @@ func runOn(ctx context.Context, env *task.Env, cluster Cluster, t target) (err e
 	s.allowance = loadAllowance(env)
 	defer s.allowance.close(ctx)
 	s.store = &guardedStore{store: s.target, allowance: s.allowance}
-	s.status = status{target: s.target.name, interval: env.Config.Duration(intervalSetting), unsigned: !env.Config.Has(signingSetting)}
+	unsigned := !env.Config.Has(signingSetting) || series.CheckSigningKey(env.Config.String(signingSetting)) != nil
+	s.status = status{target: s.target.name, interval: env.Config.Duration(intervalSetting), unsigned: unsigned}
 	if json.Unmarshal(env.State.Get(historyKey), &s.status.history) != nil || s.status.Scope != s.scope() || env.State.Get(task.RestoredKey) != nil {
 		if _, err := s.beginSeries(ctx, history{}); err != nil {
 			return err

@@ -121,6 +121,10 @@ func (require Require) admit(ctx context.Context, c settings.Config, _ []task.Pe
 		return route.Errorf(http.StatusForbidden, "forbidden", "a backup holds the CA's private key, so scheduling one requires an admin: "+
 			"log in as a user with the role admin, or use the Unix socket by setting CAIRN_DATA to the node's data directory")
 	}
+	// This is not part of checkSigningKey, because a stored connector with such a key must go on running.
+	if err := series.CheckSigningKey(c.String(signingSetting)); err != nil {
+		return settings.Invalid(signingSetting, "%v", err)
+	}
 	if len(series.SplitSigningKeys(c.String(signingSetting))) > 1 {
 		if err := require(feature.BackupCosigning, feature.KnownNodes); err != nil { // an older node would take them for one key
 			return settings.Invalid(signingSetting, "several signing keys are not available yet: %v", err)

@@ -12,8 +12,8 @@ import (
 
 // ErrOtherKey means that a manifest has a valid checksum, but none of the given keys has signed it.
 // That is not damage, so that no command skips or deletes such a run.
-var ErrOtherKey = errors.New("the run was not signed with this signing key: the key belongs to other backups, or the run may be forged; " +
-	"if the connector had another key, give that with --signing-key-file; to restore or read the run unchecked, add --allow-unsigned")
+var ErrOtherKey = errors.New("the run was not signed with this signing key: the connector had another signing.key or none, or the run may be forged; " +
+	"give another key with --signing-key-file, or add --allow-unsigned to restore or read the run unchecked")
 
 // A generated signing key has a mark, by which it is found in a comment of the private key's file. So
 // a restore knows from its own file that the runs must be signed. Nothing at the target could tell it
@@ -44,6 +44,14 @@ func SplitSigningKeys(value string) []string {
 		return append([]string{own}, keys...)
 	}
 	return keys
+}
+
+// CheckSigningKey refuses a public key, with which anyone who knows it could sign.
+func CheckSigningKey(key string) error {
+	if _, err := ParseRecipients([]string{key}); err == nil {
+		return errors.New("this is a public key, not a signing key: use the secret that `cairn backup keygen --signing-key-file` writes")
+	}
+	return nil
 }
 
 // signedByAny reports whether one of the keys has made a signature. Empty keys do not count, and

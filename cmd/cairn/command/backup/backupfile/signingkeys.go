@@ -36,6 +36,11 @@ func ReadSigningKeys(name string) ([]string, error) {
 			keys = append(keys, line)
 		}
 	}
+	for _, key := range keys {
+		if err := series.CheckSigningKey(key); err != nil {
+			return nil, fmt.Errorf("%s: %w", name, err)
+		}
+	}
 	if len(keys) == 0 {
 		return nil, fmt.Errorf("%s has a private key, but no signing key: give a file with the connector's signing.key", name)
 	}
