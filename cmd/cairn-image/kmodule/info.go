@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/ulikunitz/xz"
-	"github.com/ulikunitz/xz/lzma"
 )
 
 // info is a kernel module's metadata. Linux's include/linux/module.h defines the fields.
@@ -27,7 +26,7 @@ type info struct {
 // loaded module has an underscore.
 func readInfo(compressed []byte) (info, error) {
 	var m info
-	r, err := xz.ReaderConfig{DictCap: lzma.MinDictCap}.NewReader(bytes.NewReader(compressed)) // grows as the file requires
+	r, err := xz.NewReader(bytes.NewReader(compressed))
 	if err != nil {
 		return m, err
 	}

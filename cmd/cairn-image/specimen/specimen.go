@@ -49,7 +49,7 @@ func Package(files map[string]string) []byte {
 // CompressedModule is Module, compressed as in Debian's packages.
 func CompressedModule(fields ...string) []byte {
 	var b bytes.Buffer
-	w, err := xz.WriterConfig{DictCap: 1 << 12}.NewWriter(&b)
+	w, err := xz.WriterConfig{DictCap: 1 << 20}.NewWriter(&b)
 	must(err)
 	_, err = w.Write(Module(fields...))
 	must(err)
