@@ -16,7 +16,8 @@ type Divergence struct {
 	// LeaderHighWatermark is above From if the leader has committed other records at these offsets.
 	LeaderHighWatermark int64
 	// Unlikely is true if the records were probably never acknowledged: two other replicas lack them,
-	// or this replica wrote them as the leader and did not commit them.
+	// or this replica wrote them as the leader and did not commit them. It is also true if compaction
+	// explains why the leader lacks them.
 	Unlikely bool
 	// BrokerEpoch is the registration in which the follower may ask for an election. It is 0 while the
 	// follower may have records that DeleteRecords has deleted elsewhere.
@@ -77,6 +78,11 @@ func (s *shard) checkTruncation(r *Replica, c *CopyRequest, from int64) error {
 		return err
 	}
 	d := Divergence{Position: c.From, From: from, LeaderHighWatermark: c.HighWatermark, Unlikely: !committed && (u.Unlikely || unacknowledged)}
+	// A leader that has copied a compacted log knows no epoch of which all batches were removed. An
+	// earlier epoch then seems to reach into those offsets, which it does not in a log that is too short.
+	if !distrusted && o.config.Compact && c.Diverging != nil && c.Diverging.End > from {
+		d.Unlikely = true
+	}
 	if !o.startPending() {
 		d.BrokerEpoch = c.BrokerEpoch
 	}

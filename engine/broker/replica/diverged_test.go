@@ -50,6 +50,29 @@ func TestTruncationOfPossiblyCommittedRecordsIsReported(t *testing.T) {
 	}
 }
 
+func TestAnEpochThatCompactionHasRemovedIsNoLoss(t *testing.T) {
+	g, reports := guarded(t)
+	for name, c := range map[string]struct {
+		compact  bool
+		end      int64
+		distrust Distrust
+		unlikely bool
+	}{
+		"a gap in the leader's log": {true, 5, Distrust{}, true},
+		"no compaction":             {false, 5, Distrust{}, false},
+		"a short log":               {true, 1, Distrust{}, false},
+		"an unproven election":      {true, 5, Distrust{Epoch: 4}, false},
+	} {
+		*reports, g.r.own.config.Compact = nil, c.compact
+		g.r.Distrust(c.distrust)
+		response := FetchResponse{HighWatermark: 9, Diverging: &partition.EpochEnd{Epoch: 0, End: c.end}}
+		err := g.r.shard.checkTruncation(g.r, &CopyRequest{From: g.r.View().Position(), FetchResponse: response}, 1)
+		if !errors.Is(err, partition.ErrDiverged) || len(*reports) != 1 || (*reports)[0].Unlikely != c.unlikely {
+			t.Errorf("%s: got %v and %+v", name, err, *reports)
+		}
+	}
+}
+
 func TestADivergedFollowerIsElectableOnlyAfterTheLeadersDeletions(t *testing.T) {
 	g, reports := guarded(t)
 	if err := g.take(copied(t, g.r.View().Position(), 2, 3, 3)); err != nil {

@@ -81,7 +81,7 @@ func (t *tails) setAsideUnlikely(v seglog.View, d seglog.Diverged) error {
 		return err
 	}
 	d.Kept = err == nil
-	logFor(t.observer.Log, d.TopicPartition).Warn("truncating records that were probably never acknowledged",
+	logFor(t.observer.Log, d.TopicPartition).Warn("truncating records that were probably never acknowledged, or were removed by compaction",
 		"from", d.From, "end_offset", d.To, "directory", d.Path, "kept", d.Kept)
 	var previous []tail
 	t.mu.Lock()
@@ -134,7 +134,7 @@ func divergedReport(d seglog.Diverged) damage.Report {
 		r.Cause = "a node became leader without records that may have been acknowledged"
 	}
 	if d.Unlikely {
-		r.Kind, r.State, r.Cause = damage.Truncated, damage.Repaired, fmt.Sprintf("node %d became leader without offsets %d to %d, which were probably never acknowledged", d.Leader, d.From, d.To-1)
+		r.Kind, r.State, r.Cause = damage.Truncated, damage.Repaired, fmt.Sprintf("node %d became leader without offsets %d to %d, which were probably never acknowledged, or were removed by compaction", d.Leader, d.From, d.To-1)
 	}
 	if !d.Kept {
 		r.Detail = "the records were discarded, because the disk had no space for them"

@@ -29,8 +29,8 @@ const (
 	codeReplicasReturnedBehind Code = "replicas-returned-behind"
 	// A node that returned after an election had records that the new leader lacked, and has set
 	// them aside. They were probably never acknowledged: either two other replicas lacked them, or
-	// the node had not committed them when it stopped leading. The finding lasts for a day, or
-	// until the node restarts. Grade: note.
+	// the node had not committed them when it stopped leading. In a compacted topic, the leader may
+	// instead have removed them. The finding lasts for a day, or until the node restarts. Grade: note.
 	codeRecordsSetAside Code = "records-set-aside"
 )
 
