@@ -190,7 +190,7 @@ func (s *status) report(now time.Time, m month) task.Report {
 	findings := slices.Concat(s.findings(now), s.Doubts.findings(s.target, now), m.findings())
 	if s.unsigned {
 		findings = append(findings, task.Finding{Code: codeUnsigned, Text: "the runs are not signed with a secret, so a restore cannot detect a forged one; " +
-			"set signing.key to the secret from `cairn backup keygen --signing-key-file`, or to a random text of which you keep a copy"})
+			"set signing.key to the secret signing key from `cairn backup keygen`, or to a random text of which you keep a copy"})
 	}
 	return task.Report{Summary: summary, Details: details, Findings: findings}
 }
