@@ -141,6 +141,8 @@ func TestRecordsAboveTheHighWatermark(t *testing.T) {
 		reports  []damage.State
 	}{{catalog.Unproven{}, nil}, {catalog.Unproven{Epoch: 2, Offset: 5}, []damage.State{damage.Lost}}, {catalog.Unproven{Epoch: 2, Offset: 6}, nil},
 		{catalog.Unproven{Epoch: 2, Offset: 6, LastEpoch: -1}, []damage.State{damage.Lost}},
+		{catalog.Unproven{Epoch: 2, Offset: 5, After: 0, Later: &catalog.Unproven{Epoch: 2, Offset: 6}}, nil},
+		{catalog.Unproven{Epoch: 2, Offset: 5, After: 1, Later: &catalog.Unproven{Epoch: 2, Offset: 6}}, []damage.State{damage.Lost}},
 		{catalog.Unproven{Epoch: 2, Offset: 5, Compared: true}, []damage.State{damage.Repaired}}} {
 		g, _ := aheadOfLeader(t)
 		g = openNode(t, g.fs.CrashStrict(), 84)

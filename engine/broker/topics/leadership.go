@@ -20,7 +20,7 @@ func (o *owner) applyLeadership(p *part) {
 		return
 	}
 	o.settleOutdated(p, cp)
-	u := cp.Unproven
+	u := cp.Unproven.For(p.replica.View().Position().LastEpoch)
 	p.replica.Distrust(replica.Distrust{Epoch: u.Epoch, Offset: u.Offset, LastEpoch: u.LastEpoch, Unlikely: u.Compared})
 	lead := o.registered() && o.applied.LeaderOf(cp) == o.cfg.BrokerID
 	if p.epoch == cp.LeaderEpoch && p.leading == lead {

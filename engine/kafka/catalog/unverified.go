@@ -4,29 +4,6 @@ import (
 	"slices"
 )
 
-// Unproven marks the elections of a partition whose winner was not known to have every committed
-// record. It stays until all replicas are in sync again. The zero value marks no election.
-type Unproven struct {
-	// Epoch is the leader epoch of the latest such election.
-	Epoch int32 `json:"epoch"`
-	// Offset is the lowest log end offset that a winner had, or 0 if that is unknown. LastEpoch is
-	// the lowest leader epoch of a winner's last record.
-	Offset    int64 `json:"offset"`
-	LastEpoch int32 `json:"last_epoch"`
-	// Compared is true if each winner was compared with another replica, but not with all. It then
-	// lacks committed records only if two nodes are faulty.
-	Compared bool `json:"compared,omitempty"`
-}
-
-// With adds the mark of a later election.
-func (u Unproven) With(later Unproven) Unproven {
-	if u.Epoch > 0 {
-		later.Offset, later.LastEpoch = min(later.Offset, u.Offset), min(later.LastEpoch, u.LastEpoch)
-		later.Compared = later.Compared && u.Compared
-	}
-	return later
-}
-
 // Candidates returns the last in-sync replicas of a partition: the ISR and, while the leader cannot
 // commit without it, the ELR. Each of them has acknowledged every committed record.
 func (t *Topic) Candidates(p *Partition) []int32 {
