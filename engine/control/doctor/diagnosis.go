@@ -261,7 +261,7 @@ func (d *diagnosis) members(c ensemble.Cluster, replaced []Replacement) {
 		}
 		successor := slices.IndexFunc(replaced, func(r Replacement) bool { return uint64(r.Old) == m.Server })
 		switch {
-		case m.State == "waiting" && outside: // this node cannot know who has joined, and c.Problem says what it waits for
+		case m.State == "waiting" && outside: // only a member knows the other members
 		case m.State == "waiting":
 			d.addf(Note, codeNodeNotJoined, about(m.Server),
 				"node %d at %s has not joined the cluster: start it, see its own findings if it runs, or remove it with `cairn cluster remove %d`", m.Server, m.Peer, m.Server)

@@ -63,7 +63,6 @@ func replacedDisks() *catalog.Snapshot {
 	return catalog.Project(catalogOf(nil, nil), catalog.Batch{Zxid: 20, Changes: changes})
 }
 
-// Whatever is wrong is said, the worst first.
 // The absent node may have the only copy of the data.
 func TestANodeThatHasNotJoinedAdvisesNoRemoval(t *testing.T) {
 	f := wellFacts()
@@ -76,6 +75,7 @@ func TestANodeThatHasNotJoinedAdvisesNoRemoval(t *testing.T) {
 	}
 }
 
+// Whatever is wrong is said, the worst first.
 func TestDiagnosis(t *testing.T) {
 	for _, f := range Diagnose(wellFacts()) {
 		if f.Grade != Fine {

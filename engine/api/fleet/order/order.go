@@ -187,6 +187,7 @@ func (s *Signer) Seal(h Header, body *Body, recipient string) ([]byte, error) {
 // Receiver is what a site needs to open its orders.
 type Receiver struct {
 	Site, ClusterID string
+	CentreID        string   // the cluster ID of the centre that has delivered the orders
 	Keys            []string // the owner's public keys
 	Identity        string
 }

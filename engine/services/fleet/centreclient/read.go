@@ -26,12 +26,11 @@ const (
 
 var errCompressed = errors.New("it is compressed or corrupt; the topic needs compression.type=producer")
 
-// Delivery is the newest record of one kind in the site's topic of orders. Sealed and Err are nil if
-// the record was deleted.
+// Delivery is the newest record of one kind in the site's topic of orders. Both fields are nil if the
+// record was deleted.
 type Delivery struct {
-	Sealed   []byte
-	Err      error  // why the record cannot be read
-	CentreID string // the cluster ID of the centre that holds Sealed
+	Sealed []byte
+	Err    error // why the record cannot be read
 }
 
 // inbox is the position in the topic of orders. It is only in memory, because a restored centre
@@ -77,8 +76,8 @@ func (c *Client) Orders(ctx context.Context) (newest map[string]Delivery, _ erro
 	return newest, err
 }
 
-// takeUnread asks for the cluster ID if there is an order, because the client may have reconnected to
-// a restored centre since its last metadata request.
+// takeUnread refreshes ClusterID if there is an order, because the client may have reconnected to a
+// restored centre since its last metadata request.
 func (c *Client) takeUnread(ctx context.Context, t *kafkaclient.Topic) (map[string]Delivery, error) {
 	unread := c.inbox.unread
 	if slices.ContainsFunc(order.Kinds(), func(kind string) bool { return unread[kind].Sealed != nil }) {
@@ -86,10 +85,6 @@ func (c *Client) takeUnread(ctx context.Context, t *kafkaclient.Topic) (map[stri
 			return nil, err
 		}
 		c.clusterID = c.kafka.Cluster()
-	}
-	for kind, d := range unread {
-		d.CentreID = c.clusterID
-		unread[kind] = d
 	}
 	c.inbox.unread = map[string]Delivery{}
 	return unread, nil

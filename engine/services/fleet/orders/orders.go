@@ -120,6 +120,7 @@ func (r *Runner) Poll(ctx context.Context, link settings.Config, client *centrec
 	deliveries, err := map[string]centreclient.Delivery(nil), errNoClusterID
 	if receiver.ClusterID != "" {
 		deliveries, err = client.Orders(ctx)
+		receiver.CentreID = client.ClusterID()
 	}
 	for kind, d := range deliveries {
 		r.receive(&receiver, kind, d)
@@ -188,7 +189,7 @@ func admit(receiver *order.Receiver, kind string, d centreclient.Delivery, last 
 	switch body, err := receiver.Open(d.Sealed); {
 	case err == nil && body.Cancels(kind):
 		a.end(order.Cancelled, "")
-	case h.Restored(d.CentreID):
+	case h.Restored(receiver.CentreID):
 		return nil, api.FleetOrder{}
 	case err != nil:
 		a.end(order.Refused, err.Error())

@@ -27,13 +27,13 @@ func newOwner() (owner, *order.Receiver) {
 	signer, _ := order.NewSigner(secret)
 	header := order.Header{Site: "shop", ClusterID: "c", CentreID: "centre", Kind: order.Apply}
 	return owner{signer, recipient, header, order.Body{Site: &api.SiteRequest{}}},
-		&order.Receiver{Site: "shop", ClusterID: "c", Keys: []string{public}, Identity: identity}
+		&order.Receiver{Site: "shop", ClusterID: "c", CentreID: "centre", Keys: []string{public}, Identity: identity}
 }
 
 func (o owner) send(serial int64, id string) centreclient.Delivery {
 	o.header.Serial, o.header.ID = serial, id
 	sealed, err := o.signer.Seal(o.header, &o.body, o.recipient)
-	return centreclient.Delivery{Sealed: sealed, Err: err, CentreID: "centre"}
+	return centreclient.Delivery{Sealed: sealed, Err: err}
 }
 
 func TestOnlyANewerGenuineOrderIsAdmitted(t *testing.T) {

@@ -7,7 +7,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"sync"
+
+	"cairn/platform/lazy"
 )
 
 // ErrOtherKey means that a manifest has a valid checksum, but none of the given keys has signed it.
@@ -23,9 +24,7 @@ const (
 	generatedKeyLength = 26
 )
 
-var generatedKey = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile(fmt.Sprintf("%s[A-Z2-7]{%d}", regexp.QuoteMeta(generatedKeyMark), generatedKeyLength))
-})
+var generatedKey = lazy.Regexp(fmt.Sprintf("%s[A-Z2-7]{%d}", regexp.QuoteMeta(generatedKeyMark), generatedKeyLength))
 
 // NewSigningKey returns a random signing key.
 func NewSigningKey() string { return generatedKeyMark + rand.Text()[:generatedKeyLength] }
