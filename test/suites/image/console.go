@@ -32,7 +32,7 @@ func (f fleet) console(ctx context.Context) error {
 		{http.MethodGet, "/api/v1/appliance", nil, http.StatusOK, `"board":"amd64"`},
 		{http.MethodGet, "/api/v1/appliance", nil, http.StatusOK, `"kept":true`},
 		{http.MethodGet, "/api/v1/appliance/log", nil, http.StatusOK, "Linux version"},
-		{http.MethodGet, "/api/v1/appliance/settings", nil, http.StatusOK, "kafka-listen"},
+		{http.MethodGet, "/api/v1/appliance/settings", nil, http.StatusOK, "lan = true"},
 		{http.MethodPost, "/api/v1/appliance/update", update[:1<<20], http.StatusConflict, "truncated"},
 		{http.MethodPost, "/api/v1/appliance/update", update, http.StatusNoContent, ""},
 	} {
