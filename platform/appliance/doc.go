@@ -6,10 +6,10 @@
 // [Run] takes these steps:
 //
 //  1. It mounts /dev, /proc and /sys (mount.go).
-//  2. It loads the kernel modules for the machine's devices, including devices that are plugged in
+//  2. It arms a watchdog as soon as there is one. That reboots the machine if the boot or the node
+//     hangs (guard.go, watchdog.go).
+//  3. It loads the kernel modules for the machine's devices, including devices that are plugged in
 //     later (hardware.go, modem.go), with the owner's options (kerneloptions.go).
-//  3. It arms a watchdog, which reboots the machine if the boot or the node hangs (guard.go,
-//     watchdog.go).
 //  4. It finds the boot disk (disk.go, boot.go).
 //  5. It takes the steps that package boot chooses (bootsteps.go). They finish an update
 //     (versions.go), a factory reset (reset.go) or a move (moves.go), unlock or encrypt the data

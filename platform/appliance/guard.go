@@ -32,7 +32,7 @@ type watchdogs struct {
 }
 
 // arm arms any watchdog that has appeared, unless a hardware watchdog is already armed. It is
-// called periodically, and the now parameter is the time since the first call.
+// called periodically, and the now parameter is the time since the drivers were loaded.
 func (w *watchdogs) arm(now time.Duration) {
 	w.scan()
 	if len(w.armed) > 0 || now < hardwareWait {
@@ -64,13 +64,20 @@ func (w *watchdogs) scan() {
 	}
 }
 
-// guard sends keep-alives to the machine's watchdogs for as long as the node makes progress. Its
-// argument loads kernel modules, and must not be used by any other goroutine.
-func (m *machine) guard(modules *hardware) {
+// guard sends keep-alives to the machine's watchdogs for as long as the node makes progress. It must
+// start before the drivers are loaded, because a watchdog keeps running while PID 1 re-executes itself.
+// Once they are loaded, the channel supplies a module loader that no other goroutine uses.
+func (m *machine) guard(loaded <-chan *hardware) {
+	var modules *hardware
+	var loadedAt time.Time
 	dogs := watchdogs{open: armWatchdog, loadSoftware: func() { modules.want("softdog") }, log: m.log}
 	starving := false
-	for began := time.Now(); ; time.Sleep(feedPause) {
-		dogs.arm(time.Since(began))
+	for {
+		var waited time.Duration
+		if modules != nil {
+			waited = time.Since(loadedAt)
+		}
+		dogs.arm(waited)
 		alive := !m.starving()
 		for _, dog := range dogs.armed {
 			// To trigger the reboot, stop sending keep-alives but leave the device open. Closing it
@@ -85,6 +92,11 @@ func (m *machine) guard(modules *hardware) {
 			}
 		}
 		starving = !alive
+		select {
+		case modules = <-loaded:
+			loadedAt = time.Now()
+		case <-time.After(feedPause):
+		}
 	}
 }
 

@@ -167,6 +167,9 @@ func (m *machine) runNode() {
 
 // prepare starts the hardware, finds the boot disk, and takes the steps of package boot.
 func (m *machine) prepare() (end boot.Step, err error) {
+	loaded := make(chan *hardware, 1)
+	m.expectProgress(diskTimeout + stopMax)
+	go m.guard(loaded)
 	if m.hardware, err = newHardware(m.log); err != nil {
 		return end, err
 	}
@@ -179,7 +182,7 @@ func (m *machine) prepare() (end boot.Step, err error) {
 	go m.watchDevices(devices)
 	go m.reportDrivers()
 	m.expectProgress(diskTimeout + stopMax) // a disk can hang at any of the steps below
-	go m.guard(m.hardware.clone())
+	loaded <- m.hardware.clone()
 	m.lights.show(starting)
 	// The EFI variables file system is mounted under /sys.
 	_ = mountAll([]mount{{"efivarfs", efiVariables, "efivarfs", restrictedFlags, ""}}) // not every machine has EFI
