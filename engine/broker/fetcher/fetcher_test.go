@@ -455,7 +455,7 @@ func TestADivergedFollowerIsElectableOnlyAfterAFetchInItsRegistration(t *testing
 	b.replicas[key].Append(t.Context(), &replica.AppendRequest{Batch: record(t, c), Acks: 0, ExpectedEpoch: replica.Any, Done: func(*replica.AppendRequest) {}})
 	c.sched.RunFor(time.Second)
 	b.fetcher.Registered(0)
-	b.replicas[key].Distrust(replica.Distrust{Epoch: 3})
+	b.replicas[key].Distrust(func(int32) replica.Distrust { return replica.Distrust{Epoch: 3} })
 	c.lead(0, 2, 2, false)
 	c.sched.RunFor(time.Second)
 	if len(c.diverged) == 0 || slices.ContainsFunc(c.diverged, func(d replica.Divergence) bool { return d.BrokerEpoch != 0 }) {

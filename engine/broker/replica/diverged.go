@@ -26,7 +26,7 @@ type Divergence struct {
 
 // guard decides which truncations need permission. Package topics writes it, and the shard reads it.
 type guard struct {
-	distrust atomic.Pointer[Distrust]
+	distrust atomic.Pointer[func(lastEpoch int32) Distrust]
 	allowed  atomic.Pointer[Divergence]
 	// unacknowledged is written by the shard too.
 	unacknowledged atomic.Pointer[Unacknowledged]
@@ -43,14 +43,23 @@ type Distrust struct {
 	Unlikely bool
 }
 
-// Distrust tells the replica which leaders may have lacked committed records. Call it before Resign.
-func (r *Replica) Distrust(d Distrust) {
-	switch now := r.guard.distrust.Load(); {
-	case d.Epoch == 0:
+// Distrust tells the replica which leaders may have lacked committed records, or with nil that none
+// has. That depends on the epoch of the log's last record, which each truncation may lower. Call
+// Distrust before Resign.
+func (r *Replica) Distrust(of func(lastEpoch int32) Distrust) {
+	if of == nil {
 		r.guard.distrust.Store(nil)
-	case now == nil || *now != d:
-		r.guard.distrust.Store(new(d))
+	} else {
+		r.guard.distrust.Store(new(of))
 	}
+}
+
+// distrustAt returns the Distrust for a log that ends at a position, or nil.
+func (g *guard) distrustAt(p Position) *Distrust {
+	if of := g.distrust.Load(); of != nil {
+		return new((*of)(p.LastEpoch))
+	}
+	return nil
 }
 
 // Discard allows the truncation that Deps.Diverged has reported.
@@ -61,7 +70,7 @@ func (r *Replica) Discard(d Divergence) { r.guard.allowed.Store(&d) }
 // checkpoint. So after an election without proof, records above it may be committed too. That does
 // not hold for a former leader's Unacknowledged records, unless a leader in between committed them.
 func (s *shard) checkTruncation(r *Replica, c *CopyRequest, from int64) error {
-	o, u, own := &r.own, r.guard.distrust.Load(), r.guard.unacknowledged.Load()
+	o, u, own := &r.own, r.guard.distrustAt(c.From), r.guard.unacknowledged.Load()
 	committed := from < o.state.HighWatermark()
 	distrusted := u != nil && c.From.LastEpoch < u.Epoch && (from >= u.Offset || c.From.LastEpoch > u.LastEpoch)
 	unacknowledged := own.covers(from, c.From)
@@ -79,8 +88,8 @@ func (s *shard) checkTruncation(r *Replica, c *CopyRequest, from int64) error {
 	}
 	d := Divergence{Position: c.From, From: from, LeaderHighWatermark: c.HighWatermark, Unlikely: !committed && (u.Unlikely || unacknowledged)}
 	// A leader that has copied a compacted log knows no epoch of which all batches were removed. An
-	// earlier epoch then seems to reach into those offsets, which it does not in a log that is too short.
-	if !distrusted && o.config.Compact && c.Diverging != nil && c.Diverging.End > from {
+	// earlier epoch then seems to reach over all the committed offsets of this log.
+	if !distrusted && o.config.Compact && c.Diverging != nil && c.Diverging.End >= o.state.HighWatermark() {
 		d.Unlikely = true
 	}
 	if !o.startPending() {
@@ -94,7 +103,7 @@ func (s *shard) checkTruncation(r *Replica, c *CopyRequest, from int64) error {
 // has since deleted the point at which the logs diverge. Its response then shows a later point or
 // none, and the follower would drop the records with the leader's deletions, or by a reset of its log.
 func (r *Replica) lackedBelowStart(c *CopyRequest) (from int64, ok bool) {
-	o, u := &r.own, r.guard.distrust.Load()
+	o, u := &r.own, r.guard.distrustAt(c.From)
 	if u == nil || !c.Behind || c.From.LastEpoch >= u.Epoch || c.From.LastEpoch < u.LastEpoch {
 		return 0, false
 	}

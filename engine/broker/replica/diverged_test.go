@@ -17,6 +17,31 @@ func guarded(t *testing.T) (*rig, *[]Divergence) {
 	return g, reports
 }
 
+func always(d Distrust) func(int32) Distrust {
+	if d.Epoch == 0 {
+		return nil
+	}
+	return func(int32) Distrust { return d }
+}
+
+// The first round of a truncation removes the epoch that made an earlier election irrelevant.
+func TestEachRoundOfATruncationHasItsOwnDistrust(t *testing.T) {
+	g, reports := guarded(t)
+	g.r.Distrust(func(lastEpoch int32) Distrust {
+		if lastEpoch >= 4 {
+			return Distrust{Epoch: 6, Offset: 20, LastEpoch: 4}
+		}
+		return Distrust{Epoch: 6, Offset: 2, LastEpoch: 3}
+	})
+	for lastEpoch, reported := range map[int32]bool{4: false, 3: true} {
+		*reports = nil
+		g.r.shard.checkTruncation(g.r, &CopyRequest{From: Position{Offset: 3, LastEpoch: lastEpoch}}, 2)
+		if (len(*reports) > 0) != reported {
+			t.Errorf("with the last epoch %d: got %+v", lastEpoch, *reports)
+		}
+	}
+}
+
 func TestTruncationOfPossiblyCommittedRecordsIsReported(t *testing.T) {
 	g, reports := guarded(t)
 	response := &CopyRequest{From: g.r.View().Position(), FetchResponse: FetchResponse{HighWatermark: 9}}
@@ -42,7 +67,7 @@ func TestTruncationOfPossiblyCommittedRecordsIsReported(t *testing.T) {
 			want = []Divergence{{response.From, c.from, 9, c.unlikely, 0}}
 		}
 		*reports = nil
-		g.r.Distrust(c.distrust)
+		g.r.Distrust(always(c.distrust))
 		err := g.r.shard.checkTruncation(g.r, response, c.from)
 		if errors.Is(err, partition.ErrDiverged) != c.reported || !slices.Equal(*reports, want) {
 			t.Errorf("%s: got %v and %+v", c.name, err, *reports)
@@ -60,13 +85,13 @@ func TestAnEpochThatCompactionHasRemovedIsNoLoss(t *testing.T) {
 	}{
 		"a gap in the leader's log": {true, 5, Distrust{}, true},
 		"no compaction":             {false, 5, Distrust{}, false},
-		"a short log":               {true, 1, Distrust{}, false},
+		"an ordinary divergence":    {true, 1, Distrust{}, false},
 		"an unproven election":      {true, 5, Distrust{Epoch: 4}, false},
 	} {
 		*reports, g.r.own.config.Compact = nil, c.compact
-		g.r.Distrust(c.distrust)
+		g.r.Distrust(always(c.distrust))
 		response := FetchResponse{HighWatermark: 9, Diverging: &partition.EpochEnd{Epoch: 0, End: c.end}}
-		err := g.r.shard.checkTruncation(g.r, &CopyRequest{From: g.r.View().Position(), FetchResponse: response}, 1)
+		err := g.r.shard.checkTruncation(g.r, &CopyRequest{From: g.r.View().Position(), FetchResponse: response}, 0)
 		if !errors.Is(err, partition.ErrDiverged) || len(*reports) != 1 || (*reports)[0].Unlikely != c.unlikely {
 			t.Errorf("%s: got %v and %+v", name, err, *reports)
 		}
@@ -79,7 +104,7 @@ func TestADivergedFollowerIsElectableOnlyAfterTheLeadersDeletions(t *testing.T) 
 		t.Fatal(err)
 	}
 	g.r.Resign(6)
-	g.r.Distrust(Distrust{Epoch: 6})
+	g.r.Distrust(always(Distrust{Epoch: 6}))
 	g.sched.RunFor(time.Second)
 	for i, c := range []struct {
 		leaderStart, start, brokerEpoch int64
@@ -134,7 +159,7 @@ func TestResetBelowTheLogEndNeedsPermission(t *testing.T) {
 
 func TestRefetchOfACorruptBatchNeedsNoPermission(t *testing.T) {
 	g, _ := guarded(t)
-	g.r.Distrust(Distrust{Epoch: 4})
+	g.r.Distrust(always(Distrust{Epoch: 4}))
 	next := copied(t, g.r.View().Position(), 4, 1)
 	next.Behind = true
 	if err := g.take(next); err != nil || g.r.View().End != 2 {
@@ -167,7 +192,7 @@ func TestRecordsThatALeaderLackedAreReportedAfterItsDeletions(t *testing.T) {
 	} {
 		g, reports := guarded(t)
 		g.r.Resign(6)
-		g.r.Distrust(c.distrust)
+		g.r.Distrust(always(c.distrust))
 		g.sched.RunFor(time.Second)
 		respond := func() error {
 			return g.take(&CopyRequest{From: g.r.View().Position(), FetchResponse: c.response, Behind: true})
@@ -211,7 +236,7 @@ func TestAFormerLeaderKnowsWhatItHasNotAcknowledged(t *testing.T) {
 		if c.confirmed {
 			_ = g.take(copied(t, g.r.View().Position(), 2))
 		}
-		g.r.Distrust(Distrust{Epoch: c.election, Offset: c.from, LastEpoch: 3})
+		g.r.Distrust(always(Distrust{Epoch: c.election, Offset: c.from, LastEpoch: 3}))
 		err := g.r.shard.checkTruncation(g.r, &CopyRequest{From: g.r.View().Position()}, c.from)
 		if (err != nil) != c.reported || (c.reported && (*reports)[0].Unlikely != c.unlikely) {
 			t.Errorf("%s: got %v and %+v", name, err, *reports)

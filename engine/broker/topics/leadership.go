@@ -20,8 +20,7 @@ func (o *owner) applyLeadership(p *part) {
 		return
 	}
 	o.settleOutdated(p, cp)
-	u := cp.Unproven.For(p.replica.View().Position().LastEpoch)
-	p.replica.Distrust(replica.Distrust{Epoch: u.Epoch, Offset: u.Offset, LastEpoch: u.LastEpoch, Unlikely: u.Compared})
+	p.replica.Distrust(distrustOf(cp.Unproven))
 	lead := o.registered() && o.applied.LeaderOf(cp) == o.cfg.BrokerID
 	if p.epoch == cp.LeaderEpoch && p.leading == lead {
 		if !lead {
@@ -137,5 +136,16 @@ func (o *owner) onLed(m *message) {
 func (o *owner) notifyLed(p *part, leader bool) {
 	if o.deps.Led != nil {
 		o.deps.Led(p.replica, leader, p.epoch)
+	}
+}
+
+// distrustOf returns the argument of Replica.Distrust.
+func distrustOf(marks catalog.Unproven) func(int32) replica.Distrust {
+	if marks.Epoch == 0 {
+		return nil
+	}
+	return func(lastEpoch int32) replica.Distrust {
+		u := marks.For(lastEpoch)
+		return replica.Distrust{Epoch: u.Epoch, Offset: u.Offset, LastEpoch: u.LastEpoch, Unlikely: u.Compared}
 	}
 }
