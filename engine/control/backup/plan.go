@@ -15,10 +15,9 @@ import (
 	"cairn/engine/storage/backup/archive"
 )
 
-// ordersNote is for a fleet's centre. A restore cannot withhold the orders instead: they are
-// encrypted, so it would withhold the backup's cancellations too.
-const ordersNote = "an offline site will run the backup's orders, even those that you have cancelled or replaced since; " +
-	"before such a site reconnects, repeat each later `cairn fleet cancel`, `push` or `update`"
+// ordersNote is for a fleet's centre. See order.Header.Restored.
+const ordersNote = "sites do not start the backup's orders, because you may have cancelled or replaced them since; " +
+	"run `cairn fleet sync` on each laptop, and repeat the orders that `cairn fleet status` then shows as lost"
 
 // plan holds the Kafka metadata that a restore creates.
 type plan struct {

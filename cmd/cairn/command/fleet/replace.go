@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -60,6 +62,32 @@ func (r *rollout) checkStillWaiting(ctx context.Context, progress []stages.Progr
 	for i, p := range r.sites {
 		if h, held := p.held[p.tracker.Kind]; progress[i] == stages.Deferred && held && h.ID != p.tracker.Sent.ID {
 			err = errors.Join(err, fmt.Errorf("site %s: another command has replaced this order with order %d", p.Name, h.Serial))
+		}
+	}
+	return err
+}
+
+// checkHeld fails if the centre has lost an order for which the rollout waits, as by a restore. It does
+// not send the order again, because the centre may have lost its cancellation too.
+func (r *rollout) checkHeld(ctx context.Context) (err error) {
+	if time.Since(r.heldAt) < time.Minute {
+		return nil
+	}
+	r.heldAt = time.Now()
+	unseen := slices.DeleteFunc(slices.Clone(r.sites), func(p *participant) bool { return p.tracker.Sent == nil || p.state() != "" })
+	var targets []*target
+	for _, p := range unseen {
+		targets = append(targets, p.target)
+	}
+	if targets == nil {
+		return nil
+	}
+	if _, outage := r.sync(ctx, targets); outage != nil {
+		return nil // awaitReports reports it
+	}
+	for _, p := range unseen {
+		if p.orders().Lost(p.tracker.Kind, p.tracker.Sent) {
+			err = errors.Join(err, fmt.Errorf("site %s: the centre has lost %s; the same command sends it again", p.Name, p.tracker.Sent.Describe(p.tracker.Kind)))
 		}
 	}
 	return err

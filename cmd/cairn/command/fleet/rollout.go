@@ -46,6 +46,8 @@ type rollout struct {
 	targets  []*target
 	sites    []*participant
 	reported string
+	// heldAt is the time of the last checkHeld.
+	heldAt time.Time
 }
 
 // participant is a site in a rollout.
@@ -138,7 +140,7 @@ func (r *rollout) resume(ctx context.Context) error {
 		switch state := p.state(); {
 		case state == order.Cancelled, r.again && (order.Failed(state) || !anyFailed):
 			p.tracker.Sent = nil
-		case p.tracker.Sent != nil && state == "" && !anyFailed:
+		case p.tracker.Sent != nil && state == "" && (r.again || !anyFailed):
 			if err := r.deliver(ctx, p.target, p.tracker.Kind, p.body, p.tracker.Sent); err != nil {
 				return err
 			}
@@ -149,6 +151,7 @@ func (r *rollout) resume(ctx context.Context) error {
 
 func (r *rollout) follow(ctx context.Context) error {
 	sizes, _ := stages.Sizes(r.stages, len(r.sites)) // start has checked them
+	r.heldAt = time.Now()
 	for wellSince := time.Now(); ; {
 		progress, err := r.observe()
 		if err != nil {
@@ -173,6 +176,9 @@ func (r *rollout) follow(ctx context.Context) error {
 		}
 		if err == nil {
 			err = r.awaitReports(ctx)
+		}
+		if err == nil {
+			err = r.checkHeld(ctx)
 		}
 		if err != nil {
 			return err

@@ -81,6 +81,20 @@ func TestOrdersInTheCentresBackupCountAsLost(t *testing.T) {
 	})
 }
 
+func TestARolloutEndsWhenTheCentreHasLostItsOrder(t *testing.T) {
+	simulate(t, 1, func(w *world) {
+		l := w.startFleet()
+		site := l.addSite("a", 1, "--config=interval=10m")
+		site.setOnline(false)
+		push := l.push("[topic.wanted]", "a")
+		wait, _ := l.background(push...)
+		w.eventually("the order is sent", func() error { return contains(l.run("fleet", "status", "a"), "order 1") })
+		l.centre.restore(l.centre.backUp())
+		site.setOnline(true)
+		w.must(contains(fmt.Sprint(wait()), "the centre has lost order 1"))
+	})
+}
+
 func TestARestoredIdleTopicIsRefilledAndEndsItsGap(t *testing.T) {
 	simulate(t, 1, func(w *world) {
 		l, s, _ := openShop(w)

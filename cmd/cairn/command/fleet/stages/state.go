@@ -55,21 +55,29 @@ func (o Orders) Unfinished(kind string) *Sent {
 	return nil
 }
 
+// Lost reports whether the site has not seen an order, and the centre no longer holds it.
+func (o Orders) Lost(kind string, s *Sent) bool {
+	return o.Held != nil && o.Held[kind].Serial < s.Serial && s.StateIn(o.Report, kind).State == ""
+}
+
 // State compares a site with its orders, and explains any result but Current. The result is "" if
 // the site accepts no orders, or if nothing is known against it and Held is nil.
 func (o Orders) State() (status, reason string) {
 	if o.Report == nil || o.Report.OrderSerial == nil {
 		return "", ""
 	}
-	var waiting []string
+	var lost, waiting []string
 	for _, kind := range order.Kinds() {
 		switch last := o.Unfinished(kind); {
 		case last == nil || order.IsQuery(kind):
-		case o.Held != nil && o.Held[kind].Serial < last.Serial && last.StateIn(o.Report, kind).State == "":
-			return Drifted, "the centre has lost " + last.Describe(kind) + "; repeat its command"
+		case o.Lost(kind, last):
+			lost = append(lost, last.Describe(kind))
 		default:
 			waiting = append(waiting, last.Describe(kind))
 		}
+	}
+	if lost != nil {
+		return Drifted, "the centre has lost " + strings.Join(lost, " and ") + "; repeat the command of each"
 	}
 	if waiting != nil {
 		return Waiting, "it has yet to finish " + strings.Join(waiting, " and ")

@@ -2,6 +2,7 @@ package stages
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"cairn/engine/api"
@@ -33,6 +34,14 @@ func TestState(t *testing.T) {
 		if got, reason := o.State(); got != c.want || o.Undone(order.Apply) != c.undone {
 			t.Errorf("%s: %s (%s), undone=%t", name, got, reason, o.Undone(order.Apply))
 		}
+	}
+}
+
+func TestEachLostOrderIsNamed(t *testing.T) {
+	sent := map[string]*Sent{order.Apply: {Serial: 2}, order.Rotate: {Serial: 3}}
+	o := Orders{sent, map[string]order.Header{}, &api.FleetReport{OrderSerial: new(api.Int64(1))}}
+	if _, reason := o.State(); !strings.Contains(reason, "order 2 (apply) and order 3 (rotate)") {
+		t.Error(reason)
 	}
 }
 
