@@ -84,7 +84,7 @@ func TestPlanWarnsAboutFleetOrders(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if strings.Contains(strings.Join(p.notes, " "), "cairn fleet cancel") != want {
+		if strings.Contains(strings.Join(p.notes, " "), "cairn fleet sync") != want {
 			t.Errorf("topic %s has the notes %q", name, p.notes)
 		}
 	}
