@@ -83,7 +83,7 @@ func (r *rollout) checkHeld(ctx context.Context) (err error) {
 		return nil
 	}
 	if _, outage := r.sync(ctx, targets); outage != nil {
-		return nil // awaitReports reports it
+		return nil //nolint:nilerr // a rollout outlasts an outage, which awaitReports reports
 	}
 	for _, p := range unseen {
 		if p.orders().Lost(p.tracker.Kind, p.tracker.Sent) {
