@@ -122,7 +122,7 @@ func settingsPage() string {
 		p.row(code(e.Name), standard, changed, e.Doc)
 	}
 	p.report("")
-	p.prose("cairn accepts the following broker settings but ignores them. However, if you use one of them to enable a security feature, the node refuses to start instead of running without that feature.")
+	p.prose("cairn accepts the following broker settings but ignores them. However, if you use one of them to enable a security feature, the node refuses to start instead of running without that feature. A few, such as `process.roles` and `config.providers`, are [read once at the start](kafka.md#kafkas-configuration).")
 	p.prose("%s", strings.Join(idle, ", "))
 
 	p.report("## Topic settings\n")
