@@ -36,10 +36,11 @@ share_early_files() {
 }
 
 # share PATH MODE gives the group cairn what root owns at and below a path, and the way to it.
+# It skips links, hard ones too, which could lead to a file elsewhere.
 share() {
 	case $1 in */..*) return 0 ;; esac
 	[ -e "$1" ] || return 0
-	find "$1" ! -type l -user root -group root -exec chgrp cairn {} \; -exec chmod "g=rX,$2" {} \;
+	find "$1" ! -type l \( -type d -o -links 1 \) -user root -group root -exec chgrp cairn {} \; -exec chmod "g=rX,$2" {} \;
 	parent=${1%/*}
 	while [ "$parent" != /etc ]; do
 		find "$parent" -maxdepth 0 -type d -user root -group root ! -perm -o=x -exec chgrp cairn {} \; -exec chmod g=x {} \;
