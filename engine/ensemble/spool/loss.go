@@ -16,7 +16,7 @@ import (
 var ErrLosesZnodes = errors.New("the cluster has znodes that are not as in the backup")
 
 // Loss counts the clients' znodes that a restore destroys. Ephemeral znodes do not count, because
-// they end with their sessions anyway.
+// they end with their sessions anyway. A quota counts as one znode, the one with its limits.
 type Loss struct {
 	// Deleted znodes are not in the backup, and Overwritten ones have other data there.
 	Deleted, Overwritten int
@@ -60,5 +60,6 @@ func lossOf(t *znode.Tree, b *znode.Backup) (l Loss) {
 
 func isClientData(path string, stat jute.Stat) bool {
 	top, _, _ := strings.Cut(path[1:], "/")
-	return stat.EphemeralOwner == 0 && top != "zookeeper" && top != znode.PathCairn[1:]
+	reserved := top == "zookeeper" || top == znode.PathCairn[1:]
+	return stat.EphemeralOwner == 0 && (!reserved || znode.IsQuotaLimits(path))
 }
