@@ -141,12 +141,23 @@ func (r *rollout) resume(ctx context.Context) error {
 		case state == order.Cancelled, r.again && (order.Failed(state) || !anyFailed):
 			p.tracker.Sent = nil
 		case p.tracker.Sent != nil && state == "" && (r.again || !anyFailed):
+			if err := r.prepare(p); err != nil {
+				return err
+			}
 			if err := r.deliver(ctx, p.target, p.tracker.Kind, p.body, p.tracker.Sent); err != nil {
 				return err
 			}
 		}
 	}
 	return nil
+}
+
+// prepare precedes every delivery, because a centre that has lost an order has also lost what it needs.
+func (r *rollout) prepare(p *participant) error {
+	if r.beforeSend == nil {
+		return nil
+	}
+	return failed("site "+p.Name, r.beforeSend(p.target))
 }
 
 func (r *rollout) follow(ctx context.Context) error {
@@ -225,8 +236,8 @@ func (r *rollout) sendTo(ctx context.Context, indexes []int) (err error) {
 	for _, i := range indexes {
 		p := r.sites[i]
 		err = p.check()
-		if err == nil && r.beforeSend != nil {
-			err = failed("site "+p.Name, r.beforeSend(p.target))
+		if err == nil {
+			err = r.prepare(p)
 		}
 		if err == nil {
 			p.tracker.Sent, err = r.send(ctx, p.target, p.tracker.Kind, cmp.Or(r.version, r.file), p.body)

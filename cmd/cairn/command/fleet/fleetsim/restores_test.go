@@ -95,6 +95,25 @@ func TestARolloutEndsWhenTheCentreHasLostItsOrder(t *testing.T) {
 	})
 }
 
+func TestRepeatingALostRotationCreatesTheLoginAgain(t *testing.T) {
+	simulate(t, 1, func(w *world) {
+		l := w.startFleet()
+		site := l.addSite("a", 1, quick)
+		site.setOnline(false)
+		l.await("a", "silent")
+		backup := l.centre.backUp()
+		rotate := []string{"fleet", "rotate", "a", "--login"}
+		l.run(rotate...)
+		l.centre.restore(backup)
+		l.run("fleet", "sync")
+		site.setOnline(true)
+		l.await("a", "ok")
+		l.run(rotate...)
+		users := l.run("user", "list")
+		w.must(contains(users, "fleet2-a"), lacks(users, "fleet-a"))
+	})
+}
+
 func TestARestoredIdleTopicIsRefilledAndEndsItsGap(t *testing.T) {
 	simulate(t, 1, func(w *world) {
 		l, s, _ := openShop(w)
