@@ -16,8 +16,9 @@ import (
 )
 
 // ordersNote is for a fleet's centre. See order.Header.Restored.
-const ordersNote = "sites do not start the backup's orders, because you may have cancelled or replaced them since; " +
-	"run `cairn fleet sync` on each laptop, and repeat the orders that `cairn fleet status` then shows as lost"
+const ordersNote = "upgraded sites do not start the backup's orders, because you may have cancelled or replaced them since; " +
+	"run `cairn fleet sync` on each laptop, and repeat the orders that `cairn fleet status` then shows as lost; " +
+	"if a site or a laptop has not been upgraded, also repeat each later `cairn fleet cancel` before the sites reconnect"
 
 // plan holds the Kafka metadata that a restore creates.
 type plan struct {
