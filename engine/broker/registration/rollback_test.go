@@ -1,6 +1,7 @@
 package registration
 
 import (
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -11,17 +12,19 @@ import (
 // markTree applies each write to a catalog, unless it is told to fail.
 type markTree struct {
 	catalog.Tree
-	catalog *catalog.Catalog
-	reg     *Registration
-	err     error
+	catalog  *catalog.Catalog
+	reg      *Registration
+	noQuorum atomic.Bool
 }
 
 func (m *markTree) Multi(ops []catalog.Op, done func([]catalog.OpResult, error)) {
-	if m.err == nil {
-		kind := map[catalog.OpKind]catalog.ChangeKind{catalog.OpCreate: catalog.Created, catalog.OpDelete: catalog.Deleted}[ops[0].Kind]
-		m.apply(catalog.Change{Kind: kind, Path: ops[0].Path})
+	if m.noQuorum.Load() {
+		done(nil, catalog.ErrNoQuorum)
+		return
 	}
-	done(nil, m.err)
+	kind := map[catalog.OpKind]catalog.ChangeKind{catalog.OpCreate: catalog.Created, catalog.OpDelete: catalog.Deleted}[ops[0].Kind]
+	m.apply(catalog.Change{Kind: kind, Path: ops[0].Path})
+	done(nil, nil)
 }
 
 func (m *markTree) apply(changes ...catalog.Change) {
@@ -57,9 +60,9 @@ func TestTheRollbackMarkLastsUntilTheReplicasAreVerified(t *testing.T) {
 		m.run(2, false)
 		want("after an ordinary restart", false)
 
-		m.err = catalog.ErrNoQuorum
+		m.noQuorum.Store(true)
 		m.run(3, true)
-		m.err = nil
+		m.noQuorum.Store(false)
 		want("after a rollback and a failed write", true)
 		m.apply(compared)
 		want("after the comparison", false)
