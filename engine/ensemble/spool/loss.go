@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"cairn/engine/base/plural"
 	"cairn/engine/ensemble/jute"
@@ -34,15 +33,15 @@ func (l Loss) Err() error {
 }
 
 func lossOf(t *znode.Tree, b *znode.Backup) (l Loss) {
-	t.Walk("/", func(path string, _ []byte, stat jute.Stat) bool {
-		if isClientData(path, stat) {
+	t.Walk("/", func(path string, data []byte, stat jute.Stat) bool {
+		if isClientData(path, data, stat) {
 			l.Deleted++
 		}
 		return true
 	})
 	b.Walk(func(saved znode.Node) bool {
 		data, stat, exists := t.Peek(saved.Path)
-		if !exists || !isClientData(saved.Path, stat) {
+		if !exists || !isClientData(saved.Path, data, stat) {
 			return true
 		}
 		l.Deleted--
@@ -58,8 +57,6 @@ func lossOf(t *znode.Tree, b *znode.Backup) (l Loss) {
 	return l
 }
 
-func isClientData(path string, stat jute.Stat) bool {
-	top, _, _ := strings.Cut(path[1:], "/")
-	reserved := top == "zookeeper" || top == znode.PathCairn[1:]
-	return stat.EphemeralOwner == 0 && (!reserved || znode.IsQuotaLimits(path))
+func isClientData(path string, data []byte, stat jute.Stat) bool {
+	return stat.EphemeralOwner == 0 && znode.IsClientData(path, data)
 }

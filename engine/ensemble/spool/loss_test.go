@@ -62,3 +62,10 @@ func TestLossCountsQuotaLimitsButNotTheirUsage(t *testing.T) {
 		}
 	}
 }
+
+func TestLossCountsAClientsZnodesUnderZooKeeper(t *testing.T) {
+	current := treeOf(t, "/zookeeper/mine", "/zookeeper/quota/note text")
+	if got, want := lossOf(current, backupOf(t, treeOf(t))), (Loss{Deleted: 2}); got != want {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
+}

@@ -16,11 +16,6 @@ const (
 	quotaStats  = "zookeeper_stats"
 )
 
-// IsQuotaLimits reports whether a znode holds the limits of a quota, which a client has set.
-func IsQuotaLimits(path string) bool {
-	return within(path, pathQuota) && strings.HasSuffix(path, "/"+quotaLimits)
-}
-
 // quotaTrie holds the paths that have a quota, so that a path's nearest quota can be found in one
 // descent (ZooKeeper's PathTrie). It is derived from the tree, and not stored in snapshots.
 type quotaTrie struct {
