@@ -18,7 +18,8 @@ import (
 // ordersNote is for a fleet's centre. See order.Header.Restored.
 const ordersNote = "upgraded sites do not start the backup's orders, because you may have cancelled or replaced them since; " +
 	"run `cairn fleet sync` on each laptop, and repeat the orders that `cairn fleet status` then shows as lost; " +
-	"if a site or a laptop has not been upgraded, also repeat each later `cairn fleet cancel` before the sites reconnect"
+	"if a site has not been upgraded, or a laptop sent orders before its upgrade, " +
+	"also repeat each `cairn fleet cancel` since the backup before the sites reconnect"
 
 // plan holds the Kafka metadata that a restore creates.
 type plan struct {

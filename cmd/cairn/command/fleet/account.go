@@ -61,6 +61,18 @@ func (c centre) granted(ctx context.Context, a account) (bool, error) {
 	return c.hasACL(ctx, a.acls(rights{})[0])
 }
 
+// unusedUsers returns those of a site's two users that are not granted.
+func (c centre) unusedUsers(ctx context.Context, site string) (unused []string, _ error) {
+	for _, a := range accountsOf(site) {
+		if granted, err := c.granted(ctx, a); err != nil {
+			return nil, err
+		} else if !granted {
+			unused = append(unused, a.user)
+		}
+	}
+	return unused, nil
+}
+
 // hasUplink reports whether a site was added with --uplink.
 func (c centre) hasUplink(ctx context.Context, site string) (bool, error) {
 	both := accountsOf(site)

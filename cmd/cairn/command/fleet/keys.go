@@ -69,6 +69,8 @@ func rotateCommand() *cobra.Command {
 			link := map[string]string{order.KeysSetting: strings.Join(keys, ",")}
 			if *login && unsettled < 0 {
 				err = o.chooseLogin(ctx, t)
+			} else if !settled(t) {
+				err = o.checkLogin(ctx, t)
 			}
 			if !settled(t) { // also without --login, because this order replaces the last
 				link["sasl.username"], link[passwordSetting] = t.NewUser, t.NewPassword
@@ -89,23 +91,29 @@ func rotateCommand() *cobra.Command {
 // chooseLogin picks the one of a site's two users that does not exist. Changing the password of the
 // other would lock the site out before it had read the order.
 func (o *owner) chooseLogin(ctx context.Context, t *target) error {
-	var unused []string
-	both := accountsOf(t.Name)
-	for _, a := range both {
-		if granted, err := o.at.granted(ctx, a); err != nil {
-			return err
-		} else if !granted {
-			unused = append(unused, a.user)
-		}
+	unused, err := o.at.unusedUsers(ctx, t.Name)
+	if err != nil {
+		return err
 	}
-	switch len(unused) {
+	switch both := accountsOf(t.Name); len(unused) {
 	case 0:
-		return fmt.Errorf("both %s and %s exist: finish the rotation with the directory that has begun it", both[0].user, both[1].user)
+		return fmt.Errorf("both %s and %s exist: finish the rotation with the directory that has begun it; "+
+			"if you have restored the centre since, delete the user that the site does not use with `cairn user delete`", both[0].user, both[1].user)
 	case 2:
 		return fmt.Errorf("the centre has no user %s: create a new login there, and push it in the table [fleet]", both[0].user)
 	}
 	t.NewUser, t.NewPassword = unused[0], rand.Text()
 	return o.change(ctx, t.Name, func(s *fleetdir.Site) { s.NewUser, s.NewPassword = t.NewUser, t.NewPassword })
+}
+
+// checkLogin chooses an unfinished rotation's login again if that is the site's only user, as it can be
+// after a restore of the centre.
+func (o *owner) checkLogin(ctx context.Context, t *target) error {
+	unused, err := o.at.unusedUsers(ctx, t.Name)
+	if err != nil || len(unused) != 1 || unused[0] == t.NewUser {
+		return err
+	}
+	return o.chooseLogin(ctx, t)
 }
 
 func (o *owner) finishRotation(ctx context.Context, t *target, keys []string) error {

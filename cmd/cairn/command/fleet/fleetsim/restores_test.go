@@ -114,6 +114,57 @@ func TestRepeatingALostRotationCreatesTheLoginAgain(t *testing.T) {
 	})
 }
 
+func TestRepeatingARotationAfterTwoRestoresKeepsThePasswordInUse(t *testing.T) {
+	simulate(t, 1, func(w *world) {
+		l := w.startFleet()
+		site := l.addSite("a", 1, quick)
+		rotate := []string{"fleet", "rotate", "a", "--login"}
+		tooOld := l.centre.backUp()
+		l.run(rotate...)
+		latest := l.centre.backUp()
+
+		l.centre.restore(tooOld)
+		l.run("fleet", "sync")
+		l.await("a", "silent")
+		status, _ := l.try("fleet", "status", "a")
+		w.must(contains(status, "the backup may lack its password"))
+		l.run(rotate...)
+
+		site.setOnline(false)
+		l.centre.restore(latest)
+		l.await("a", "silent")
+		l.run(rotate...)
+		site.setOnline(true)
+		l.await("a", "ok")
+		l.run(rotate...)
+		users := l.run("user", "list")
+		w.must(contains(users, "fleet-a"), lacks(users, "fleet2-a"))
+	})
+}
+
+func TestTheOwnerCanDeleteAUserThatARestoreHasRevived(t *testing.T) {
+	simulate(t, 1, func(w *world) {
+		l := w.startFleet()
+		site := l.addSite("a", 1, quick)
+		rotate := []string{"fleet", "rotate", "a", "--login"}
+		site.setOnline(false)
+		l.await("a", "silent")
+		l.run(rotate...)
+		backup := l.centre.backUp()
+		site.setOnline(true)
+		l.await("a", "ok")
+		l.run(rotate...)
+
+		l.centre.restore(backup)
+		l.await("a", "ok")
+		l.fails(rotate, "cairn user delete")
+		differences, _ := l.try("fleet", "diff", w.file("user.toml", "[fleet]\nsasl.username = 'fleet-a'\n"), "a")
+		w.must(contains(differences, "fleet2-a"))
+		l.run("user", "delete", "fleet-a")
+		l.run(rotate...)
+	})
+}
+
 func TestARestoredIdleTopicIsRefilledAndEndsItsGap(t *testing.T) {
 	simulate(t, 1, func(w *world) {
 		l, s, _ := openShop(w)

@@ -20,6 +20,10 @@ const (
 // WholeFile is the part that stands for all tables except [fleet].
 const WholeFile = "the site file"
 
+// lockoutAdvice is for a lost rotation. Only the site keeps the password of a finished one.
+const lockoutAdvice = "; if the site has stayed silent since the centre's restore, the backup may lack its password: " +
+	"restore a later backup, or run `cairn fleet add --renew` and link the site again"
+
 // Orders has what is known about one site's orders, by kind.
 type Orders struct {
 	// Sent is the owner's record.
@@ -67,17 +71,21 @@ func (o Orders) State() (status, reason string) {
 		return "", ""
 	}
 	var lost, waiting []string
+	advice := "; repeat the command of each"
 	for _, kind := range order.Kinds() {
 		switch last := o.Unfinished(kind); {
 		case last == nil || order.IsQuery(kind):
 		case o.Lost(kind, last):
 			lost = append(lost, last.Describe(kind))
+			if kind == order.Rotate {
+				advice += lockoutAdvice
+			}
 		default:
 			waiting = append(waiting, last.Describe(kind))
 		}
 	}
 	if lost != nil {
-		return Drifted, "the centre has lost " + strings.Join(lost, " and ") + "; repeat the command of each"
+		return Drifted, "the centre has lost " + strings.Join(lost, " and ") + advice
 	}
 	if waiting != nil {
 		return Waiting, "it has yet to finish " + strings.Join(waiting, " and ")
