@@ -179,10 +179,13 @@ func (s *suite) worker(ctx context.Context, dir, settings, text string, m *machi
 	if _, err := s.command(ctx, "cairn", "user", "create", workerName, "--password-file", file("password"), "--secret-file", settings, "--save-ca", file("ca.pem")); err != nil {
 		return nil, err
 	}
+	asAdmin := func(args ...string) error {
+		_, err := s.command(ctx, "cairn", append(args, "--address", m.Address, "--ca", file("ca.pem"), "--user", "admin", "--password-file", file("admin"))...)
+		return err
+	}
 	// The cluster makes its admin soon after it serves. Who tries too often before is kept waiting.
 	for {
-		_, err := s.command(ctx, "cairn", "user", "certificate", workerName, "--to", file("worker.pem"),
-			"--http", m.Address+":9600", "--ca", file("ca.pem"), "--user", "admin", "--password-file", file("admin"))
+		err := asAdmin("user", "certificate", workerName, "--to", file("worker.pem"))
 		if err == nil {
 			break
 		}
@@ -191,6 +194,9 @@ func (s *suite) worker(ctx context.Context, dir, settings, text string, m *machi
 		case <-ctx.Done():
 			return nil, err
 		}
+	}
+	if err := asAdmin("acl", "allow", workerName, "create", "write", "read", "--topic", "work-*"); err != nil {
+		return nil, err
 	}
 	authority, err := os.ReadFile(file("ca.pem"))
 	if err != nil {
