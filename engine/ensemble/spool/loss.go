@@ -15,7 +15,7 @@ import (
 var ErrLosesZnodes = errors.New("the cluster has znodes that are not as in the backup")
 
 // Loss counts the clients' znodes that a restore destroys. Ephemeral znodes do not count, because
-// they end with their sessions anyway. A quota counts as one znode, the one with its limits.
+// they end with their sessions anyway.
 type Loss struct {
 	// Deleted znodes are not in the backup, and Overwritten ones have other data there.
 	Deleted, Overwritten int
@@ -33,20 +33,23 @@ func (l Loss) Err() error {
 }
 
 func lossOf(t *znode.Tree, b *znode.Backup) (l Loss) {
-	t.Walk("/", func(path string, data []byte, stat jute.Stat) bool {
-		if isClientData(path, data, stat) {
+	t.Walk("/", func(path string, _ []byte, stat jute.Stat) bool {
+		if isAtRisk(path, stat) && !znode.IsSpecial(path) {
 			l.Deleted++
 		}
 		return true
 	})
 	b.Walk(func(saved znode.Node) bool {
 		data, stat, exists := t.Peek(saved.Path)
-		if !exists || !isClientData(saved.Path, data, stat) {
+		if !exists || !isAtRisk(saved.Path, stat) {
 			return true
 		}
-		l.Deleted--
-		created := saved.Path != "/" // every tree has a root, so only a client's change to it counts
-		if (created || stat.Version != 0 || len(data) > 0) && !bytes.Equal(data, saved.Data) {
+		created := !znode.IsSpecial(saved.Path) // every tree has the others, so only a client's change counts
+		if created {
+			l.Deleted--
+		}
+		written := (created || stat.Version != 0 || len(data) > 0) && !znode.IsQuotaUsage(saved.Path)
+		if written && !bytes.Equal(data, saved.Data) {
 			l.Overwritten++
 		}
 		if (created || stat.Aversion != 0) && !slices.Equal(t.NodeACL(saved.Path), saved.ACL) {
@@ -57,6 +60,6 @@ func lossOf(t *znode.Tree, b *znode.Backup) (l Loss) {
 	return l
 }
 
-func isClientData(path string, data []byte, stat jute.Stat) bool {
-	return stat.EphemeralOwner == 0 && znode.IsClientData(path, data)
+func isAtRisk(path string, stat jute.Stat) bool {
+	return stat.EphemeralOwner == 0 && !znode.SurvivesRestore(path)
 }

@@ -13,15 +13,19 @@ import (
 func treeOf(t *testing.T, znodes ...string) *znode.Tree {
 	t.Helper()
 	tree := znode.New()
-	session := tree.Apply(&znode.Entry{Kind: znode.KindCreateSession, TimeoutMs: 1000}).Session
 	for _, z := range znodes {
 		path, data, _ := strings.Cut(z, " ")
-		create := jute.Op{Type: jute.OpCreate, Path: path, Data: []byte(data), ACL: jute.OpenACL()}
-		if o := tree.Apply(&znode.Entry{Kind: znode.KindOp, Session: session, Ops: []jute.Op{create}}); o.Err != jute.OK {
-			t.Fatalf("create %s: %v", path, o.Err)
-		}
+		apply(t, tree, jute.Op{Type: jute.OpCreate, Path: path, Data: []byte(data), ACL: jute.OpenACL()})
 	}
 	return tree
+}
+
+func apply(t *testing.T, tree *znode.Tree, op jute.Op) {
+	t.Helper()
+	session := tree.Apply(&znode.Entry{Kind: znode.KindCreateSession, TimeoutMs: 1000}).Session
+	if o := tree.Apply(&znode.Entry{Kind: znode.KindOp, Session: session, Ops: []jute.Op{op}}); o.Err != jute.OK {
+		t.Fatalf("%+v: %v", op, o.Err)
+	}
 }
 
 func backupOf(t *testing.T, tree *znode.Tree) *znode.Backup {
@@ -53,7 +57,7 @@ func TestLossCountsQuotaLimitsButNotTheirUsage(t *testing.T) {
 		want  Loss
 	}{
 		"the same quota": {current, Loss{}},
-		"no quota":       {[]string{"/app a"}, Loss{Deleted: 1}},
+		"no quota":       {[]string{"/app a"}, Loss{Deleted: 3}},
 		"other limits":   {withQuota("a", "count=9,bytes=-1"), Loss{Overwritten: 1}},
 		"other usage":    {withQuota("longer", "count=5,bytes=-1"), Loss{Overwritten: 1}}, // only /app
 	} {
@@ -64,8 +68,21 @@ func TestLossCountsQuotaLimitsButNotTheirUsage(t *testing.T) {
 }
 
 func TestLossCountsAClientsZnodesUnderZooKeeper(t *testing.T) {
-	current := treeOf(t, "/zookeeper/mine", "/zookeeper/quota/note text")
+	current := treeOf(t, "/zookeeper/mine", "/zookeeper/quota/note")
 	if got, want := lossOf(current, backupOf(t, treeOf(t))), (Loss{Deleted: 2}); got != want {
 		t.Errorf("got %+v, want %+v", got, want)
+	}
+}
+
+func TestLossCountsAChangedACLOfTheZnodesThatEveryTreeHas(t *testing.T) {
+	for _, path := range []string{"/", "/zookeeper", "/zookeeper/quota"} {
+		current, protected := treeOf(t), treeOf(t)
+		apply(t, protected, jute.Op{Type: jute.OpSetACL, Path: path, ACL: jute.ReadACL(), Version: -1})
+		if got, want := lossOf(protected, backupOf(t, current)), (Loss{ACLs: 1}); got != want {
+			t.Errorf("%s is protected: got %+v, want %+v", path, got, want)
+		}
+		if got := lossOf(current, backupOf(t, protected)); got != (Loss{}) {
+			t.Errorf("%s is unchanged: got %+v", path, got)
+		}
 	}
 }

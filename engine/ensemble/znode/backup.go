@@ -9,8 +9,8 @@ import (
 	"cairn/engine/ensemble/jute"
 )
 
-// A backup holds the users' part of a tree. That is every znode except /cairn and its descendants
-// (cairn's own metadata), /zookeeper/config (the membership), and ephemerals (which cannot outlive
+// A backup holds the users' part of a tree. That is every znode except the subtrees /cairn
+// (cairn's own metadata) and /zookeeper/config (the membership), and ephemerals (which cannot outlive
 // their sessions). It is a stream:
 //
 //	magic    8 bytes "cairnbk1"
@@ -86,15 +86,18 @@ func (c *Cut) Left() int64 { return int64(c.backup.left) }
 // with Next.
 func (c *Cut) Nodes() int64 { return int64(c.backup.nodes) }
 
+// SurvivesRestore reports whether a znode is in a subtree that a backup omits and a restore keeps.
+func SurvivesRestore(path string) bool { return within(path, PathCairn) || within(path, pathConfig) }
+
 // leavesOut reports whether a znode is omitted from the backup. It also counts the omitted
 // ephemerals, so it must be called only once per znode.
 func (b *backupCut) leavesOut(t *Tree, id nodeID) bool {
 	n := t.node(id)
-	if n.kind == kindFree || id == b.config {
+	if n.kind == kindFree {
 		return true
 	}
 	for top := id; top != rootID; top = t.node(top).parent {
-		if top == b.cairn {
+		if top == b.cairn || top == b.config {
 			return true
 		}
 	}

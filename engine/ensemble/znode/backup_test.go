@@ -493,3 +493,15 @@ func TestWouldGrowCountsStaging(t *testing.T) {
 		t.Error(tree.NodeCount())
 	}
 }
+
+func TestABackupOmitsTheChildrenOfTheConfigZnode(t *testing.T) {
+	tree, as := open()
+	as.Flags = FlagSkipACL
+	as.Ops = []jute.Op{{Type: jute.OpCreate, Path: pathConfig + "/child", ACL: jute.OpenACL()}}
+	if o := tree.Apply(as); o.Err != jute.OK {
+		t.Fatal(o.Err)
+	}
+	if _, err := ReadBackup(bytes.NewReader(backupStream(t, tree, 4096)), 0); err != nil {
+		t.Fatal(err)
+	}
+}

@@ -1,10 +1,6 @@
 package znode
 
-import (
-	"strings"
-
-	"cairn/engine/ensemble/jute"
-)
+import "cairn/engine/ensemble/jute"
 
 // Denying access to the znodes under /cairn/secret is not enough to keep them secret. Their names,
 // number and sizes would still show in the parent's Stat, in descendant counts, in quota usage and
@@ -22,7 +18,7 @@ func InCairnQuota(path string) bool { return within(path, pathCairnQuota) }
 
 // isCairnUsage reports whether path is the stats znode of a quota on /cairn or a descendant.
 func isCairnUsage(path string) bool {
-	return InCairnQuota(path) && strings.HasSuffix(path, "/"+quotaStats)
+	return InCairnQuota(path) && IsQuotaUsage(path)
 }
 
 // IsSecretChange reports whether changes[i] concerns /cairn/secret or one of its descendants. That

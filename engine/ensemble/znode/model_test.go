@@ -166,7 +166,7 @@ func (m *model) op(e *Entry, op *jute.Op) Result {
 	case jute.OpDelete:
 		_, hasParent := m.nodes[parentOf(op.Path)]
 		switch {
-		case isSpecial(op.Path):
+		case IsSpecial(op.Path):
 			r.Err = jute.BadArguments
 		case parentOf(op.Path) == pathConfig:
 			r.Err = jute.NoAuth

@@ -123,7 +123,7 @@ func (x *txn) delete(op *jute.Op) jute.Code {
 		return err
 	}
 	parentPath, _, ok := jute.SplitPath(op.Path)
-	if !ok || strings.IndexByte(op.Path, 0) >= 0 || isSpecial(op.Path) {
+	if !ok || strings.IndexByte(op.Path, 0) >= 0 || IsSpecial(op.Path) {
 		return jute.BadArguments
 	}
 	if x.mayNotWrite(op.Path) {
@@ -319,8 +319,8 @@ func (x *txn) ensure(op *jute.Op) jute.Code {
 	return jute.OK
 }
 
-// isSpecial reports whether path is one of the znodes that cannot be deleted
+// IsSpecial reports whether path is one of the znodes that cannot be deleted
 // (DataTree.isSpecialPath).
-func isSpecial(path string) bool {
+func IsSpecial(path string) bool {
 	return path == "/" || path == pathZooKeeper || path == pathQuota || path == pathConfig
 }

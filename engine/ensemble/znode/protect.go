@@ -42,15 +42,3 @@ func hidden(path string, who Access) bool {
 func MayRead(path string, acls []jute.ACL, who Access) bool {
 	return !Hidden(path, who) && Permits(acls, jute.PermRead, who)
 }
-
-// IsClientData reports whether a znode has content that a client has written. The server's own znodes
-// do not, and of a quota only the limits do.
-func IsClientData(path string, data []byte) bool {
-	switch {
-	case within(path, PathCairn), within(path, pathConfig):
-		return false
-	case path == pathZooKeeper, within(path, pathQuota):
-		return len(data) > 0 && !strings.HasSuffix(path, "/"+quotaStats)
-	}
-	return true
-}

@@ -16,6 +16,11 @@ const (
 	quotaStats  = "zookeeper_stats"
 )
 
+// IsQuotaUsage reports whether a znode holds the usage of a quota, which the server maintains.
+func IsQuotaUsage(path string) bool {
+	return within(path, pathQuota) && strings.HasSuffix(path, "/"+quotaStats)
+}
+
 // quotaTrie holds the paths that have a quota, so that a path's nearest quota can be found in one
 // descent (ZooKeeper's PathTrie). It is derived from the tree, and not stored in snapshots.
 type quotaTrie struct {
