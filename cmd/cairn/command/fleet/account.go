@@ -103,28 +103,28 @@ func (c centre) createACLs(ctx context.Context, acls ...*kadm.ACLBuilder) error 
 	return nil
 }
 
-// checkUserFree refuses a name whose user exists for another purpose, such as fleet-admin. The site
-// would get that user's rights, and lock its owner out.
-func (c centre) checkUserFree(ctx context.Context, a account) error {
+// hasUser reports whether the site's user exists. It fails for a user that has another purpose, such as
+// fleet-admin. The site would get that user's rights, and lock its owner out.
+func (c centre) hasUser(ctx context.Context, a account) (bool, error) {
 	name := a.user
 	users, err := c.DescribeUserSCRAMs(ctx, name)
 	if u := users[name]; err == nil && !errors.Is(u.Err, kerr.ResourceNotFound) {
 		err = kafkaops.Explained(u.Err, u.ErrMessage)
 	}
 	if err != nil || len(users[name].CredInfos) == 0 {
-		return failed("look up its user", err)
+		return false, failed("look up its user", err)
 	}
 	if granted, err := c.granted(ctx, a); err != nil || granted {
-		return err
+		return granted, err
 	}
-	return fmt.Errorf("the user %s already exists, and is not a site's: choose another name, or delete the user", name)
+	return false, fmt.Errorf("the user %s already exists, and is not a site's: choose another name, or delete the user", name)
 }
 
 // grant creates the site's ACL and quota, and then its user. A site keeps its uplink's rights, and then
 // has no quota, which would throttle the uplink.
 func (o *owner) grant(ctx context.Context, a account, password string, r rights) error {
 	c := o.at
-	if err := c.checkUserFree(ctx, a); err != nil {
+	if _, err := c.hasUser(ctx, a); err != nil {
 		return err
 	}
 	had, err := c.hasUplink(ctx, a.site)

@@ -7,6 +7,7 @@ import (
 	"cairn/cmd/cairn/command/fleet/fleetdir"
 	"cairn/cmd/cairn/command/fleet/stages"
 	"cairn/engine/api"
+	"cairn/engine/api/fleet"
 	"cairn/engine/api/fleet/order"
 )
 
@@ -46,7 +47,8 @@ func compare(c *cobra.Command, at centre, dir fleetdir.Dir, sites []api.FleetSit
 		if local.Enrolled() && shared != nil && !shared[s.Name].Enrolled() {
 			unshared++
 		}
-		status, orders := siteStatus{FleetSite: s}, stages.Orders{Sent: local.Merge(shared[s.Name]).Sent, Held: found.held[s.Name], Report: s.Report}
+		status := siteStatus{FleetSite: s}
+		orders := stages.Orders{Sent: local.Merge(shared[s.Name]).Sent, Held: found.held[s.Name], Report: s.Report, Silent: s.State == fleet.Silent}
 		status.Config, status.ConfigReason = orders.State()
 		if last := orders.Last(order.Apply); last != nil && last.Label != cancellation {
 			status.File = last.Label

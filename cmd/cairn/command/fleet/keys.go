@@ -81,7 +81,7 @@ func rotateCommand() *cobra.Command {
 			if settled(t) {
 				return nil
 			}
-			return o.grant(ctx, account{t.Name, t.NewUser}, t.NewPassword, rights{orders: true})
+			return o.createLogin(ctx, t)
 		}
 		r.afterKept = func(t *target) error { return o.finishRotation(ctx, t, keys) }
 		return r.run(ctx)
@@ -98,12 +98,23 @@ func (o *owner) chooseLogin(ctx context.Context, t *target) error {
 	switch both := accountsOf(t.Name); len(unused) {
 	case 0:
 		return fmt.Errorf("both %s and %s exist: finish the rotation with the directory that has begun it; "+
-			"if you have restored the centre since, delete the user that the site does not use with `cairn user delete`", both[0].user, both[1].user)
+			"if you have restored the centre since, delete the user that the site does not use with `cairn user delete`; "+
+			"`cairn fleet diff` with a file that sets only sasl.username in [fleet] shows which one it uses", both[0].user, both[1].user)
 	case 2:
 		return fmt.Errorf("the centre has no user %s: create a new login there, and push it in the table [fleet]", both[0].user)
 	}
 	t.NewUser, t.NewPassword = unused[0], rand.Text()
 	return o.change(ctx, t.Name, func(s *fleetdir.Site) { s.NewUser, s.NewPassword = t.NewUser, t.NewPassword })
+}
+
+// createLogin never changes a user that exists, because a restore of the centre may have brought back
+// the one that the site uses. If its password is not the order's, the site reverts the order.
+func (o *owner) createLogin(ctx context.Context, t *target) error {
+	a := account{t.Name, t.NewUser}
+	if exists, err := o.at.hasUser(ctx, a); err != nil || exists {
+		return err
+	}
+	return o.grant(ctx, a, t.NewPassword, rights{orders: true})
 }
 
 // checkLogin chooses an unfinished rotation's login again if that is the site's only user, as it can be

@@ -225,7 +225,8 @@ func (r *Receiver) Open(sealed []byte) (*Body, error) {
 	_, encrypted, _ := bytes.Cut(sealed, []byte{0})
 	text, err := Decrypt(encrypted, r.Identity)
 	if err != nil {
-		return nil, errors.New("it is encrypted for another orders.identity; link the site with the output of the last `cairn fleet add`")
+		return nil, errors.New("it is encrypted for another orders.identity; link the site with the output of the last `cairn fleet add` " +
+			"unless you already have, and then send the order again with --again, or run `cairn fleet cancel`")
 	}
 	body, decoder := &Body{}, json.NewDecoder(bytes.NewReader(text))
 	decoder.DisallowUnknownFields()

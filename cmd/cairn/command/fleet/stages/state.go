@@ -20,9 +20,9 @@ const (
 // WholeFile is the part that stands for all tables except [fleet].
 const WholeFile = "the site file"
 
-// lockoutAdvice is for a lost rotation. Only the site keeps the password of a finished one.
+// lockoutAdvice is for a silent site's lost rotation. Only the site keeps the password of a finished one.
 const lockoutAdvice = "; if the site has stayed silent since the centre's restore, the backup may lack its password: " +
-	"restore a later backup, or run `cairn fleet add --renew` and link the site again"
+	"first restore a later backup, or run `cairn fleet add --renew` and link the site again"
 
 // Orders has what is known about one site's orders, by kind.
 type Orders struct {
@@ -32,6 +32,8 @@ type Orders struct {
 	Held map[string]order.Header
 	// Report may be nil.
 	Report *api.FleetReport
+	// Silent means that the site has stopped reporting. It changes only the advice of State.
+	Silent bool
 }
 
 // Last returns the newest order of a kind, or nil. That of an earlier release's command may be only at
@@ -71,21 +73,21 @@ func (o Orders) State() (status, reason string) {
 		return "", ""
 	}
 	var lost, waiting []string
-	advice := "; repeat the command of each"
+	var advice string
 	for _, kind := range order.Kinds() {
 		switch last := o.Unfinished(kind); {
 		case last == nil || order.IsQuery(kind):
 		case o.Lost(kind, last):
 			lost = append(lost, last.Describe(kind))
-			if kind == order.Rotate {
-				advice += lockoutAdvice
+			if kind == order.Rotate && o.Silent {
+				advice = lockoutAdvice
 			}
 		default:
 			waiting = append(waiting, last.Describe(kind))
 		}
 	}
 	if lost != nil {
-		return Drifted, "the centre has lost " + strings.Join(lost, " and ") + advice
+		return Drifted, "the centre has lost " + strings.Join(lost, " and ") + advice + "; repeat the command of each order"
 	}
 	if waiting != nil {
 		return Waiting, "it has yet to finish " + strings.Join(waiting, " and ")

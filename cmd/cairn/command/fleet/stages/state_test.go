@@ -27,7 +27,7 @@ func TestState(t *testing.T) {
 		"overwritten":          {2, 2, 2, order.Kept, order.Overwritten, "", Drifted, true},
 		"restored":             {2, 2, 2, order.Rejected, order.ErrOtherCluster.Error(), "", Drifted, false},
 	} {
-		o := Orders{map[string]*Sent{order.Apply: {Serial: c.sent}}, map[string]order.Header{order.Apply: {Serial: c.held}}, &api.FleetReport{
+		o := Orders{Sent: map[string]*Sent{order.Apply: {Serial: c.sent}}, Held: map[string]order.Header{order.Apply: {Serial: c.held}}, Report: &api.FleetReport{
 			Quorum: true, OrderSerial: new(api.Int64(c.reported)), Notes: []string{c.note},
 			Orders: []api.FleetOrder{{Kind: order.Apply, Serial: api.Int64(c.reported), State: c.state, Cause: c.cause}},
 		}}
@@ -39,7 +39,7 @@ func TestState(t *testing.T) {
 
 func TestEachLostOrderIsNamed(t *testing.T) {
 	sent := map[string]*Sent{order.Apply: {Serial: 2}, order.Rotate: {Serial: 3}}
-	o := Orders{sent, map[string]order.Header{}, &api.FleetReport{OrderSerial: new(api.Int64(1))}}
+	o := Orders{Sent: sent, Held: map[string]order.Header{}, Report: &api.FleetReport{OrderSerial: new(api.Int64(1))}}
 	if _, reason := o.State(); !strings.Contains(reason, "order 2 (apply) and order 3 (rotate)") {
 		t.Error(reason)
 	}
