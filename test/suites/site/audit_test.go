@@ -135,6 +135,9 @@ func (s *site) books() (ledger.Books, snapshot, error) {
 	if len(late) > 0 { // only a reading that an earlier hop has repeated can be late
 		b.Risks = append(b.Risks, ledger.Risk{Subject: "connector/windows", Effect: ledger.DeadLettered, IDs: ledger.IDs(late), Records: len(late)})
 	}
+	if len(late) >= 5 { // the feeds may stop before enough other readings have followed them
+		b.Risks = append(b.Risks, ledger.Risk{Subject: "connector/windows", Code: "dead-letter-share"})
+	}
 	for name, out := range map[string]snapshot{"cloud": center, "typed": center, "hook": hook} {
 		for _, topic := range s.outbound[name] {
 			add("connector/"+name, topic, history(topic), out)
