@@ -114,7 +114,7 @@ func (s *site) awaitExpiry(topic string) {
 func (s *site) restoreOlderDisk(st step) {
 	faulty := s.Nodes[st.node]
 	restore := faulty.CopyData()
-	s.underLoad(func() {})
+	s.disturb(step{}, func() {}) // a slow copy pauses the node until others take over its tasks
 	before := s.audited
 	s.disturb(step{}, func() {
 		s.feeds["fast"].stop() // these two do not promise to survive a power cut
