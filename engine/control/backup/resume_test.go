@@ -74,3 +74,15 @@ func TestCursorNoticesChanges(t *testing.T) {
 		t.Error("a gap at the end is misjudged")
 	}
 }
+
+func TestRecordsThatALeaderTrimmedDuringARunAreCopiedAgain(t *testing.T) {
+	key := series.KeyOf(make([]byte, 16), 0)
+	w := series.NewWriter(t.Context(), series.WriterConfig{}, &series.State{})
+	w.Open(key, series.Position{Start: 10, Offset: 20, Index: "x"})
+	w.Advance(30, 50, 0)
+	at, _ := w.Position(key)
+	got, err := resumeAt(at, sourceRange{10, 50, 50}, false, false, describedLog{})
+	if err != nil || got.Start != 10 || got.Offset != 10 {
+		t.Errorf("got %+v, %v", got, err)
+	}
+}

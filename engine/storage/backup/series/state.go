@@ -58,7 +58,7 @@ type Position struct {
 	// Bytes is what has been stored since the partition was last copied from its start.
 	Bytes     int64 `json:"bytes,omitempty"`
 	Compacted bool  `json:"compacted,omitempty"`
-	// Trimmed means that Start is that of a leader which had deleted records for local space.
+	// Trimmed means that Start may be that of a leader which had deleted records for local space.
 	Trimmed bool `json:"trimmed,omitempty"`
 	// Copy is the run in which the chain of links began, or 0 if that is unknown.
 	Copy int64 `json:"copy,omitempty"`

@@ -165,6 +165,7 @@ func (w *Writer) seal(number int, pack []byte, of layout) {
 // Advance sets Start, Offset and Epoch of the open partition's position.
 func (w *Writer) Advance(start, offset int64, epoch int32) {
 	p := w.state.Positions[w.key]
+	p.Trimmed = p.Trimmed || start > p.Start // the leader may have begun to trim during the run
 	p.Start, p.Offset, p.Epoch = start, offset, epoch
 	w.state.Positions[w.key] = p
 }
