@@ -108,7 +108,7 @@ func (o *owner) chooseLogin(ctx context.Context, t *target) error {
 }
 
 // createLogin never changes a user that exists, because a restore of the centre may have brought back
-// the one that the site uses. If its password is not the order's, the site reverts the order.
+// the one that the site uses. If its password is not the order's, the site refuses the order.
 func (o *owner) createLogin(ctx context.Context, t *target) error {
 	a := account{t.Name, t.NewUser}
 	if exists, err := o.at.hasUser(ctx, a); err != nil || exists {
