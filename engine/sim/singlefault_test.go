@@ -379,8 +379,7 @@ func (s *singleFault) switchOff(b *nodeID, clean bool) {
 
 func (s *singleFault) switchOn(b *nodeID) {
 	b.off = false
-	closing := slices.ContainsFunc(s.w.ending, func(p *process) bool { return p.nodeID == b && p.node == nil })
-	if b.proc == nil && !closing && s.w.failure == "" {
+	if b.canOpen() && s.w.failure == "" {
 		s.w.faults.count("start", b.id)
 		b.open()
 	}

@@ -376,10 +376,17 @@ func (w *world) restart(b *nodeID) {
 		after += 2*time.Second + 2*voterAwayMax // its vote goes to another one
 	}
 	w.sched.After(after, "restart", func() {
-		if b.proc == nil && !b.off && !w.over {
+		if b.canOpen() && !b.off && !w.over {
 			b.open()
 		}
 	})
+}
+
+// canOpen reports whether the node has no process. One whose Open has failed holds the lock of the
+// data directory until it has closed, and then restarts the node itself.
+func (b *nodeID) canOpen() bool {
+	closing := func(p *process) bool { return p.nodeID == b && p.doomed && p.node == nil }
+	return b.proc == nil && !slices.ContainsFunc(b.w.ending, closing)
 }
 
 // applied is told of what every node applies: at one index all have one tree.
