@@ -55,25 +55,30 @@ func (u catchUp) follow(ctx context.Context, recent func(done func(error))) {
 	}
 }
 
-// before wraps a connection handshake so that it first waits until the node's metadata is up to
-// date.
-func (u catchUp) before(next listen.Handshake) listen.Handshake {
+// afterCatchUp wraps a connection handshake so that it first waits until the node's metadata is up
+// to date. A node that has withdrawn receives no metadata, so it does not keep the client waiting.
+func (s *Server) afterCatchUp(next listen.Handshake) listen.Handshake {
 	return func(ctx context.Context, c net.Conn) (net.Conn, *x509.Certificate, error) {
 		select {
-		case <-u: // already up to date: the common case, which needs no timer
+		case <-s.caughtUp: // the common case, which needs no timer
+			return next(ctx, c)
 		default:
-			err := errNotCaughtUp
-			admission.FromContext(ctx).Postpone(func() {
-				select {
-				case <-u:
-					err = nil
-				case <-time.After(catchUpMax):
-				case <-ctx.Done():
-				}
-			})
-			if err != nil {
-				return nil, nil, err
+		}
+		if s.withdrawn.Load() != nil {
+			listen.Abort(c) // see withdraw.go
+			return nil, nil, errWithdrawn
+		}
+		err := errNotCaughtUp
+		admission.FromContext(ctx).Postpone(func() {
+			select {
+			case <-s.caughtUp:
+				err = nil
+			case <-time.After(catchUpMax):
+			case <-ctx.Done():
 			}
+		})
+		if err != nil {
+			return nil, nil, err
 		}
 		return next(ctx, c)
 	}

@@ -5,6 +5,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"syscall"
 	"testing"
 	"time"
 
@@ -42,5 +43,20 @@ func TestLoginsWaitForTheUsers(t *testing.T) {
 	}
 	if err := requestAs(t, address, mechanisms("bert", password)[auth.ScramSHA256]); err != nil {
 		t.Error(err)
+	}
+}
+
+// A client whose metadata still names the node must get to another one without waiting for catchUpMax.
+func TestWithdrawnNodeDoesNotKeepClientsWaiting(t *testing.T) {
+	r := withLogin(t, nil, func(c *rigConfig) { c.deps.Recent = func(func(error)) {} })
+	r.Withdraw(false)
+	c, err := net.Dial("tcp", r.Address("SASL_PLAINTEXT").String())
+	if err == nil { // the reset may also arrive before Dial returns
+		defer func() { _ = c.Close() }()
+		_ = c.SetReadDeadline(time.Now().Add(2 * catchUpMax))
+		_, err = c.Read(make([]byte, 1))
+	}
+	if !errors.Is(err, syscall.ECONNRESET) { // after catchUpMax, the connection would be closed normally
+		t.Errorf("the connection was not reset: %v", err)
 	}
 }

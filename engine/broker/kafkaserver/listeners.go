@@ -83,7 +83,7 @@ func (s *Server) openListeners() {
 		} else {
 			cfg.Handshake = s.detectTLS(&l.config)
 		}
-		cfg.Handshake, cfg.HandshakeTimeout = s.caughtUp.before(s.limitConnectionRate(cfg.Handshake)), loginTime
+		cfg.Handshake, cfg.HandshakeTimeout = s.afterCatchUp(s.limitConnectionRate(cfg.Handshake)), loginTime
 		l.acceptor = listen.New(cfg, func(g *listen.Conn) { s.serveAccepted(l, g) })
 		s.listeners = append(s.listeners, l)
 	}
