@@ -413,6 +413,22 @@ func TestReservedPaths(t *testing.T) {
 	}
 }
 
+func TestAChildOfTheConfigZnodeIsSkippedAndCounted(t *testing.T) {
+	var out bytes.Buffer
+	err := zkdata.WriteSnapshot(&out, 1, func(visit func(string, *zkdata.Node) bool) {
+		for _, name := range []string{"/", "/zookeeper", "/zookeeper/config", "/zookeeper/config/child", "/zookeeper/configs"} {
+			visit(name, &zkdata.Node{ACL: jute.OpenACL()})
+		}
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	back, report, err := Read(&out, 0)
+	if err != nil || report.Reserved != 1 || back.Nodes() != 3 {
+		t.Errorf("%+v, %v", report, err)
+	}
+}
+
 // The root of a tree is persistent. A snapshot that gives it an owner cannot become a valid backup.
 func TestRootWithAnOwnerIsRefused(t *testing.T) {
 	for name, owner := range map[string]int64{"ephemeral": 7, "container": znode.ContainerOwner, "TTL": znode.EncodeTTL(1000)} {

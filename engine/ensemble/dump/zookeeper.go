@@ -35,7 +35,7 @@ type Report struct {
 	Ephemerals int64
 	// Sessions counts the sessions in the snapshot.
 	Sessions int
-	// Reserved counts the znodes skipped because they are at or under /cairn, which cairn reserves.
+	// Reserved counts the znodes skipped because they are in /cairn or under /zookeeper/config.
 	Reserved int
 	// Own holds cairn's internal znodes (ACLs, quotas and users) from the backup's trailer.
 	Own []Own
@@ -227,7 +227,7 @@ func fromTree(t *zkdata.Tree, report Report) (*znode.Backup, Report, error) {
 		if name == configPath {
 			continue
 		}
-		if name == znode.PathCairn || strings.HasPrefix(name, znode.PathCairn+"/") {
+		if znode.SurvivesRestore(name) {
 			report.Reserved++
 			continue
 		}

@@ -313,7 +313,7 @@ func (r *restorer) print() error {
 	out.Line(fmt.Sprintf("Restored %s; the tree is now at zxid 0x%x. Skipped %s.",
 		cli.Count(r.report.Nodes, "znode"), r.zxid, cli.Count(r.report.Ephemerals, "ephemeral znode")))
 	if r.report.Reserved > 0 {
-		out.Line(fmt.Sprintf("Skipped %s at or below /cairn, which is reserved for cairn.", cli.Count(r.report.Reserved, "znode")))
+		out.Line(fmt.Sprintf("Skipped %s in /cairn or below /zookeeper/config, which are reserved.", cli.Count(r.report.Reserved, "znode")))
 	}
 	for _, note := range r.report.Notes {
 		out.Line("Note: " + note + ".")
