@@ -15,6 +15,10 @@ import (
 	"cairn/engine/api/fleet/order"
 )
 
+// revivedUserAdvice is for a rotation that fails because both of a site's users exist.
+const revivedUserAdvice = "If you have restored the centre, delete the user that the site does not use with `cairn user delete`, " +
+	"and repeat the rotation; `cairn fleet diff` with a file that sets only sasl.username in [fleet] shows which one it uses"
+
 func initCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "init", Short: "Create the keys that sign orders", Args: cobra.NoArgs,
@@ -97,9 +101,8 @@ func (o *owner) chooseLogin(ctx context.Context, t *target) error {
 	}
 	switch both := accountsOf(t.Name); len(unused) {
 	case 0:
-		return fmt.Errorf("both %s and %s exist: finish the rotation with the directory that has begun it; "+
-			"if you have restored the centre since, delete the user that the site does not use with `cairn user delete`; "+
-			"`cairn fleet diff` with a file that sets only sasl.username in [fleet] shows which one it uses", both[0].user, both[1].user)
+		return fmt.Errorf("both %s and %s exist: finish the rotation with the directory that has begun it. %s",
+			both[0].user, both[1].user, revivedUserAdvice)
 	case 2:
 		return fmt.Errorf("the centre has no user %s: create a new login there, and push it in the table [fleet]", both[0].user)
 	}
@@ -111,10 +114,17 @@ func (o *owner) chooseLogin(ctx context.Context, t *target) error {
 // the one that the site uses. If its password is not the order's, the site refuses the order.
 func (o *owner) createLogin(ctx context.Context, t *target) error {
 	a := account{t.Name, t.NewUser}
-	if exists, err := o.at.hasUser(ctx, a); err != nil || exists {
+	exists, err := o.at.hasUser(ctx, a)
+	switch sent := t.Sent[order.Rotate]; {
+	case err != nil:
 		return err
+	case !exists:
+		return o.grant(ctx, a, t.NewPassword, rights{orders: true})
+	case sent != nil && t.orders().Lost(order.Rotate, sent):
+		cli.Note(o.c, "user %[1]s keeps the password of the centre's backup; if site %[2]s is running but cannot log in, "+
+			"run `cairn user delete %[1]s` and repeat this command", a.user, t.Name)
 	}
-	return o.grant(ctx, a, t.NewPassword, rights{orders: true})
+	return nil
 }
 
 // checkLogin chooses an unfinished rotation's login again if that is the site's only user, as it can be

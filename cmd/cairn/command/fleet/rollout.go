@@ -284,6 +284,10 @@ func (r *rollout) stopped(p *participant, progress []stages.Progress) error {
 	switch p.state() {
 	case order.Cancelled:
 		advice = "The same command starts it again"
+	case order.Refused:
+		if r.kind == order.Rotate && p.NewUser != "" {
+			advice += ". " + revivedUserAdvice
+		}
 	case order.Kept:
 		advice = "The site keeps the order, so send a corrected one. If the order is not the cause, continue with --ignore CODE or --except " + p.Name
 	}

@@ -23,7 +23,7 @@ type laptop struct {
 // startFleet starts a secured centre, and creates the keys for orders.
 func (w *world) startFleet() *laptop {
 	centre := w.startCluster("centre", 1).secure()
-	l := &laptop{terminal{w.newLocation(), centre.target, centre.login, w.path("fleet")}, centre}
+	l := &laptop{terminal{location: w.newLocation(), target: centre.target, login: centre.login, fleetDir: w.path("fleet")}, centre}
 	l.run("fleet", "init")
 	return l
 }

@@ -169,12 +169,42 @@ func TestRepeatingARotationKeepsThePasswordsOfABackupWithBothUsers(t *testing.T)
 		l.run(rotate...)
 		site.setOnline(true)
 		l.await("a", "ok")
-		l.fails(rotate, "refused: the new settings of [fleet] do not work")
+		l.fails(rotate, "refused: the new settings of [fleet] do not work", "cairn user delete")
 		l.await("a", "ok")
 		l.run("user", "delete", "fleet-a")
 		l.run(rotate...)
 		users := l.run("user", "list")
 		w.must(contains(users, "fleet-a"), lacks(users, "fleet2-a"))
+	})
+}
+
+func TestAnUnfinishedRotationRecoversASiteWhoseUserHasAnOlderPassword(t *testing.T) {
+	simulate(t, 1, func(w *world) {
+		l := w.startFleet()
+		site := l.addSite("a", 1, quick)
+		rotate := []string{"fleet", "rotate", "a", "--login"}
+		l.showsNotes = true
+		rotateOffline := func(meanwhile func()) {
+			site.setOnline(false)
+			l.await("a", "silent")
+			w.must(lacks(l.run(rotate...)+l.run(rotate...), "cairn user delete"))
+			meanwhile()
+			site.setOnline(true)
+			l.await("a", "ok")
+		}
+		var withBoth string
+		rotateOffline(func() { withBoth = l.centre.backUp() })
+		l.run(rotate...)
+		rotateOffline(func() {})
+		time.Sleep(10 * time.Minute) // the site keeps the order, and the laptop does not learn that
+
+		l.centre.restore(withBoth)
+		l.run("fleet", "sync")
+		l.await("a", "silent")
+		w.must(contains(l.run(rotate...), "run `cairn user delete fleet-a`"))
+		l.run("user", "delete", "fleet-a")
+		l.run(rotate...)
+		l.await("a", "ok")
 	})
 }
 

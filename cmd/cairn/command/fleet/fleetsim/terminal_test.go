@@ -33,6 +33,8 @@ type terminal struct {
 	target   *machine
 	login    map[string]string // flags
 	fleetDir string
+	// showsNotes adds standard error to the output of a command that succeeds.
+	showsNotes bool
 }
 
 func rootCommand() *cobra.Command {
@@ -84,6 +86,9 @@ func (t terminal) execute(ctx context.Context, args []string) (string, error) {
 	var out, errs clitest.Output
 	if code := cli.Execute(cli.WithDialer(ctx, sockets{t.location, ctx}.dial), root, args, strings.NewReader(""), &out, &errs); code != 0 {
 		return out.String(), fmt.Errorf("cairn %s: exit status %d\n%s%s", strings.Join(args, " "), code, &out, &errs)
+	}
+	if t.showsNotes {
+		return out.String() + errs.String(), nil
 	}
 	return out.String(), nil
 }
