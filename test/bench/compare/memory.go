@@ -31,15 +31,22 @@ func memoryRows() []row {
 // a limit. A cell gets the sample without a limit, and then the one in that cgroup.
 func (b *bench) searchMemory(ctx context.Context, r row, cells []*results.Cell) {
 	for i, cell := range cells {
+		begin := time.Now()
 		unlimited, err := b.unlimitedSample(ctx, r.systems[i], r)
 		if err != nil {
 			cell.Error = err.Error()
+			progress("  %s FAILED: %s", cell.System, cell.Error)
 			continue
 		}
+		// Clients would retry for minutes if the server thrashes or was killed. The timeout includes
+		// the start, which is long for a JVM on a slow CPU, so it follows the trials without a limit.
+		timeout := 2 * time.Since(begin) / memoryTrials
 		progress("  %-18s no limit: %s", cell.System, describe(unlimited))
 		sort.Search(len(cgroupsMiB), func(size int) bool {
 			for range memoryTrials {
-				s, err := b.confinedTrial(ctx, r.systems[i], r, cgroupsMiB[size])
+				bounded, cancel := context.WithTimeout(ctx, timeout)
+				s, err := b.confinedTrial(bounded, r.systems[i], r, cgroupsMiB[size])
+				cancel()
 				if err != nil {
 					progress("  %-18s %d MiB: %.100q", cell.System, cgroupsMiB[size], err)
 					return false
@@ -85,9 +92,6 @@ func (b *bench) confinedTrial(ctx context.Context, sys system, r row, mib int) (
 		return s, err
 	}
 	r.adapt = max(r.adapt, sys.program.warmUp/2)
-	// Clients would retry for minutes if the server thrashes or was killed.
-	ctx, cancel := context.WithTimeout(ctx, 2*(r.adapt+r.duration))
-	defer cancel()
 	if err := c.start(ctx, &b.options, false); err != nil {
 		return s, err
 	}
