@@ -171,7 +171,7 @@ released: build ## Test compatibility with the released builds, including a roll
 	test/suites/released/run
 
 .PHONY: bench
-bench: build ## Compare cairn with Kafka, NATS, Mosquitto and ZooKeeper (needs root and two hours; ARGS="…" adds flags)
+bench: build ## Compare cairn with Kafka, NATS, Mosquitto and ZooKeeper (needs root and 2-3 hours; ARGS="…" adds flags)
 	test/bench/run-compare $(ARGS)
 
 .PHONY: bench-details
