@@ -87,6 +87,12 @@ func rotateCommand() *cobra.Command {
 			}
 			return o.createLogin(ctx, t)
 		}
+		r.adviseRefused = func(t *target) string {
+			if settled(t) {
+				return ""
+			}
+			return ". " + revivedUserAdvice
+		}
 		r.afterKept = func(t *target) error { return o.finishRotation(ctx, t, keys) }
 		return r.run(ctx)
 	})

@@ -41,6 +41,8 @@ type rollout struct {
 	// gets its order, and afterKept when it has kept it. Both may run more than once.
 	body                  func(*target) (*order.Body, error)
 	beforeSend, afterKept func(*target) error
+	// adviseRefused returns what to append to the advice for a site that has refused its order.
+	adviseRefused func(*target) string
 
 	*owner
 	targets  []*target
@@ -285,8 +287,8 @@ func (r *rollout) stopped(p *participant, progress []stages.Progress) error {
 	case order.Cancelled:
 		advice = "The same command starts it again"
 	case order.Refused:
-		if r.kind == order.Rotate && p.NewUser != "" {
-			advice += ". " + revivedUserAdvice
+		if r.adviseRefused != nil {
+			advice += r.adviseRefused(p.target)
 		}
 	case order.Kept:
 		advice = "The site keeps the order, so send a corrected one. If the order is not the cause, continue with --ignore CODE or --except " + p.Name
