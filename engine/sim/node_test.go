@@ -443,3 +443,10 @@ func (b *nodeID) tree(visit func(path string, data []byte, stat jute.Stat)) erro
 		})
 	})
 }
+
+// canOpen reports whether the node has no process. One whose Open has failed holds the lock of the
+// data directory until it has closed, and then restarts the node itself.
+func (b *nodeID) canOpen() bool {
+	closing := func(p *process) bool { return p.nodeID == b && p.doomed && p.node == nil }
+	return b.proc == nil && !slices.ContainsFunc(b.w.ending, closing)
+}

@@ -14,7 +14,6 @@ import (
 
 	"cairn/engine/base/limits"
 	"cairn/engine/ensemble"
-	"cairn/engine/ensemble/jute"
 	"cairn/engine/ensemble/zkserver"
 	"cairn/engine/node"
 	"cairn/engine/sim/history"
@@ -382,13 +381,6 @@ func (w *world) restart(b *nodeID) {
 	})
 }
 
-// canOpen reports whether the node has no process. One whose Open has failed holds the lock of the
-// data directory until it has closed, and then restarts the node itself.
-func (b *nodeID) canOpen() bool {
-	closing := func(p *process) bool { return p.nodeID == b && p.doomed && p.node == nil }
-	return b.proc == nil && !slices.ContainsFunc(b.w.ending, closing)
-}
-
 // applied is told of what every node applies: at one index all have one tree.
 func (w *world) applied(b *nodeID, batch ensemble.Batch) {
 	d := digest{b.id, batch.Tree.Digest()}
@@ -580,34 +572,5 @@ func (w *world) end() {
 	w.awaitClosed()
 	for end := w.now() + 2*silence; w.mqtt != nil && w.now() < end; { // an abandoned dial outlives its node
 		w.step()
-	}
-}
-
-// judgeTrees compares every node's tree with what was acknowledged.
-func (w *world) judgeTrees() {
-	h := w.record.History()
-	for _, id := range w.ids {
-		tree := map[string]history.Node{}
-		err := w.nodes[id].tree(func(path string, data []byte, stat jute.Stat) {
-			tree[path] = history.Node{Value: string(data), Version: stat.Version, Czxid: stat.Czxid, Mzxid: stat.Mzxid}
-		})
-		if err != nil {
-			w.failf("box %d shows no tree: %v", id, err)
-			return
-		}
-		for _, v := range history.Final(h, tree) {
-			w.failf("box %d: %v", id, v)
-		}
-	}
-}
-
-// judge checks the history.
-func (w *world) judge() {
-	if w.failure != "" {
-		return
-	}
-	for _, v := range history.Check(w.record.History(), history.Options{ExpirySlack: w.expirySlack(), Timeout: 60 * time.Second}) {
-		w.broken[v.Rule]++
-		w.failf("%v", v)
 	}
 }
