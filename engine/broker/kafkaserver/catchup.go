@@ -55,28 +55,36 @@ func (u catchUp) follow(ctx context.Context, recent func(done func(error))) {
 	}
 }
 
-// afterCatchUp wraps a connection handshake so that it first waits until the node's metadata is up
-// to date. A node that has withdrawn receives no metadata, so it does not keep the client waiting.
+// awaitCatchUp waits until the node's metadata is up to date, for at most catchUpMax. A node that has
+// withdrawn receives no metadata, so it returns errWithdrawn instead of waiting.
+func (s *Server) awaitCatchUp(ctx context.Context) error {
+	select {
+	case <-s.caughtUp: // the common case, which needs no timer
+		return nil
+	default:
+	}
+	if s.withdrawn.Load() != nil {
+		return errWithdrawn
+	}
+	err := errNotCaughtUp
+	admission.FromContext(ctx).Postpone(func() {
+		select {
+		case <-s.caughtUp:
+			err = nil
+		case <-time.After(catchUpMax):
+		case <-ctx.Done():
+		}
+	})
+	return err
+}
+
+// afterCatchUp wraps a connection handshake so that it first calls awaitCatchUp.
 func (s *Server) afterCatchUp(next listen.Handshake) listen.Handshake {
 	return func(ctx context.Context, c net.Conn) (net.Conn, *x509.Certificate, error) {
-		select {
-		case <-s.caughtUp: // the common case, which needs no timer
-			return next(ctx, c)
-		default:
-		}
-		if s.withdrawn.Load() != nil {
+		err := s.awaitCatchUp(ctx)
+		if errors.Is(err, errWithdrawn) {
 			listen.Abort(c) // see withdraw.go
-			return nil, nil, errWithdrawn
 		}
-		err := errNotCaughtUp
-		admission.FromContext(ctx).Postpone(func() {
-			select {
-			case <-s.caughtUp:
-				err = nil
-			case <-time.After(catchUpMax):
-			case <-ctx.Done():
-			}
-		})
 		if err != nil {
 			return nil, nil, err
 		}

@@ -7,9 +7,11 @@ import (
 	"os"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"cairn/engine/auth"
+	"cairn/engine/auth/policy"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -59,4 +61,21 @@ func TestWithdrawnNodeDoesNotKeepClientsWaiting(t *testing.T) {
 	if !errors.Is(err, syscall.ECONNRESET) { // after catchUpMax, the connection would be closed normally
 		t.Errorf("the connection was not reset: %v", err)
 	}
+}
+
+func TestWithdrawnNodeDoesNotKeepServicesWaiting(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &Server{caughtUp: make(catchUp)}
+		expectRefusalAfter := func(want time.Duration) {
+			t.Helper()
+			begin := time.Now()
+			err := s.Admits(&policy.Principal{})
+			if waited := time.Since(begin); !errors.Is(err, policy.ErrStarting) || waited != want {
+				t.Errorf("Admits returned %v after %v, want ErrStarting after %v", err, waited, want)
+			}
+		}
+		expectRefusalAfter(catchUpMax)
+		s.withdrawn.Store(&withdrawal{})
+		expectRefusalAfter(0)
+	})
 }

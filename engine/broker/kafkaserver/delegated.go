@@ -1,11 +1,11 @@
 package kafkaserver
 
 import (
+	"context"
 	"crypto/tls"
 	"fmt"
 	"net"
 	"slices"
-	"time"
 
 	"cairn/engine/auth"
 	"cairn/engine/auth/acl"
@@ -51,9 +51,7 @@ func (s *Server) admits(p *delegator) error {
 	if p.Owner {
 		return nil
 	}
-	select {
-	case <-s.caughtUp:
-	case <-time.After(catchUpMax):
+	if s.awaitCatchUp(context.Background()) != nil {
 		return policy.ErrStarting
 	}
 	if err := s.deps.Policy.Get().Check(p.User != nil, p.User != nil || p.Encrypted); err != nil {
