@@ -36,8 +36,7 @@ type clusterKey struct {
 // measurement of its system in its row.
 func (b *bench) run(ctx context.Context, rows []row) (err error) {
 	defer func() { err = errors.Join(err, b.stopClusters(), b.unmountDisk()) }()
-	begin, before := time.Now(), b.file.Seconds
-	total, stolen := measure.Ticks()
+	save := b.saver()
 	long := slices.DeleteFunc(slices.Clone(rows), func(r row) bool { return r.table != "wear" })
 	rows = rows[:len(rows)-len(long)] // the long rows come last
 	for i, r := range rows {
@@ -52,10 +51,7 @@ func (b *bench) run(ctx context.Context, rows []row) (err error) {
 			return errors.New("interrupted: the results contain only the completed rows")
 		}
 		b.store(r, cells)
-		totalNow, stolenNow := measure.Ticks()
-		b.file.Seconds = before + time.Since(begin).Seconds()
-		b.file.Stolen = 100 * float64(stolenNow-stolen) / float64(max(totalNow-total, 1))
-		if err := b.file.Write(b.out); err != nil {
+		if err := save(); err != nil {
 			return err
 		}
 	}
@@ -63,8 +59,20 @@ func (b *bench) run(ctx context.Context, rows []row) (err error) {
 		return err
 	}
 	err = b.runTogether(ctx, long)
-	b.file.Seconds = before + time.Since(begin).Seconds()
-	return errors.Join(err, b.file.Write(b.out))
+	return errors.Join(err, save())
+}
+
+// saver returns a function that adds the time since its last call to the results, and writes them.
+func (b *bench) saver() func() error {
+	at := time.Now()
+	total, stolen := measure.Ticks()
+	return func() error {
+		now := time.Now()
+		totalNow, stolenNow := measure.Ticks()
+		b.file.Extend(now.Sub(at), 100*float64(stolenNow-stolen)/float64(max(totalNow-total, 1)))
+		at, total, stolen = now, totalNow, stolenNow
+		return b.file.Write(b.out)
+	}
 }
 
 // runTogether measures rows at the same time. Each has its own card, and needs little CPU time.

@@ -93,7 +93,7 @@ func (m metric) text(r *Row, system string) string {
 	case best == nil:
 		return number(0)
 	case m.latency && best.behind():
-		return "falls behind"
+		return "falls behind" + best.jitNote()
 	}
 	return number(m.of(r, best)) + best.jitNote()
 }

@@ -27,6 +27,15 @@ type File struct {
 	Rows     []*Row            `json:"rows"`
 }
 
+// Extend adds a period to the run, in which the hypervisor took stolenPercent of the CPU time.
+func (f *File) Extend(period time.Duration, stolenPercent float64) {
+	if period <= 0 {
+		return
+	}
+	f.Seconds += period.Seconds()
+	f.Stolen += (stolenPercent - f.Stolen) * period.Seconds() / f.Seconds
+}
+
 // Row is one load, applied to several systems in turn.
 type Row struct {
 	ID          string  `json:"id"`

@@ -6,6 +6,7 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+	"time"
 )
 
 func example() *File {
@@ -103,5 +104,20 @@ func TestNumber(t *testing.T) {
 		if got := number(v); got != want {
 			t.Errorf("number(%v) = %q, want %q", v, got, want)
 		}
+	}
+}
+
+func TestAnUpdateKeepsTheHypervisorsShareOfEarlierRows(t *testing.T) {
+	f := File{Seconds: 900, Stolen: 2}
+	f.Extend(100*time.Second, 12)
+	if f.Seconds != 1000 || f.Stolen != 3 {
+		t.Errorf("got %v %% of %v s, want 3 %% of 1000 s", f.Stolen, f.Seconds)
+	}
+}
+
+func TestAnOverviewSaysThatAJVMWhichFellBehindWasCompiling(t *testing.T) {
+	r := &Row{Cells: []*Cell{{System: KafkaDefault, Samples: []Sample{{Behind: true, P99: 9000, JIT: 2 * jitBusy}}}}}
+	if got, want := delay(p99).text(r, KafkaDefault), "falls behind (JIT still compiling)"; got != want {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }
