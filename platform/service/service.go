@@ -1,6 +1,6 @@
 // Package service integrates the process with signals and the service manager:
 //
-//   - StopContext turns termination signals into a cancelled context.
+//   - StopContext and OnStopSignals handle termination signals.
 //   - RestartRequests delivers requests for a graceful restart.
 //   - Notify tells the service manager when the node is ready and when it is stopping (sd_notify).
 //   - Watchdog sends keep-alive pings to the service manager while the process makes progress.
@@ -14,31 +14,9 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"os/signal"
 	"strconv"
-	"syscall"
 	"time"
 )
-
-// StopContext returns a context that ends at the first SIGTERM, SIGINT or SIGHUP. A second signal
-// ends the process at once. SIGHUP stays ignored if it was ignored at start, as nohup arranges.
-func StopContext(parent context.Context) context.Context { return stopContext(parent, os.Exit) }
-
-func stopContext(parent context.Context, exit func(int)) context.Context {
-	ctx, cancel := context.WithCancelCause(parent)
-	signals := make(chan os.Signal, 2)
-	stops := []os.Signal{syscall.SIGTERM, syscall.SIGINT}
-	if !signal.Ignored(syscall.SIGHUP) {
-		stops = append(stops, syscall.SIGHUP)
-	}
-	signal.Notify(signals, stops...)
-	go func() {
-		cancel(fmt.Errorf("received %v", <-signals))
-		<-signals
-		exit(130)
-	}()
-	return ctx
-}
 
 // Watchdog sends keep-alive pings to the service manager until ctx is done. The stalled callback
 // returns the longest time for which any component has made no progress. Once that time reaches

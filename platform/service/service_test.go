@@ -3,12 +3,7 @@ package service
 import (
 	"context"
 	"net"
-	"os"
-	"os/exec"
-	"os/signal"
 	"path/filepath"
-	"strings"
-	"syscall"
 	"testing"
 	"time"
 )
@@ -33,62 +28,6 @@ func TestNotifyReachesTheManagersSocket(t *testing.T) {
 	t.Setenv("NOTIFY_SOCKET", "")
 	if err := Notify("READY=1"); err != nil {
 		t.Fatal(err)
-	}
-}
-
-func TestTheFirstSignalAsksToStop(t *testing.T) {
-	stop := syscall.SIGHUP
-	if signal.Ignored(stop) { // the tests run under nohup
-		stop = syscall.SIGTERM
-	}
-	ended := make(chan int, 1)
-	ctx := stopContext(context.Background(), func(code int) { ended <- code })
-	if err := syscall.Kill(syscall.Getpid(), stop); err != nil {
-		t.Fatal(err)
-	}
-	select {
-	case <-ctx.Done():
-	case <-time.After(10 * time.Second):
-		t.Fatal("the signal was not seen")
-	}
-	if err := syscall.Kill(syscall.Getpid(), stop); err != nil {
-		t.Fatal(err)
-	}
-	select {
-	case code := <-ended:
-		if code != 130 {
-			t.Fatalf("exit code %d", code)
-		}
-	case <-time.After(10 * time.Second):
-		t.Fatal("the second signal did not end the process")
-	}
-}
-
-// nohup starts a program with SIGHUP ignored. The program runs as a process of its own here, as
-// only a new one inherits that.
-func TestHangUpIsIgnoredUnderNohup(t *testing.T) {
-	const inside = "CAIRN_TEST_NOHUP"
-	if os.Getenv(inside) != "" {
-		ctx := StopContext(t.Context())
-		for _, s := range []syscall.Signal{syscall.SIGHUP, syscall.SIGTERM} {
-			if err := syscall.Kill(syscall.Getpid(), s); err != nil {
-				t.Fatal(err)
-			}
-		}
-		<-ctx.Done()
-		if cause := context.Cause(ctx); !strings.Contains(cause.Error(), "terminated") {
-			t.Fatalf("stopped by %v", cause)
-		}
-		return
-	}
-	nohup, err := exec.LookPath("nohup")
-	if err != nil {
-		t.Skip(err)
-	}
-	c := exec.CommandContext(t.Context(), nohup, os.Args[0], "-test.run=^"+t.Name()+"$", "-test.timeout=30s")
-	c.Env = append(os.Environ(), inside+"=1")
-	if out, err := c.CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"cairn/cmd/cairn/cli"
+	"cairn/platform/service"
 
 	"github.com/spf13/cobra"
 )
@@ -39,9 +40,12 @@ func Command() *cobra.Command {
 }
 
 func run(c *cobra.Command, _ []string) (err error) {
-	signals := []os.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP}
-	ctx, stop := signal.NotifyContext(c.Context(), signals...)
+	ctx, stop := context.WithCancel(c.Context())
 	defer stop()
+	afterStop, abort := context.WithCancel(context.WithoutCancel(ctx))
+	defer abort()
+	release := service.OnStopSignals(func(os.Signal) { stop() }, abort)
+	defer release()
 	signal.Ignore(syscall.SIGPIPE) // a closed output must not prevent the clean-up
 	out := cli.NewPrinter(c)
 	dir, err := os.MkdirTemp("", "cairn-demo-")
@@ -67,8 +71,9 @@ func run(c *cobra.Command, _ []string) (err error) {
 	if err := interact(ctx, c.InOrStdin(), out, nodes, s); err != nil {
 		return err
 	}
-	ctx, abort := signal.NotifyContext(context.WithoutCancel(ctx), signals...)
-	defer abort()
+	if ctx.Err() != nil {
+		return conclude(afterStop, out, nodes, s)
+	}
 	return conclude(ctx, out, nodes, s)
 }
 

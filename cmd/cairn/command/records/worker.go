@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/signal"
-	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -18,6 +16,7 @@ import (
 	"cairn/engine/base/backoff"
 	"cairn/engine/kafka/retry"
 	"cairn/platform/plaintext"
+	"cairn/platform/service"
 )
 
 // printedRecordsMax is how many records a worker without --exec acquires at a time.
@@ -105,21 +104,11 @@ func (w *worker) join(ctx context.Context) (member *sharemember.Member, err erro
 func notifyTwice(parent context.Context) (first, second context.Context, release func()) {
 	second, endSecond := context.WithCancel(parent)
 	first, endFirst := context.WithCancel(second)
-	signals := make(chan os.Signal, 2)
-	signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM)
-	if !signal.Ignored(syscall.SIGHUP) { // Notify would undo nohup
-		signal.Notify(signals, syscall.SIGHUP)
+	unregister := service.OnStopSignals(func(os.Signal) { endFirst() }, endSecond)
+	return first, second, func() {
+		unregister()
+		endSecond()
 	}
-	go func() {
-		for _, end := range []func(){endFirst, endSecond} {
-			select {
-			case <-signals:
-			case <-second.Done():
-			}
-			end()
-		}
-	}()
-	return first, second, func() { signal.Stop(signals); endSecond() }
 }
 
 // work acquires records until running ends. It finishes the records that it holds, unless ctx ends.

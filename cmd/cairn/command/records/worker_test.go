@@ -7,6 +7,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -36,8 +37,17 @@ func TestWorkerStopsOnHangupUnlessIgnored(t *testing.T) {
 	if second.Err() != nil {
 		t.Error("the first SIGHUP kills the job")
 	}
-	syscall.Kill(os.Getpid(), syscall.SIGHUP)
-	<-second.Done()
+	// A signal that follows the first too soon counts as its copy.
+	for repeat, deadline := time.Tick(50*time.Millisecond), time.After(10*time.Second); ; {
+		select {
+		case <-repeat:
+			_ = syscall.Kill(os.Getpid(), syscall.SIGHUP)
+		case <-second.Done():
+			return
+		case <-deadline:
+			t.Fatal("a later SIGHUP does not kill the job")
+		}
+	}
 }
 
 func TestWorkerReleasesUndecodableRecords(t *testing.T) {
