@@ -41,8 +41,19 @@ func syncCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return cli.NewPrinter(c).Result("The directory has "+cli.Count(len(sites), "site")+", and agrees with the centre.", map[string]any{"sites": len(sites), "adopted": len(x.Adopted)})
+		fields := map[string]any{"sites": len(sites), "adopted": len(x.Adopted), "absent": append([]string{}, x.Absent...)}
+		return cli.NewPrinter(c).Result(describeSync(len(sites), x.Absent), fields)
 	})
+}
+
+// describeSync does not treat absent sites as an error, because one directory can serve several centres.
+func describeSync(sites int, absent []string) string {
+	text := "The directory has " + cli.Count(sites, "site")
+	if len(absent) == 0 {
+		return text + ", and agrees with the centre."
+	}
+	return fmt.Sprintf("%s, but this centre lacks %d: %s. If you have replaced the centre, restore its backup.",
+		text, len(absent), cli.SomeNames(absent))
 }
 
 // sync merges the directory with the centre's copy, and reads the targets' orders.

@@ -34,6 +34,8 @@ type Exchange struct {
 	Untrusted map[string][]string
 	// Revived has the removed sites that the centre still has.
 	Revived []string
+	// Absent has the enrolled sites that the centre lacks.
+	Absent []string
 	// Retired means that the spare has signed records, and so has replaced the order key.
 	Retired bool
 	// Endorsed means that the spare would recognize the order key's records.
@@ -95,6 +97,9 @@ func (d Dir) Sync(ctx context.Context, signer *order.Signer, at Centre, trusted 
 		wasRemoved := !s.Enrolled() && s.Removals > 0
 		if wasRemoved && at.Has(name) {
 			x.Revived = append(x.Revived, name)
+		}
+		if s.Enrolled() && !at.Has(name) {
+			x.Absent = append(x.Absent, name)
 		}
 		if belongs := wasRemoved || (s.Enrolled() && at.Has(name)); belongs && encode(s) != encode(own[name]) {
 			record, err := d.Record(signer, s)

@@ -129,7 +129,7 @@ func TestRepeatingARotationAfterTwoRestoresKeepsThePasswordInUse(t *testing.T) {
 		l.run("fleet", "sync")
 		l.await("a", "silent")
 		status, _ := l.try("fleet", "status", "a")
-		w.must(contains(status, "the backup may lack its password"))
+		w.must(contains(status, "repeat the command of each order; if the site stays silent after that, the backup may lack its password"))
 		l.run(rotate...)
 
 		site.setOnline(false)
@@ -259,5 +259,17 @@ func TestARestoredIdleTopicIsRefilledAndEndsItsGap(t *testing.T) {
 		restore(original)
 		s.checkRecords()
 		s.awaitGap(false)
+	})
+}
+
+func TestSyncNamesTheSitesThatARestoredCentreLacks(t *testing.T) {
+	simulate(t, 1, func(w *world) {
+		l := w.startFleet()
+		l.addSite("a", 1, quick)
+		backup := l.centre.backUp()
+		l.addSite("b", 1, quick)
+		w.must(contains(l.run("fleet", "sync"), "2 sites, and agrees with the centre"))
+		l.centre.restore(backup)
+		w.must(contains(l.run("fleet", "sync"), "2 sites, but this centre lacks 1: b."))
 	})
 }

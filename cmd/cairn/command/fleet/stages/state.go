@@ -21,8 +21,8 @@ const (
 const WholeFile = "the site file"
 
 // lockoutAdvice is for a silent site's lost rotation. Only the site keeps the password of a finished one.
-const lockoutAdvice = "; if the site has stayed silent since the centre's restore, the backup may lack its password: " +
-	"first restore a later backup, or run `cairn fleet add --renew` and link the site again"
+const lockoutAdvice = "; if the site stays silent after that, the backup may lack its password: " +
+	"restore a later backup, or run `cairn fleet add --renew` and link the site again"
 
 // Orders has what is known about one site's orders, by kind.
 type Orders struct {
@@ -87,7 +87,7 @@ func (o Orders) State() (status, reason string) {
 		}
 	}
 	if lost != nil {
-		return Drifted, "the centre has lost " + strings.Join(lost, " and ") + advice + "; repeat the command of each order"
+		return Drifted, "the centre has lost " + strings.Join(lost, " and ") + "; repeat the command of each order" + advice
 	}
 	if waiting != nil {
 		return Waiting, "it has yet to finish " + strings.Join(waiting, " and ")
