@@ -3,6 +3,7 @@
 package devices
 
 import (
+	"flag"
 	"fmt"
 	"sync"
 	"testing"
@@ -15,6 +16,10 @@ import (
 )
 
 func TestMain(m *testing.M) {
+	flag.Parse()
+	if *release != "" {
+		harness.NeedRelease(*release)
+	}
 	harness.MainIsolated(m, harness.Tool{Command: "mosquitto_pub", Package: "mosquitto-clients"}, harness.Tool{Command: "chromium", Package: "chromium"})
 }
 
