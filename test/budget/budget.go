@@ -34,6 +34,9 @@ const (
 	FleetSilenceMax = 7 * time.Minute // from a site's last report to the centre's finding
 )
 
+// MQTTClientKB limits the anonymous memory of a connected client with one subscription.
+const MQTTClientKB = 12
+
 // The targets of test/bench/run-mqtt. Each ratio divides cairn's figure by another from the same run.
 const (
 	MQTTCPUOfMosquitto     = 0.5

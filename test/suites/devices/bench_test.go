@@ -41,9 +41,9 @@ type contender struct {
 	rate, cpu     measure.Figures
 }
 
-func startCairn(b *testing.B, name string) *contender { return startBuild(b, name, harness.Binary(b)) }
+func startCairn(b testing.TB, name string) *contender { return startBuild(b, name, harness.Binary(b)) }
 
-func startBuild(b *testing.B, name, binary string) *contender {
+func startBuild(b testing.TB, name, binary string) *contender {
 	s := startSite(b, harness.Config{Binary: binary})
 	return &contender{name: name, address: s.addresses[0], pid: s.PID(), site: s}
 }
@@ -137,7 +137,7 @@ func BenchmarkRelease(b *testing.B) {
 }
 
 // growth returns the anonymous memory that a crowd of subscribed connections adds.
-func (c *contender) growth(b *testing.B) measure.Figures {
+func (c *contender) growth(b testing.TB) measure.Figures {
 	before := anonymousMB(b, c.pid)
 	clients, refused := connectMany(b, c.address, crowd, mqttload.Options{}, 0) // NATS refuses so many at QoS 1
 	defer closeAll(clients)

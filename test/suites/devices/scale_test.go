@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"cairn/test/bench/mqttload"
+	"cairn/test/budget"
 	"cairn/test/harness"
 )
 
@@ -36,6 +37,14 @@ func within(memory int64) harness.Config {
 func inBothSizes(t *testing.T, test func(t *testing.T, s *site, roomy bool)) {
 	for _, memory := range []int64{smallMemory, largeMemory} {
 		t.Run(fmt.Sprint(memory>>20, "MiB"), func(t *testing.T) { test(t, startSite(t, within(memory)), memory == largeMemory) })
+	}
+}
+
+// Much of a client's memory is its goroutine's stack, which doubles if any call needs more.
+func TestAnIdleClientTakesLittleMemory(t *testing.T) {
+	megabytes := startCairn(t, "cairn").growth(t).Median()
+	if each := 1000 * megabytes / crowd; each > budget.MQTTClientKB {
+		t.Errorf("a client takes %.1f KB, want at most %d", each, budget.MQTTClientKB)
 	}
 }
 

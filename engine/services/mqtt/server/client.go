@@ -79,12 +79,20 @@ type client struct {
 // Serve serves a connection until it ends, and closes it.
 func (s *Server) Serve(conn Conn) {
 	defer conn.Conn.Close()
-	if c := s.accept(&conn); c != nil {
+	if c := s.acceptOnOwnStack(conn); c != nil {
 		s.connections.Add(1)
 		defer s.connections.Add(-1)
 		c.leave(c.reader.forward(c.route.ctx, c.silenceMax, c.input))
 		s.clients.CompareAndDelete(c.clientID, c)
 	}
+}
+
+// acceptOnOwnStack calls accept on another goroutine. A login needs more stack than an open connection
+// does, and the connection's goroutine would keep that stack.
+func (s *Server) acceptOnOwnStack(conn Conn) *client {
+	accepted := make(chan *client, 1)
+	go func() { accepted <- s.accept(&conn) }()
+	return <-accepted
 }
 
 // accept opens the connection on the hub, or refuses it and returns nil.
