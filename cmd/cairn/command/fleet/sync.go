@@ -52,7 +52,8 @@ func describeSync(sites int, absent []string) string {
 	if len(absent) == 0 {
 		return text + ", and agrees with the centre."
 	}
-	return fmt.Sprintf("%s, but this centre lacks %d: %s. If you have replaced the centre, restore its backup.",
+	return fmt.Sprintf("%s, but this centre lacks %d: %s. If they belong here, restore a backup that has them, "+
+		"or register them again with `cairn fleet add`.",
 		text, len(absent), cli.SomeNames(absent))
 }
 

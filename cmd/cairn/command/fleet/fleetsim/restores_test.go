@@ -129,8 +129,10 @@ func TestRepeatingARotationAfterTwoRestoresKeepsThePasswordInUse(t *testing.T) {
 		l.run("fleet", "sync")
 		l.await("a", "silent")
 		status, _ := l.try("fleet", "status", "a")
-		w.must(contains(status, "repeat the command of each order; if the site stays silent after that, the backup may lack its password"))
+		w.must(contains(status, "repeat the command of each order; if the site stays silent", "the backup may lack its password"))
 		l.run(rotate...)
+		status, _ = l.try("fleet", "status", "a")
+		w.must(contains(status, "it has yet to finish", "the backup may lack its password"))
 
 		site.setOnline(false)
 		l.centre.restore(latest)

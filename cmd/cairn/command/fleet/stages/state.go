@@ -20,8 +20,9 @@ const (
 // WholeFile is the part that stands for all tables except [fleet].
 const WholeFile = "the site file"
 
-// lockoutAdvice is for a silent site's lost rotation. Only the site keeps the password of a finished one.
-const lockoutAdvice = "; if the site stays silent after that, the backup may lack its password: " +
+// lockoutAdvice is for a silent site's unfinished rotation, which a restore may have lost, or which may
+// repeat a lost one. Only the site keeps the password of a finished rotation.
+const lockoutAdvice = "; if the site stays silent after a restore of the centre, the backup may lack its password: " +
 	"restore a later backup, or run `cairn fleet add --renew` and link the site again"
 
 // Orders has what is known about one site's orders, by kind.
@@ -73,24 +74,24 @@ func (o Orders) State() (status, reason string) {
 		return "", ""
 	}
 	var lost, waiting []string
-	var advice string
 	for _, kind := range order.Kinds() {
 		switch last := o.Unfinished(kind); {
 		case last == nil || order.IsQuery(kind):
 		case o.Lost(kind, last):
 			lost = append(lost, last.Describe(kind))
-			if kind == order.Rotate && o.Silent {
-				advice = lockoutAdvice
-			}
 		default:
 			waiting = append(waiting, last.Describe(kind))
 		}
+	}
+	var advice string
+	if o.Silent && o.Unfinished(order.Rotate) != nil {
+		advice = lockoutAdvice
 	}
 	if lost != nil {
 		return Drifted, "the centre has lost " + strings.Join(lost, " and ") + "; repeat the command of each order" + advice
 	}
 	if waiting != nil {
-		return Waiting, "it has yet to finish " + strings.Join(waiting, " and ")
+		return Waiting, "it has yet to finish " + strings.Join(waiting, " and ") + advice
 	}
 	for _, state := range o.Report.Orders {
 		restored := state.Kind == order.Apply && state.Cause == order.ErrOtherCluster.Error()
