@@ -63,9 +63,11 @@ func restoreIfFull(c *cobra.Command, name, path string) (full bool, err error) {
 		return false, nil
 	case in.Scope != backupfile.Full:
 		return true, fmt.Errorf("--%s applies only to a full backup, and %s is not one, or its first bytes are damaged", flag, name)
+	case other == "data":
+		return true, cli.Usage("%s is a full backup, which can only be restored into a running node: start the node, "+
+			"and set CAIRN_DATA to its data directory instead of --data", name)
 	case other != "":
-		return true, cli.Usage("%s is a full backup, which can only be restored into a running node: start the node, and omit --%s; "+
-			"to select the node by its data directory, set CAIRN_DATA", name, other)
+		return true, cli.Usage("%s is a full backup, which can only be restored into a running node: start the node, and omit --%s", name, other)
 	}
 	return true, restoreAll(c, name, in)
 }

@@ -52,7 +52,7 @@ func run(c *cobra.Command, _ []string) (err error) {
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+	defer func() { err = errors.Join(explainCancel(err), os.RemoveAll(dir)) }()
 	nodes, err := newCluster(dir)
 	if err != nil {
 		return err
@@ -75,6 +75,13 @@ func run(c *cobra.Command, _ []string) (err error) {
 		return conclude(afterStop, out, nodes, s)
 	}
 	return conclude(ctx, out, nodes, s)
+}
+
+func explainCancel(err error) error {
+	if errors.Is(err, context.Canceled) {
+		return errors.New("the demo was interrupted")
+	}
+	return err
 }
 
 func introduce(out cli.Printer, nodes cluster) {
