@@ -54,7 +54,7 @@ func Read(r io.Reader, bytesMax int64) (*znode.Backup, Report, error) {
 		if err != nil {
 			return nil, Report{}, err
 		}
-		report := Report{Zxid: backup.Zxid(), Nodes: backup.Nodes(), Ephemerals: backup.Ephemerals(), Own: own}
+		report := Report{Zxid: backup.Zxid(), Nodes: backup.Nodes(), Ephemerals: backup.Ephemerals(), Reserved: backup.Strays(), Own: own}
 		if len(own) > 0 {
 			report.Notes = append(report.Notes, "the ACLs, quotas and users in this file can only be restored into a running node: start the node, then restore the file again")
 		}

@@ -131,13 +131,16 @@ func (s *restorer) backupEnd(d *decoder) {
 	s.ended = d.err == nil
 }
 
-// finishBackup completes the tree with restorer.finish, and then runs the checks that apply only to
-// backups.
+// finishBackup completes the tree with restorer.finish, and then calls checkBackup.
 func (s *restorer) finishBackup() error {
 	if err := s.finish(); err != nil {
 		return err
 	}
-	t := s.t
+	return checkBackup(s.t)
+}
+
+// checkBackup runs the checks that apply only to backups.
+func checkBackup(t *Tree) error {
 	for _, path := range [...]string{PathCairn, pathConfig} {
 		if t.find(path) != 0 {
 			return fmt.Errorf("%w: a backup must not contain %s", ErrSnapshot, path)
@@ -152,9 +155,10 @@ func (s *restorer) finishBackup() error {
 // Backup is a backup held in memory: a tree without ephemerals, /cairn and /zookeeper/config. It is
 // not safe for concurrent use.
 type Backup struct {
-	t     *Tree
-	facts backupFacts
-	sums  map[nodeID]uint64 // path hashes of the added znodes
+	t      *Tree
+	facts  backupFacts
+	sums   map[nodeID]uint64 // path hashes of the added znodes
+	strays int               // see strays.go
 }
 
 // NewBackup returns an empty backup of a tree whose last transaction has the given zxid and time.
@@ -173,6 +177,9 @@ func ReadBackup(r io.Reader, bytesMax int64) (*Backup, error) {
 	s.backup = &backupFacts{}
 	if err := s.stream(r, backupMagic, bytesMax); err != nil {
 		return nil, err
+	}
+	if s.adoptStrays() {
+		return s.withoutStrays()
 	}
 	if err := s.finishBackup(); err != nil {
 		return nil, err
