@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"cairn/engine/base/plural"
 	"cairn/engine/control/backup/ownstate"
 	"cairn/engine/ensemble/spool"
 	"cairn/engine/kafka/catalog"
@@ -121,6 +122,9 @@ func (r *restore) restoreZnodes() (unchanged bool, err error) {
 		return true, nil
 	}
 	defer r.dropZnodes()
+	if n := r.znodes.Skipped(); n > 0 {
+		r.notes = append(r.notes, "skipped "+plural.Count(n, "znode")+" in /cairn or below /zookeeper/config, which are reserved")
+	}
 	return r.znodes.Restore()
 }
 

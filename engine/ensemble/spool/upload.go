@@ -44,6 +44,9 @@ func (s *Spool) Receive(body io.Reader, bytesMax int64) (*Upload, error) {
 	return u, nil
 }
 
+// Skipped returns the number of znodes that a restore skips because their paths are reserved.
+func (u *Upload) Skipped() int { return u.report.Reserved }
+
 // Restore replaces the clients' znodes. After an error, the unchanged result is true if the tree is
 // certainly as it was.
 func (u *Upload) Restore() (unchanged bool, err error) {

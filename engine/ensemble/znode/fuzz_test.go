@@ -2,6 +2,7 @@ package znode
 
 import (
 	"bytes"
+	"slices"
 	"testing"
 
 	"cairn/engine/ensemble/jute"
@@ -46,8 +47,13 @@ func FuzzRestore(f *testing.F) {
 	stream, _ := c.Next(nil, 1<<20)
 	f.Add(stream[len(snapshotMagic)+frameHeader:])
 	f.Add(parts(backupStream(f, tree, 1<<20))[0])
+	tree, as = open()
+	create(tree, as, "/a")
+	create(tree, as, "/a/b")
+	f.Add(parts(backupWithout(f, tree, pathConfig, "/a").Bytes())[0])
 	f.Fuzz(func(t *testing.T, payload []byte) {
 		fuzzStaging(t, payload)
+		fuzzReadBackup(t, payload)
 		back, err := Restore(bytes.NewReader(append([]byte(snapshotMagic), frame(payload)...)))
 		if err != nil {
 			return
@@ -56,6 +62,22 @@ func FuzzRestore(f *testing.F) {
 			t.Fatal(err)
 		}
 	})
+}
+
+// fuzzReadBackup checks that a payload with a valid end record is refused, or gives a backup that can be
+// written and read again.
+func fuzzReadBackup(t *testing.T, payload []byte) {
+	for nodes := range uint64(6) {
+		c := backupCut{nodes: nodes}
+		c.sum = hashString(0, string(payload))
+		b, err := ReadBackup(bytes.NewReader(slices.Concat([]byte(backupMagic), frame(payload), frame(c.end(nil)))), 0)
+		if err != nil {
+			continue
+		}
+		if again, err := ReadBackup(bytes.NewReader(backupStream(t, b.t, 4096)), 0); err != nil || again.Nodes() != b.Nodes() {
+			t.Fatalf("a backup of %d znodes cannot be read again: %v", b.Nodes(), err)
+		}
+	}
 }
 
 // fuzzStaging: any payload, with a true end behind it, is refused or takes the place of the users'

@@ -9,7 +9,7 @@ import (
 )
 
 // backupWithout returns a backup that lacks some znodes, but has their descendants.
-func backupWithout(t *testing.T, tree *Tree, paths ...string) *bytes.Buffer {
+func backupWithout(t testing.TB, tree *Tree, paths ...string) *bytes.Buffer {
 	t.Helper()
 	cut, err := tree.CutBackup()
 	if err != nil {
