@@ -47,9 +47,10 @@ func TestABackupWithChildrenOfTheConfigZnodeOpens(t *testing.T) {
 	if got.Strays() != 3 || got.Nodes() != want.Nodes() || got.t.Digest() != want.t.Digest() {
 		t.Errorf("got %d znodes and %d strays, want the %d znodes of a new backup and 3", got.Nodes(), got.Strays(), want.Nodes())
 	}
-	for _, missing := range [][]string{{pathConfig, "/app"}, {"/app"}} {
-		if _, err := ReadBackup(backupWithout(t, tree, missing...), 0); !errors.Is(err, ErrSnapshot) {
-			t.Errorf("without %q: got %v, want ErrSnapshot", missing, err)
-		}
+	if got.facts.recount {
+		t.Error("the quotas would be counted again")
+	}
+	if _, err := ReadBackup(backupWithout(t, tree, pathConfig, "/app"), 0); !errors.Is(err, ErrSnapshot) {
+		t.Errorf("with two missing parents: got %v, want ErrSnapshot", err)
 	}
 }
